@@ -200,14 +200,15 @@ static bool follow(struct chain *chain, MDB_cursor_op how, struct position to,
 
 /* Without a record, *to is where it belongs, and the cursor is at its successor. */
 static const struct record *find(struct chain *chain, struct position *to, struct slice key,
-                                 struct damage *damage) {
+                                 bool needs_value, struct damage *damage) {
     for (MDB_cursor_op how = MDB_SET_RANGE;
          follow(chain, how, *to, damage) && chain->at.hash == to->hash &&
          report_unless(has_intact_head(chain), chain, damage);
          how = MDB_NEXT) {
         if (record_has_key(chain->value.mv_data, key)) {
             *to = chain->at;
-            return verify_value(chain, damage) ? chain->value.mv_data : NULL;
+            const bool skips_value = !needs_value && record_is_large(chain->value.mv_data);
+            return skips_value || verify_value(chain, damage) ? chain->value.mv_data : NULL;
         }
         *to = after(chain->at);
     }
@@ -215,9 +216,9 @@ static const struct record *find(struct chain *chain, struct position *to, struc
 }
 
 const struct record *chain_find(struct chain *chain, uint64_t hash, struct slice key,
-                                struct damage *damage) {
+                                bool needs_value, struct damage *damage) {
     struct position to = position_of(hash);
-    return find(chain, &to, key, damage);
+    return find(chain, &to, key, needs_value, damage);
 }
 
 const struct record *chain_step(struct chain *chain, struct tree_scan *scan,
@@ -324,7 +325,7 @@ static int unlink_node(struct chain *chain, struct position gap) {
 int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
                 struct damage *damage) {
     struct position at = position_of(hash);
-    const bool exists = find(chain, &at, record_key(record), damage) != NULL;
+    const bool exists = find(chain, &at, record_key(record), true, damage) != NULL;
     const bool removes = record_is_control(record, REMOVAL);
     if (damage->is_found) {
         return CHAIN_DAMAGED;

@@ -16,17 +16,15 @@
  * and then waiting for all of the rest.
  *
  * If a sync fails, the active memtable is rebuilt from the log. That discards exactly the writes on
- * which no reply has depended yet. If a checkpoint fails, it is retried, and nothing is
- * discarded. One that
- * meets a damaged record stops until disk_discard, because overwriting would hide the damage. */
+ * which no reply has depended yet. A checkpoint that fails is retried, and discards nothing. One
+ * that meets a damaged record stops until disk_discard, because it must not hide the damage. */
 #include "examples/kv/disk.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/file.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -70,6 +68,10 @@ struct table *disk_memtable(const struct disk *disk) {
     return disk->active;
 }
 
+int disk_wake_fd(const struct disk *disk) {
+    return disk->worker.wake_fd;
+}
+
 /* Returns whether there is no damage. */
 static bool pass_on(struct store *store, const struct damage *damage) {
     if (damage->is_found && store->damage == NULL) {
@@ -89,13 +91,13 @@ static void check_rebuilt(const struct disk *disk) {
 }
 
 static const struct record *find(struct store *store, uint64_t hash, struct slice key,
-                                 struct damage *damage) {
+                                 bool needs_value, struct damage *damage) {
     struct disk *disk = store->disk;
     const struct record *record = find_in_memtables(disk, hash, key);
     if (record == NULL) {
-        record = tree_find(disk->files.tree, hash, key, damage);
+        record = tree_find(disk->files.tree, hash, key, needs_value, damage);
         if (record == NULL && rebuild_if_broken(store)) {
-            record = tree_find(disk->files.tree, hash, key, damage);
+            record = tree_find(disk->files.tree, hash, key, needs_value, damage);
             check_rebuilt(disk);
         }
         return record;
@@ -103,9 +105,10 @@ static const struct record *find(struct store *store, uint64_t hash, struct slic
     return record_is_control(record, REMOVAL) ? NULL : record;
 }
 
-const struct record *disk_find(struct store *store, uint64_t hash, struct slice key) {
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key,
+                               bool needs_value) {
     struct damage damage = {0};
-    const struct record *record = find(store, hash, key, &damage);
+    const struct record *record = find(store, hash, key, needs_value, &damage);
     return pass_on(store, &damage) ? record : NULL;
 }
 
@@ -230,7 +233,9 @@ static void advance_checkpoint(struct store *store, bool waits) {
         disk->phase = CLEARING;
         worker_start(&disk->worker, clear_spare);
     } else if (disk->retry_ns == 0 || now_ns() >= disk->retry_ns) {
-        disk->checkpoint.step_bytes = disk->budget.step_bytes;
+        disk->checkpoint.step_bytes =
+            waits ? disk->budget.step_bytes
+                  : space_step_bytes(&disk->files, &disk->budget, disk->buckets_written);
         worker_start(&disk->worker, write_step);
     }
 }
@@ -252,7 +257,7 @@ struct tally {
 static enum visit count_change(void *context, uint64_t hash, const struct record *record) {
     const struct tally *tally = context;
     struct damage damage = {0}; /* its discard will count again */
-    store_count(tally->state, tree_find(tally->tree, hash, record_key(record), &damage), -1);
+    store_count(tally->state, tree_find(tally->tree, hash, record_key(record), true, &damage), -1);
     store_count(tally->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
     return KEEP;
 }
@@ -312,8 +317,9 @@ void disk_measure(const struct store *store, struct henge_space *space) {
 }
 
 /* --- Replaying the log --- */
+/* Takes over `entry`, which holds the record, or copies the record if that is NULL. */
 static void apply(struct store *store, uint64_t hash, const struct record *old,
-                  const struct record *record) {
+                  const struct record *record, struct entry *entry) {
     if (record_is_control(record, IDENTITY)) {
         const struct slice value = record_value(record);
         if (value.size != sizeof(store->state.identity)) {
@@ -325,28 +331,23 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
     store_count(&store->state, old, -1);
     store_count(&store->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
     space_note(&store->disk->files, record);
-    files_check(table_put(store->disk->active, hash, record) ? 0 : ENOMEM);
+    if (entry != NULL) {
+        table_link(store->disk->active, entry);
+    } else {
+        files_check(table_put(store->disk->active, hash, record) ? 0 : ENOMEM);
+    }
 }
 
 static void apply_again(void *context, const struct record *record) {
     struct store *store = context;
     const uint64_t hash = store_hash(store, record_key(record));
     struct damage damage = {0};
-    const struct record *old = find(store, hash, record_key(record), &damage);
+    const struct record *old = find(store, hash, record_key(record), true, &damage);
     /* The log has the latest version of its keys, so the damage can be reported later. */
     store->disk->damage = damage.is_found ? damage : store->disk->damage;
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
-        apply(store, hash, old, record);
+        apply(store, hash, old, record, NULL);
     }
-}
-
-static void check_log(int error) {
-    if (error == EBADMSG) {
-        files_reject("kv.log is damaged, truncated or missing");
-    } else if (error == ESTALE) {
-        files_reject("kv.log and kv.lmdb do not belong together");
-    }
-    files_check(error);
 }
 
 /* Returns to the durable state. */
@@ -361,7 +362,7 @@ static void roll_back(struct store *store, int error) {
     }
     table_clear(disk->active);
     store->state = disk->base;
-    check_log(log_replay(disk->files.log, apply_again, store));
+    files_check_log(log_replay(disk->files.log, apply_again, store));
     store->is_dirty = false;
     store->open_batch++;
     store->rollbacks++;
@@ -444,33 +445,35 @@ static bool is_log_full(struct store *store, size_t bytes) {
     return !has_space(disk, bytes);
 }
 
-/* A segment has 9/16 of its limit from the start, and earns 5/16 as the checkpoint advances. */
 bool disk_must_wait(struct store *store, size_t bytes) {
     const struct disk *disk = store->disk;
-    const uint64_t part = disk->budget.limit_bytes / 16;
     return (disk->phase == WRITING &&
-            log_bytes(disk->files.log) >
-                9 * part + 5 * part * disk->buckets_written / STORE_BUCKETS &&
+            log_bytes(disk->files.log) > space_earned_bytes(&disk->budget, disk->buckets_written) &&
             now_ns() < disk->paced_until_ns) ||
            is_log_full(store, bytes);
 }
 
-bool disk_write(struct store *store, uint64_t hash, const struct record *record) {
+/* Sets *entry, which is as in apply, to NULL if it takes it over. */
+static bool write_record(struct store *store, uint64_t hash, const struct record *record,
+                         struct entry **entry) {
     struct disk *disk = store->disk;
     const size_t size = record_size(record);
     const uint64_t rollbacks = store->rollbacks;
-    struct damage damage = {0};
     while (is_log_full(store, size)) {
         disk_finish_sync(store, true);
         await_checkpoint(store);
     }
     const bool has_key = !record_is_control(record, IDENTITY);
-    const struct record *old = has_key ? find(store, hash, record_key(record), &damage) : NULL;
+    struct damage damage = {0};
+    /* A large value is verified by the checkpoint that overwrites it, or below if it stays. */
+    const struct record *old =
+        has_key ? find(store, hash, record_key(record), false, &damage) : NULL;
     if (has_key && !(pass_on(store, &damage) && disk_is_intact(store))) {
         return false;
     }
     if (record->time != 0 && old != NULL && !record_is_newer(record, old)) {
-        return store->rollbacks == rollbacks;
+        return (!record_is_large(old) || store_find(store, hash, record_key(record)) != NULL) &&
+               store->rollbacks == rollbacks;
     }
     /* While a checkpoint fails, the store must not grow, but reads and deletions have to work. */
     const bool grows = record->value_size != NO_VALUE && (old == NULL || size > record_size(old));
@@ -478,11 +481,26 @@ bool disk_write(struct store *store, uint64_t hash, const struct record *record)
         (disk->retry_ns != 0 && record->time != 0 && (grows || !has_space(disk, size)))) {
         return false;
     }
-    log_add(disk->files.log, record);
-    apply(store, hash, old, record);
+    if (old != NULL && record_is_large(old)) {
+        log_retire(disk->files.log, table_take(disk->active, hash, record_key(record)));
+    }
+    (*entry != NULL ? log_refer : log_add)(disk->files.log, record);
+    apply(store, hash, old, record, *entry);
+    *entry = NULL;
     store->is_dirty = true;
     store->changed_in[hash % STORE_STRIPES] = store->open_batch;
     return true;
+}
+
+bool disk_write(struct store *store, uint64_t hash, const struct record *record) {
+    return write_record(store, hash, record, &(struct entry *){NULL});
+}
+
+bool disk_adopt(struct store *store, struct entry *entry) {
+    const struct record *record = entry_record(entry);
+    const bool is_ok = record->time != 0 && write_record(store, entry->hash, record, &entry);
+    free(entry);
+    return is_ok;
 }
 
 static bool write_control(struct store *store, enum control control, uint64_t hash,
@@ -535,41 +553,21 @@ static void create(struct store *store, int directory_fd) {
     files_check(checkpoint_all(store, *seed) ? 0 : disk->logged_error);
 }
 
-/* Under the other hash, no stored key would be found. */
-static void check_hash(const struct store *store, const char *directory) {
-    const bool uses_slots = store->state.identity.uses_slots;
-    if (uses_slots != (store->slot_hash != NULL)) {
-        fprintf(stderr,
-                "kv: cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
-                "where keys are placed. %s it again. If this member has never served because "
-                "the others differ, move its data aside instead\n",
-                directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
-        _exit(1);
-    }
-}
-
 static void recover(struct store *store) {
     struct disk *disk = store->disk;
     disk->base = store->state;
-    check_log(log_recover(disk->files.log, store->state.log_seed, apply_again, store));
+    files_check_log(log_recover(disk->files.log, store->state.log_seed, apply_again, store));
     if (log_seed(disk->files.log) != store->state.log_seed) { /* a checkpoint was interrupted */
         freeze(store);
         begin_checkpoint(disk, log_seed(disk->files.log));
-        check_log(log_replay(disk->files.log, apply_again, store));
+        files_check_log(log_replay(disk->files.log, apply_again, store));
     }
 }
 
 int disk_open(struct store *store, const char *directory, size_t map_bytes) {
     struct disk *disk = store->disk = allocate(sizeof(*disk));
     char path[HENGE_PATH_BYTES + 16];
-    /* The lock on the directory lasts until the process exits, and replaces LMDB's lock file. */
-    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        fprintf(stderr, "kv: cannot use the data directory %s: %s\n", directory,
-                errno == EWOULDBLOCK ? "another process is using it" : strerror(errno));
-        _exit(1);
-    }
-    files_open(directory);
+    const int fd = files_open(directory);
     disk->files = (struct files){.directory_fd = fd, .map_bytes = map_bytes};
     disk->active = &store->tables[0];
     disk->spare = &store->tables[1];
@@ -583,7 +581,7 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
     if (store->state.log_seed == 0) {
         create(store, fd);
     }
-    check_hash(store, directory);
+    files_check_hash(store);
     recover(store);
     const int error = tree_migrate(disk->files.tree, store, &disk->budget);
     if (error != 0) {

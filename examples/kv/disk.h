@@ -46,6 +46,10 @@ typedef void (*log_visitor)(void *context, const struct record *record);
 struct log *log_open(const char *path, int wake_fd);     /* NULL: see errno */
 bool log_has_space(const struct log *log, size_t bytes); /* for a record of this size */
 void log_add(struct log *log, const struct record *record);
+/* Like log_add, but the log's thread copies the record, so it must stay valid until it is synced.
+ * If its memtable drops it earlier, pass the entry to log_retire. */
+void log_refer(struct log *log, const struct record *record);
+void log_retire(struct log *log, struct entry *entry); /* frees it after the open batch */
 size_t log_bytes(const struct log *log);  /* of the current segment, including unsynced records */
 uint64_t log_seed(const struct log *log); /* identifies the current segment */
 uint64_t log_file_bytes(const struct log *log); /* that the file system has allocated */
@@ -66,10 +70,12 @@ int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context
 int log_replay(struct log *log, log_visitor visit, void *context);
 
 /* --- files.c: errors --- */
-void files_open(const char *directory); /* call it before the others */
+int files_open(const char *directory); /* locks it and returns its descriptor; call it first */
 /* These exit with an explanation. */
 _Noreturn void files_reject(const char *problem);
 void files_check(int error);
+void files_check_log(int error); /* of log_recover or log_replay */
+void files_check_hash(const struct store *store);
 void files_report(int error); /* explains a failed write, without exiting */
 bool files_are_full(int error);
 
@@ -86,8 +92,9 @@ struct tree_scan {
 };
 
 /* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. These
- * return NULL if there is no record, or if they set *damage or need tree_rebuild. */
-const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
+ * return NULL if there is no record, or if they set *damage or need tree_rebuild. Without
+ * needs_value, the value of a large record is not verified. */
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key, bool needs_value,
                                struct damage *damage);
 const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage);
 void tree_refresh(struct tree *tree);
@@ -133,6 +140,11 @@ struct files {
 void space_scan(struct files *files); /* finds the largest record of the tree */
 void space_note(struct files *files, const struct record *record); /* call it for each new one */
 struct budget space_budget(const struct files *files);
+/* These take the progress of a checkpoint. They return the size of the segment at which writes wait
+ * for it, and the size of its next step. */
+uint64_t space_earned_bytes(const struct budget *budget, size_t buckets_written);
+size_t space_step_bytes(const struct files *files, const struct budget *budget,
+                        size_t buckets_written);
 /* Implements henge's measure_space. record_bytes includes the memtables. */
 void space_measure(struct files *files, uint64_t record_bytes, struct henge_space *space);
 #endif

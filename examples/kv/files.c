@@ -2,9 +2,11 @@
 #include "examples/kv/tree.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #define REJECTION                                                                                  \
@@ -49,13 +51,21 @@ static void on_fault(int signal_number) {
     raise(signal_number);
 }
 
-void files_open(const char *directory) {
+int files_open(const char *directory) {
     const struct sigaction action = {.sa_handler = on_fault, .sa_flags = SA_NODEFER};
+    /* The lock on the directory lasts until the process exits, and replaces LMDB's lock file. */
+    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        fprintf(stderr, "kv: cannot use the data directory %s: %s\n", directory,
+                errno == EWOULDBLOCK ? "another process is using it" : strerror(errno));
+        _exit(1);
+    }
     snprintf(data_directory, sizeof(data_directory), "%s", directory);
     for (struct fault *fault = faults; fault < faults + sizeof(faults) / sizeof(*faults); fault++) {
         snprintf(fault->text, sizeof(fault->text), REJECTION, directory, fault->problem);
         files_check(sigaction(fault->signal_number, &action, &fault->previous) == 0 ? 0 : errno);
     }
+    return fd;
 }
 
 void files_reject(const char *problem) {
@@ -73,6 +83,28 @@ void files_check(int error) {
         files_reject(DAMAGED);
     } else if (error != 0) {
         fprintf(stderr, "kv: cannot use the data in %s: %s\n", data_directory, mdb_strerror(error));
+        _exit(1);
+    }
+}
+
+void files_check_log(int error) {
+    if (error == EBADMSG) {
+        files_reject("kv.log is damaged, truncated or missing");
+    } else if (error == ESTALE) {
+        files_reject("kv.log and kv.lmdb do not belong together");
+    }
+    files_check(error);
+}
+
+/* Under the other hash, no stored key would be found. */
+void files_check_hash(const struct store *store) {
+    const bool uses_slots = store->state.identity.uses_slots;
+    if (uses_slots != (store->slot_hash != NULL)) {
+        fprintf(stderr,
+                "kv: cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
+                "where keys are placed. %s it again. If this member has never served because "
+                "the others differ, move its data aside instead\n",
+                data_directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
         _exit(1);
     }
 }

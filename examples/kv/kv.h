@@ -20,6 +20,7 @@
 /* --- store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
 enum { STORE_PREFETCHES = 8 };
+enum { LARGE_RECORD_BYTES = 256 * 1024 }; /* copying more would delay the event loop */
 #define NO_VALUE UINT32_MAX
 
 /* One version of a key, in both its stored and its wire format. The higher version wins, regardless
@@ -50,6 +51,9 @@ static inline const struct record *record_in_buffer(const struct buffer *buffer)
     return buffer_size(buffer) == 0 ? NULL : (const struct record *)buffer_bytes(buffer);
 }
 size_t record_size(const struct record *record);
+static inline bool record_is_large(const struct record *record) {
+    return record_size(record) >= LARGE_RECORD_BYTES;
+}
 bool record_is_newer(const struct record *record, const struct record *other);
 bool record_has_key(const struct record *record, struct slice key);
 /* Returns the record at the start of a received buffer, or NULL if it is truncated. */
@@ -90,6 +94,10 @@ static inline const struct record *entry_record(const struct entry *entry) {
     return (const struct record *)(entry + 1);
 }
 
+/* Takes the arguments of record_append. Returns NULL if there is no memory. Any thread. */
+struct entry *entry_create(uint64_t hash, uint64_t time, uint64_t writer, struct slice key,
+                           struct slice value);
+
 struct table {
     struct entry *buckets[STORE_BUCKETS]; /* indexed by hash >> STORE_SHIFT */
 };
@@ -122,6 +130,8 @@ typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct r
 
 /* Returns the key's record, or NULL. Valid until the store is modified or polled. */
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
+/* Like store_find, but the caller must not use the value, which may not be verified. */
+const struct record *store_find_key(struct store *store, uint64_t hash, struct slice key);
 uint64_t store_hash(const struct store *store, struct slice key);
 /* Announces a lookup, so that its cache misses overlap those of others. It first loads the hash's
  * bucket, and STORE_PREFETCHES calls later the bucket's first entry. */
@@ -159,6 +169,9 @@ static inline uint64_t store_last_batch(const struct store *store) { /* that has
 const struct record *table_find(struct table *table, uint64_t hash, struct slice key);
 /* Replaces the key's record, whatever its version. Returns false if there is no memory. */
 bool table_put(struct table *table, uint64_t hash, const struct record *record);
+void table_link(struct table *table, struct entry *entry); /* the same, but it takes the entry */
+/* Unlinks the key's entry, if any, and leaves it to the caller to free it. */
+struct entry *table_take(struct table *table, uint64_t hash, struct slice key);
 void table_remove(struct table *table, uint64_t hash, struct slice key);
 void table_clear(struct table *table);
 /* These return the first entry at or after a hash, and the next one, within one bucket. */
@@ -173,13 +186,17 @@ bool table_scan(struct table *table, struct table *older, uint64_t first, uint64
 int disk_open(struct store *store, const char *directory, size_t map_bytes);
 void disk_close(struct store *store); /* leaves files that every version of kv can open */
 struct table *disk_memtable(const struct disk *disk); /* the one that takes the writes */
-const struct record *disk_find(struct store *store, uint64_t hash, struct slice key);
+int disk_wake_fd(const struct disk *disk);            /* as returned by disk_open */
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key,
+                               bool needs_value);
 bool disk_scan(struct store *store, uint64_t first, uint64_t last, bool needs_values,
                store_visitor visit, void *context);
 bool disk_is_intact(struct store *store);
 bool disk_discard(struct store *store, uint64_t first, uint64_t last); /* the damage in a range */
 void disk_measure(const struct store *store, struct henge_space *space);
 bool disk_write(struct store *store, uint64_t hash, const struct record *record);
+/* Like disk_write, but takes over a large entry instead of copying its record. */
+bool disk_adopt(struct store *store, struct entry *entry);
 bool disk_remove(struct store *store, uint64_t hash, struct slice key);
 bool disk_save(struct store *store, const struct store_identity *identity);
 bool disk_must_wait(struct store *store, size_t bytes);
@@ -196,18 +213,22 @@ struct storage {
     uint64_t rollbacks;              /* store->rollbacks as far as henge knows */
     bool has_unsynced;               /* henge has written since its last sync began */
     struct storage_write {
-        struct henge_storage_call *call; /* a merge or a removal that awaits space, or NULL */
+        struct henge_storage_call *call; /* in flight, or NULL */
         const struct henge_record *next, *end;
-        uint64_t rollbacks; /* store->rollbacks when it began */
+        const struct henge_storage_state *state; /* to save, or NULL */
+        uint64_t rollbacks;                      /* store->rollbacks when it began */
         bool removes;
+        uint64_t paused_ns; /* when its last slice of time ended, or 0 if it awaits an event */
+        struct entry *copy; /* of `next`, from the copier */
     } write;
-    struct damage damage; /* that the current call has found */
+    struct worker *copier; /* NULL in memory */
+    struct damage damage;  /* that the current call has found */
     struct buffer scratch;
 };
 
 struct henge_storage storage_open(struct storage *storage, struct store *store);
 void storage_poll(struct storage *storage); /* continues the write, and completes the sync */
-bool storage_is_due(const struct storage *storage); /* the sync has ended, but is not completed */
+bool storage_is_due(const struct storage *storage); /* storage_poll has work to do now */
 
 /* --- messages.c: gossip mode's requests between processes, and its group commit --- */
 struct cluster;

@@ -13,8 +13,9 @@
  * begins. It is therefore exact after a crash of the process, and may lag within its segment after
  * one of the machine. It is never ahead.
  *
- * A sync is fastest if it bypasses the page cache and allocates no blocks. So small batches are
- * written with O_DIRECT where possible, into space that has been filled with zeros in advance.
+ * A sync is fastest if it bypasses the page cache and allocates no blocks. So batches are written
+ * with O_DIRECT where possible, small ones into space that has been filled with zeros in advance.
+ * The thread also assembles the batch and computes its checksum, which spares the event loop.
  *
  * The checksum of a batch with control records is inverted, so that the versions of kv that predate
  * them reject the log instead of misreading it. */
@@ -35,7 +36,9 @@ enum {
     BASIC_LOG_BYTES = 64 * 1024 * 1024 /* as far as the first versions of kv read */
 };
 
-enum { BLOCK_BYTES = 4096, DIRECT_BYTES = 1024 * 1024 }; /* the alignment and limit of O_DIRECT */
+enum { BLOCK_BYTES = 4096, DIRECT_BYTES = 1024 * 1024 }; /* O_DIRECT's alignment, and its buffer */
+
+enum { PREPARED_BYTES = 256 * 1024 }; /* zeroed at a time, for which a sync has to wait */
 
 struct header {
     uint64_t checksum; /* of the other fields */
@@ -54,18 +57,34 @@ struct position {
     size_t start, end;
 };
 
+/* A record that is still in a memtable, and belongs at this offset of the copied ones. */
+struct reference {
+    size_t offset;
+    const struct record *record;
+};
+
+/* The contents of a batch that has not been written yet. */
+struct draft {
+    struct buffer records, references;
+    size_t bytes;          /* of all its records */
+    struct entry *retired; /* a list of those to which it, or an earlier batch, may refer */
+    bool has_controls;
+};
+
 struct log {
     int fd, unsynced_fd;
     char path[HENGE_PATH_BYTES + 16];
     struct position synced;
-    size_t limit;       /* what lies beyond it was not acknowledged; SIZE_MAX during recovery */
-    struct buffer open; /* the batch to which records are added */
-    bool has_controls, open_has_controls;
+    size_t limit;      /* what lies beyond it was not acknowledged; SIZE_MAX during recovery */
+    struct draft open; /* the batch to which records are added */
+    bool has_controls;
     struct worker worker;
     /* The worker reads these, and `synced`, during a sync. */
-    struct buffer syncing;
+    struct draft syncing;
     size_t kept_bytes;
-    struct position next; /* once the sync has succeeded; equal to `synced` without one */
+    /* Once the sync has succeeded; equal to `synced` without one. The worker sets the fields that
+     * depend on the checksum. */
+    struct position next;
     /* Only the worker uses these during a sync. */
     int direct_fd;      /* -1: the file system has no direct I/O */
     char *blocks;       /* DIRECT_BYTES, aligned */
@@ -110,20 +129,22 @@ struct log *log_open(const char *path, int wake_fd) {
     snprintf(log->path, sizeof(log->path), "%s", path);
     log->fd = open(path, O_RDWR | O_CREAT | O_DSYNC | O_CLOEXEC, 0600);
     log->unsynced_fd = open(path, O_WRONLY | O_CLOEXEC);
+    log->blocks = aligned_alloc(BLOCK_BYTES, DIRECT_BYTES);
     /* The previous process may have been killed before its last batch was synced. */
-    if (log->fd < 0 || log->unsynced_fd < 0 || fdatasync(log->fd) != 0 ||
+    if (log->blocks == NULL || log->fd < 0 || log->unsynced_fd < 0 || fdatasync(log->fd) != 0 ||
         (errno = worker_open(&log->worker, log, wake_fd)) != 0) {
+        free(log->blocks);
         free(log);
         return NULL;
     }
-    log->blocks = aligned_alloc(BLOCK_BYTES, DIRECT_BYTES);
-    log->direct_fd = log->blocks != NULL ? open(path, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC) : -1;
+    log->direct_fd = open(path, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC);
     return log;
 }
 
 /* --- Writing --- */
 size_t log_bytes(const struct log *log) {
-    return log->next.end - log->next.start + buffer_size(&log->open);
+    const size_t open_bytes = log->open.bytes > 0 ? sizeof(struct batch) + log->open.bytes : 0;
+    return log->next.end - log->next.start + open_bytes;
 }
 
 uint64_t log_seed(const struct log *log) {
@@ -140,16 +161,56 @@ bool log_has_space(const struct log *log, size_t bytes) {
     return log_bytes(log) + bytes + 2 * sizeof(struct batch) < LOG_AREA_BYTES;
 }
 
-static void open_batch(struct log *log) {
-    if (buffer_size(&log->open) == 0) {
-        buffer_append(&log->open, &(struct batch){0}, sizeof(struct batch));
+void log_add(struct log *log, const struct record *record) {
+    buffer_append(&log->open.records, record, record_size(record));
+    log->open.bytes += record_size(record);
+    log->open.has_controls |= record->time == 0;
+}
+
+void log_refer(struct log *log, const struct record *record) {
+    const struct reference reference = {buffer_size(&log->open.records), record};
+    buffer_append(&log->open.references, &reference, sizeof(reference));
+    log->open.bytes += record_size(record);
+}
+
+void log_retire(struct log *log, struct entry *entry) {
+    if (entry != NULL) {
+        entry->next = log->open.retired;
+        log->open.retired = entry;
     }
 }
 
-void log_add(struct log *log, const struct record *record) {
-    open_batch(log);
-    buffer_append(&log->open, record, record_size(record));
-    log->open_has_controls |= record->time == 0;
+static void clear_draft(struct draft *draft) {
+    while (draft->retired != NULL) {
+        struct entry *entry = draft->retired;
+        draft->retired = entry->next;
+        free(entry);
+    }
+    /* Unlike buffer_take, this keeps the memory for the next batch. */
+    draft->records.end = draft->references.end = draft->bytes = 0;
+    draft->has_controls = false;
+    if (draft->records.room > DIRECT_BYTES) {
+        buffer_free(&draft->records);
+    }
+}
+
+static char *copy_part(char *out, const struct buffer *records, size_t from, size_t to) {
+    return to > from ? mempcpy(out, buffer_bytes(records) + from, to - from) : out;
+}
+
+static void assemble(const struct draft *draft, uint64_t previous, struct batch *batch) {
+    const struct reference *references = (const void *)buffer_bytes(&draft->references);
+    char *out = (char *)(batch + 1);
+    size_t offset = 0;
+    for (size_t i = 0; i < buffer_size(&draft->references) / sizeof(*references); i++) {
+        out = copy_part(out, &draft->records, offset, references[i].offset);
+        out = mempcpy(out, references[i].record, record_size(references[i].record));
+        offset = references[i].offset;
+    }
+    copy_part(out, &draft->records, offset, buffer_size(&draft->records));
+    batch->previous = previous;
+    batch->size = sizeof(*batch) + draft->bytes;
+    batch->checksum = draft->has_controls ? ~checksum_of(batch) : checksum_of(batch);
 }
 
 static size_t smaller(size_t a, size_t b) {
@@ -163,7 +224,7 @@ static size_t round_up(size_t offset) {
 /* Allocates the blocks that follow a batch, if they will hold many more of its size. A failure
  * only makes those batches slower. */
 static void prepare_space(struct log *log, size_t batch_bytes) {
-    static _Alignas(BLOCK_BYTES) char zeros[DIRECT_BYTES];
+    static _Alignas(BLOCK_BYTES) char zeros[PREPARED_BYTES];
     const struct position *at = &log->synced;
     size_t *prepared = &log->prepared[at->start == SECOND_AREA];
     const size_t end = round_up(at->end + batch_bytes);
@@ -175,21 +236,22 @@ static void prepare_space(struct log *log, size_t batch_bytes) {
     }
 }
 
-/* Rewrites the last block of the previous batch, as the page cache would. EINVAL: not possible. */
-static int write_directly(struct log *log, const char *batch, size_t size) {
+/* Rewrites the last block of the previous batch, as the page cache would. `blocks` has space for
+ * that before the batch, and for padding after it. EINVAL: not possible. */
+static int write_directly(struct log *log, char *blocks, size_t size) {
     const size_t offset = log->synced.end, kept = offset % BLOCK_BYTES;
     const size_t used = kept + size, padded = round_up(used);
     const bool has_kept = kept == 0 || log->blocks_end == offset;
     log->blocks_end = 0;
-    if (log->direct_fd < 0 || padded > DIRECT_BYTES ||
+    if (log->direct_fd < 0 ||
         (!has_kept && pread(log->fd, log->blocks, kept, (off_t)(offset - kept)) != (ssize_t)kept)) {
         return EINVAL;
     }
-    memcpy(log->blocks + kept, batch, size);
-    memset(log->blocks + used, 0, padded - used);
-    const int error = write_at(log->direct_fd, log->blocks, padded, offset - kept);
+    memmove(blocks, log->blocks, kept);
+    memset(blocks + used, 0, padded - used);
+    const int error = write_at(log->direct_fd, blocks, padded, offset - kept);
     if (error == 0) {
-        memmove(log->blocks, log->blocks + used - used % BLOCK_BYTES, used % BLOCK_BYTES);
+        memmove(log->blocks, blocks + used - used % BLOCK_BYTES, used % BLOCK_BYTES);
         log->blocks_end = offset + size;
         prepare_space(log, size);
     }
@@ -210,32 +272,37 @@ static void release_space(struct log *log, size_t start, size_t used_end, size_t
 
 static int write_batch(void *context) {
     struct log *log = context;
-    const char *batch = buffer_bytes(&log->syncing);
-    const size_t size = buffer_size(&log->syncing);
+    const size_t size = sizeof(struct batch) + log->syncing.bytes;
+    const size_t kept = log->synced.end % BLOCK_BYTES, padded = round_up(kept + size);
     const bool seals = log->next.start != log->synced.start;
+    char *large = padded > DIRECT_BYTES ? aligned_alloc(BLOCK_BYTES, padded) : NULL;
+    char *blocks = padded > DIRECT_BYTES ? large : log->blocks;
+    if (blocks == NULL) {
+        return ENOMEM;
+    }
+    struct batch *batch = (struct batch *)(blocks + kept);
+    assemble(&log->syncing, log->synced.previous, batch);
+    log->next.previous = batch->checksum;
     if (seals) {
+        log->next.seed = log->next.previous = segment_after(&log->next).seed;
         release_space(log, log->synced.start, log->synced.end + size, log->kept_bytes);
         release_space(log, log->next.start, log->next.start, log->kept_bytes);
     }
-    int error = write_directly(log, batch, size);
+    int error = write_directly(log, blocks, size);
     if (error == EINVAL) {
         error = write_at(log->fd, batch, size, log->synced.end);
     }
+    free(large);
     return error != 0 ? error : write_header(seals ? log->fd : log->unsynced_fd, &log->next);
 }
 
 void log_sync(struct log *log, bool seals, size_t kept_bytes) {
-    const struct buffer empty = log->syncing;
-    open_batch(log);
-    struct batch *batch = (struct batch *)buffer_bytes(&log->open);
-    batch->previous = log->synced.previous;
-    batch->size = buffer_size(&log->open);
-    batch->checksum = log->open_has_controls ? ~checksum_of(batch) : checksum_of(batch);
-    log->next.previous = batch->checksum;
-    log->next.end += batch->size;
-    log->next = seals ? segment_after(&log->next) : log->next;
-    log->has_controls |= log->open_has_controls;
-    log->open_has_controls = false;
+    const struct draft empty = log->syncing;
+    log->next.end += sizeof(struct batch) + log->open.bytes;
+    if (seals) {
+        log->next.start = log->next.end = other_area(log->next.start);
+    }
+    log->has_controls |= log->open.has_controls;
     log->kept_bytes = kept_bytes;
     log->syncing = log->open;
     log->open = empty;
@@ -247,10 +314,7 @@ int log_finish(struct log *log, bool waits) {
     if (error != EINPROGRESS) {
         log->synced = log->next = error == 0 ? log->next : log->synced;
         log->limit = log->synced.end;
-        log->syncing.end = 0; /* unlike buffer_take, this keeps the memory for the next batch */
-        if (log->syncing.room > DIRECT_BYTES) {
-            buffer_free(&log->syncing);
-        }
+        clear_draft(&log->syncing);
     }
     return error;
 }
@@ -370,8 +434,7 @@ static int check_end(struct log *log, const struct header *header, size_t least)
 
 int log_replay(struct log *log, log_visitor visit, void *context) {
     struct header header;
-    buffer_take(&log->open, buffer_size(&log->open));
-    log->open_has_controls = false;
+    clear_draft(&log->open);
     int error = read_header(log, &header);
     error = error != 0 ? error : read_segment(log, &header, visit, context);
     return error != 0 ? error

@@ -16,6 +16,7 @@ enum {
     LIMIT_BYTES_MIN = 64 * 1024,
     LIMITS_PER_SPACE = 8, /* two areas of the log, and two memtables in half-empty pages */
     STEP_BYTES = 8 * 1024 * 1024,
+    SHORT_STEP_BYTES = 1024 * 1024,
     HEADROOM_SHARE = 40, /* of the capacity, for the pages that rewrites fragment */
     HEADROOM_BYTES_MAX = 256 * 1024 * 1024,
     RECORD_COPIES = 4,
@@ -54,6 +55,21 @@ struct budget space_budget(const struct files *files) {
                            .limit_bytes = limit,
                            .segment_bytes = smaller(limit / 2, SEGMENT_BYTES),
                            .step_bytes = smaller(limit / 2, STEP_BYTES)};
+}
+
+/* A segment has 9/16 of its limit from the start, and earns 5/16 as the checkpoint advances. */
+uint64_t space_earned_bytes(const struct budget *budget, size_t buckets_written) {
+    const uint64_t part = budget->limit_bytes / 16;
+    return 9 * part + 5 * part * buckets_written / STORE_BUCKETS;
+}
+
+/* A sync of the log queues behind the pages of a step. Long steps are more efficient, however, so
+ * the checkpoint takes them once writes come close to waiting for it. */
+size_t space_step_bytes(const struct files *files, const struct budget *budget,
+                        size_t buckets_written) {
+    const bool is_behind = log_bytes(files->log) + budget->limit_bytes / 8 >
+                           space_earned_bytes(budget, buckets_written);
+    return is_behind ? budget->step_bytes : smaller(budget->step_bytes, SHORT_STEP_BYTES);
 }
 
 void space_note(struct files *files, const struct record *record) {

@@ -1,12 +1,28 @@
 /* storage.c - presents the store to henge's replica layer, as a struct henge_storage.
  *
- * Reads complete immediately, and so do writes unless the log is full. A sync completes in
- * storage_poll, once its batch is durable. The store can roll back between calls, when a commit
- * fails; the next sync reports that. */
-#include "examples/kv/kv.h"
+ * Reads complete immediately, and so do small writes unless the log is full. Other writes continue
+ * in storage_poll, so that the event loop serves requests meanwhile: a thread copies each large
+ * record, and a long batch is applied in slices of time.
+ *
+ * A sync completes in storage_poll, once its batch is durable. The store can roll back between
+ * calls, when a commit fails; the next sync reports that. */
+#include "examples/kv/disk.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+enum { SLICE_NS = 250000 };
+/* A write reads the clock after 16 records, or after fewer if they are long. */
+enum { RECORD_COST_BYTES = 4096, CLOCK_BYTES = 16 * RECORD_COST_BYTES };
 
 static struct slice key_of(const struct henge_record *record) {
     return (struct slice){record->key != NULL ? record->key : "", record->key_bytes};
+}
+
+static struct slice value_of(const struct henge_record *record) {
+    return record->is_deleted
+               ? (struct slice){0}
+               : (struct slice){record->value != NULL ? record->value : "", record->value_bytes};
 }
 
 static struct henge_record header_of(uint64_t hash, const struct record *record) {
@@ -81,13 +97,17 @@ static void end_call(struct storage *storage, struct henge_storage_call *call, b
     henge_storage_done(call, status);
 }
 
-bool storage_is_due(const struct storage *storage) {
+static bool has_sync_ended(const struct storage *storage) {
     return storage->sync != NULL && (storage->rollbacks != storage->store->rollbacks ||
                                      storage->store->durable_batch >= storage->sync_batch);
 }
 
+bool storage_is_due(const struct storage *storage) {
+    return has_sync_ended(storage) || storage->write.paused_ns != 0;
+}
+
 static void end_sync(struct storage *storage) {
-    if (storage_is_due(storage)) {
+    if (has_sync_ended(storage)) {
         end_call(storage, storage->sync, storage->rollbacks == storage->store->rollbacks);
         storage->sync = NULL;
     }
@@ -98,14 +118,24 @@ static void write_end(struct storage *storage, struct henge_storage_call *call, 
     end_call(storage, call, is_ok);
 }
 
+/* On the copier. */
+static int copy_next(void *context) {
+    struct storage_write *write = context;
+    const struct henge_record *record = write->next;
+    write->copy = entry_create(record->hash, record->version.high, record->version.low,
+                               key_of(record), value_of(record));
+    return write->copy != NULL ? 0 : ENOMEM;
+}
+
 static bool merge_record(struct storage *storage, const struct henge_record *record) {
     struct buffer *scratch = &storage->scratch;
-    struct slice value = {0}; /* a tombstone */
-    if (!record->is_deleted) {
-        value.bytes = record->value != NULL ? record->value : "";
-        value.size = record->value_bytes;
+    struct entry *copy = storage->write.copy;
+    if (copy != NULL) {
+        storage->write.copy = NULL;
+        return disk_adopt(storage->store, copy);
     }
-    record_append(scratch, record->version.high, record->version.low, key_of(record), value);
+    record_append(scratch, record->version.high, record->version.low, key_of(record),
+                  value_of(record));
     const bool is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
     buffer_take(scratch, buffer_size(scratch));
     return is_ok;
@@ -113,60 +143,110 @@ static bool merge_record(struct storage *storage, const struct henge_record *rec
 
 static bool remove_record(struct storage *storage, const struct henge_record *record) {
     const struct record limit = {.time = record->version.high, .writer = record->version.low};
-    const struct record *found = store_find(storage->store, record->hash, key_of(record));
+    const struct record *found = store_find_key(storage->store, record->hash, key_of(record));
     return found == NULL ? !storage->damage.is_found
                          : record_is_newer(found, &limit) ||
                                store_remove(storage->store, record->hash, key_of(record));
 }
 
-/* Leaves the call in flight if the log is full. henge then applies backpressure. */
-static void continue_write(struct storage *storage) {
-    struct henge_storage_call *call = storage->write.call;
-    bool is_ok = begin_access(storage);
-    for (; is_ok && storage->write.next < storage->write.end; storage->write.next++) {
-        const struct henge_record *record = storage->write.next;
-        if (storage->write.end - record > 2 * (ptrdiff_t)STORE_PREFETCHES) {
-            store_prefetch(storage->store, record[2 * (size_t)STORE_PREFETCHES].hash);
-        }
-        if (store_must_wait(storage->store,
-                            sizeof(struct record) + record->key_bytes + record->value_bytes + 7)) {
-            end_access(storage, call);
-            return;
-        }
-        is_ok =
-            storage->write.removes ? remove_record(storage, record) : merge_record(storage, record);
-    }
-    storage->write.call = NULL;
-    is_ok |= end_access(storage, call);
-    write_end(storage, call, is_ok && storage->write.rollbacks == storage->store->rollbacks);
+static bool save_state(struct storage *storage, const struct henge_storage_state *state) {
+    struct store_identity identity = storage->store->state.identity;
+    identity.disk_id = state->disk_id; /* the files have no space for the other fields */
+    identity.refill_epoch = state->refill_epoch;
+    return store_save(storage->store, &identity);
 }
 
-static void write_records(struct storage *storage, struct henge_storage_call *call,
-                          const struct henge_record *records, size_t count, bool removes) {
+enum progress { WRITTEN, FAILED, UNFINISHED };
+
+/* While the log is full, the write stays unfinished, and henge applies backpressure. */
+static enum progress write_next(struct storage *storage) {
+    struct storage_write *write = &storage->write;
+    const struct henge_record *record = write->next;
+    const size_t bytes = record->key_bytes + (write->removes ? 0 : value_of(record).size);
+    if (write->end - record > 2 * (ptrdiff_t)STORE_PREFETCHES) {
+        store_prefetch(storage->store, record[2 * (size_t)STORE_PREFETCHES].hash);
+    }
+    if (store_must_wait(storage->store, sizeof(struct record) + bytes + 7)) {
+        return UNFINISHED;
+    }
+    if (bytes >= LARGE_RECORD_BYTES && !write->removes && storage->copier != NULL &&
+        write->copy == NULL) {
+        worker_start(storage->copier, copy_next);
+        return UNFINISHED;
+    }
+    write->next++;
+    return (write->removes ? remove_record : merge_record)(storage, record) ? WRITTEN : FAILED;
+}
+
+/* A slice is at least as long as the pause before it, so a busy event loop cannot starve it. */
+static enum progress write_slice(struct storage *storage, uint64_t paused_ns) {
+    struct storage_write *write = &storage->write;
+    const uint64_t start_ns = now_ns(), pause_ns = paused_ns != 0 ? start_ns - paused_ns : 0;
+    const uint64_t end_ns = start_ns + (pause_ns > SLICE_NS ? pause_ns : SLICE_NS);
+    enum progress progress = WRITTEN;
+    for (size_t cost = 0; progress == WRITTEN && write->next < write->end;) {
+        if (cost >= CLOCK_BYTES) {
+            const uint64_t now = now_ns();
+            if (now >= end_ns) {
+                write->paused_ns = now;
+                return UNFINISHED;
+            }
+            cost = 0;
+        }
+        cost += RECORD_COST_BYTES + write->next->key_bytes + write->next->value_bytes;
+        progress = write_next(storage);
+    }
+    return progress;
+}
+
+static void continue_write(struct storage *storage) {
+    struct storage_write *write = &storage->write;
+    struct henge_storage_call *call = write->call;
+    const uint64_t paused_ns = write->paused_ns;
+    const int error = storage->copier != NULL ? worker_finish(storage->copier, false) : 0;
+    if (error == EINPROGRESS) {
+        return;
+    }
+    files_check(error);
+    write->paused_ns = 0;
+    if (write->state != NULL) {
+        if (!store_must_wait(storage->store,
+                             sizeof(struct record) + sizeof(struct store_identity))) {
+            write->call = NULL;
+            write_end(storage, call, save_state(storage, write->state));
+        }
+        return;
+    }
+    const enum progress progress = begin_access(storage) ? write_slice(storage, paused_ns) : FAILED;
+    const bool is_ok = end_access(storage, call) || progress == WRITTEN;
+    if (progress != UNFINISHED) {
+        free(write->copy);
+        write->copy = NULL;
+        write->call = NULL;
+        write_end(storage, call, is_ok && write->rollbacks == storage->store->rollbacks);
+    }
+}
+
+static void start_write(struct storage *storage, struct storage_write write) {
     write_begin(storage);
-    storage->write =
-        (struct storage_write){call, records, records + count, storage->store->rollbacks, removes};
+    storage->write = write;
+    storage->write.rollbacks = storage->store->rollbacks;
     continue_write(storage);
 }
 
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    write_records(context, call, records, count, false);
+    start_write(context, (struct storage_write){call, records, .end = records + count});
 }
 
 static void erase(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    write_records(context, call, records, count, true);
+    start_write(context, (struct storage_write){call, records, records + count, .removes = true});
 }
 
 static void save(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
-    struct storage *storage = context;
-    struct store_identity identity = storage->store->state.identity;
-    identity.disk_id = state->disk_id; /* the files have no space for the other fields */
-    identity.refill_epoch = state->refill_epoch;
-    write_begin(storage);
-    write_end(storage, call, store_save(storage->store, &identity));
+    start_write(context, (struct storage_write){call, .state = state});
 }
 
 static void discard(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
@@ -175,12 +255,17 @@ static void discard(void *context, struct henge_storage_call *call, uint64_t fir
               storage->store->disk == NULL || disk_discard(storage->store, first, last));
 }
 
+static void continue_sync(struct storage *storage) {
+    store_commit_until(storage->store, storage->sync_batch);
+    end_sync(storage);
+}
+
 static void begin_sync(void *context, struct henge_storage_call *call) {
     struct storage *storage = context;
     storage->sync = call;
     storage->sync_batch = store_last_batch(storage->store);
     storage->has_unsynced = storage->write.call != NULL;
-    storage_poll(storage);
+    continue_sync(storage);
 }
 
 void storage_poll(struct storage *storage) {
@@ -188,13 +273,16 @@ void storage_poll(struct storage *storage) {
         continue_write(storage);
     }
     if (storage->sync != NULL) {
-        store_commit_until(storage->store, storage->sync_batch);
-        end_sync(storage);
+        continue_sync(storage);
     }
 }
 
 struct henge_storage storage_open(struct storage *storage, struct store *store) {
     *storage = (struct storage){.store = store};
+    if (store->disk != NULL) {
+        storage->copier = allocate(sizeof(*storage->copier));
+        files_check(worker_open(storage->copier, &storage->write, disk_wake_fd(store->disk)));
+    }
     /* kv always has one shard, so the store does not record that. */
     return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
                                   .context = storage,

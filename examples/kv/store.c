@@ -1,6 +1,7 @@
 /* store.c - the local copy of the data: records and their versions, in memory or on disk. */
 #include "examples/kv/kv.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 30) /* of all records, without a data directory */
@@ -26,23 +27,51 @@ const struct record *record_read(const void *bytes, size_t size) {
     return size < sizeof(*record) || size < record_size(record) ? NULL : record;
 }
 
-void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct slice key,
+static size_t size_of(struct slice key, struct slice value) {
+    return (sizeof(struct record) + key.size + (value.bytes == NULL ? 0 : value.size) + 7) &
+           ~(size_t)7;
+}
+
+static void encode(char *bytes, uint64_t time, uint64_t writer, struct slice key,
                    struct slice value) {
     const struct record record = {time, writer, (uint32_t)key.size,
                                   value.bytes == NULL ? NO_VALUE : (uint32_t)value.size};
-    const size_t size = record_size(&record);
-    char *bytes = buffer_reserve(out, size);
-    memset(bytes + size - 8, 0, 8); /* the padding */
+    memset(bytes + record_size(&record) - 8, 0, 8); /* the padding */
     memcpy(bytes, &record, sizeof(record));
     memcpy(bytes + sizeof(record), key.bytes, key.size);
     if (value.bytes != NULL) {
         memcpy(bytes + sizeof(record) + key.size, value.bytes, value.size);
     }
-    out->end += size;
+}
+
+void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct slice key,
+                   struct slice value) {
+    encode(buffer_reserve(out, size_of(key, value)), time, writer, key, value);
+    out->end += size_of(key, value);
+}
+
+struct entry *entry_create(uint64_t hash, uint64_t time, uint64_t writer, struct slice key,
+                           struct slice value) {
+    struct entry *entry = malloc(sizeof(*entry) + size_of(key, value));
+    if (entry != NULL) {
+        *entry = (struct entry){.hash = hash};
+        encode((char *)(entry + 1), time, writer, key, value);
+    }
+    return entry;
+}
+
+static const struct record *find(struct store *store, uint64_t hash, struct slice key,
+                                 bool needs_value) {
+    return store->disk != NULL ? disk_find(store, hash, key, needs_value)
+                               : table_find(store->tables, hash, key);
 }
 
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key) {
-    return store->disk != NULL ? disk_find(store, hash, key) : table_find(store->tables, hash, key);
+    return find(store, hash, key, true);
+}
+
+const struct record *store_find_key(struct store *store, uint64_t hash, struct slice key) {
+    return find(store, hash, key, false);
 }
 
 uint64_t store_hash(const struct store *store, struct slice key) {

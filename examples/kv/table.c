@@ -93,35 +93,52 @@ const struct record *table_find(struct table *table, uint64_t hash, struct slice
     return entry != NULL && entry->hash == hash ? entry_record(entry) : NULL;
 }
 
+/* `link` is the result of find. */
+static void link_entry(struct table *table, struct entry **link, struct entry *entry) {
+    const bool exists = *link != NULL && (*link)->hash == entry->hash;
+    if (exists) {
+        unlink_entry(link);
+    }
+    entry->next = *link;
+    *link = entry;
+    if (!exists) {
+        split_if_long(table, entry->hash);
+    }
+}
+
 bool table_put(struct table *table, uint64_t hash, const struct record *record) {
     const size_t size = record_size(record);
     struct entry **link = find(table, hash, record_key(record));
-    const bool exists = *link != NULL && (*link)->hash == hash;
-    if (!exists || record_size(entry_record(*link)) != size) {
-        struct entry *entry = malloc(sizeof(*entry) + size);
-        if (entry == NULL) {
+    struct entry *entry = *link;
+    if (entry == NULL || entry->hash != hash || record_size(entry_record(entry)) != size) {
+        if ((entry = malloc(sizeof(*entry) + size)) == NULL) {
             return false;
         }
-        if (exists) {
-            unlink_entry(link);
-        }
-        *entry = (struct entry){.next = *link, .hash = hash};
-        *link = entry;
+        entry->hash = hash;
+        link_entry(table, link, entry);
     }
-    memcpy(*link + 1, record, size);
-    if (!exists) {
-        split_if_long(table, hash);
-    }
+    memcpy(entry + 1, record, size);
     return true;
 }
 
-void table_remove(struct table *table, uint64_t hash, struct slice key) {
+void table_link(struct table *table, struct entry *entry) {
+    link_entry(table, find(table, entry->hash, record_key(entry_record(entry))), entry);
+}
+
+struct entry *table_take(struct table *table, uint64_t hash, struct slice key) {
     struct entry **link = find(table, hash, key);
-    if (*link != NULL && (*link)->hash == hash) {
-        unlink_entry(link);
-        while (prune(table, hash)) {
-        }
+    struct entry *entry = *link;
+    if (entry == NULL || entry->hash != hash) {
+        return NULL;
     }
+    *link = entry->next;
+    while (prune(table, hash)) {
+    }
+    return entry;
+}
+
+void table_remove(struct table *table, uint64_t hash, struct slice key) {
+    free(table_take(table, hash, key));
 }
 
 /* The depth of the recursion is at most STORE_SHIFT / BRANCH_BITS. */

@@ -54,8 +54,8 @@ static uint64_t checksum_of(const struct summary *summary) {
 }
 
 /* --- Reading --- */
-/* Finds a key, or without one, continues a scan. */
-static const struct record *read_guarded(struct tree *tree, uint64_t hash, const struct slice *key,
+/* Finds a key at scan->hash, or without one, continues the scan. */
+static const struct record *read_guarded(struct tree *tree, const struct slice *key,
                                          struct tree_scan *scan, struct damage *damage) {
     sigjmp_buf escape;
     if (sigsetjmp(escape, false) != 0) {
@@ -64,19 +64,21 @@ static const struct record *read_guarded(struct tree *tree, uint64_t hash, const
         return NULL;
     }
     files_escape = &escape;
-    const struct record *record = key != NULL ? chain_find(&tree->reader, hash, *key, damage)
-                                              : chain_step(&tree->reader, scan, damage);
+    const struct record *record =
+        key != NULL ? chain_find(&tree->reader, scan->hash, *key, scan->needs_values, damage)
+                    : chain_step(&tree->reader, scan, damage);
     files_escape = NULL;
     return record;
 }
 
-const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key, bool needs_value,
                                struct damage *damage) {
-    return read_guarded(tree, hash, &key, NULL, damage);
+    struct tree_scan at = {.hash = hash, .needs_values = needs_value};
+    return read_guarded(tree, &key, &at, damage);
 }
 
 const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage) {
-    return read_guarded(tree, 0, NULL, scan, damage);
+    return read_guarded(tree, NULL, scan, damage);
 }
 
 bool tree_is_broken(const struct tree *tree) {

@@ -85,7 +85,7 @@ enum { CHAIN_DAMAGED = MDB_KEYEXIST - 1 }; /* an error number that LMDB does not
 
 /* These return NULL if there is no such record, or if they set *damage. */
 const struct record *chain_find(struct chain *chain, uint64_t hash, struct slice key,
-                                struct damage *damage);
+                                bool needs_value, struct damage *damage);
 const struct record *chain_step(struct chain *chain, struct tree_scan *scan, struct damage *damage);
 
 /* Stores a record or executes a REMOVAL. Returns CHAIN_DAMAGED rather than overwrite damage. */

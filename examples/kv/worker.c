@@ -1,4 +1,4 @@
-/* worker.c - a thread that does blocking disk I/O for the event loop. */
+/* worker.c - a thread that does blocking disk I/O or long copies for the event loop. */
 #include "examples/kv/disk.h"
 
 #include <errno.h>

@@ -4,6 +4,7 @@
  * closes the store or crashes. The map is small, so a checkpoint is usually in progress. Writes to
  * the log fail at random, and LMDB's commits can be made to fail or to hang. */
 #include "examples/kv/kv.h"
+#include "services/replica/plumbing/call_handler.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -270,6 +271,94 @@ static void run_with_read_only_log(void) {
     check_range(0, 0);
 }
 
+/* --- Calls of henge --- */
+static struct storage storage;
+static struct henge_storage engine;
+static bool is_call_done;
+static enum henge_status call_status;
+
+static void on_done(void *opaque, enum henge_status status) {
+    (void)opaque;
+    is_call_done = true;
+    call_status = status;
+}
+
+static struct henge_storage_call *begin_call(void) {
+    static const struct call_handler handler = {.done = on_done}, *call = &handler;
+    is_call_done = false;
+    return (void *)&call;
+}
+
+static enum henge_status await_call(void) {
+    for (int i = 0; !is_call_done; i++) {
+        CHECK(i < 300000 && (storage_is_due(&storage) || usleep(1000) == 0));
+        store_poll(&store);
+        storage_poll(&storage);
+    }
+    return call_status;
+}
+
+/* The log refers to large records in the memtable, even if they are replaced before the sync. */
+enum { MIB = 1 << 20 };
+static const struct {
+    uint32_t key, bytes;
+    bool stays;
+} merged[] = {{0, 10, true},   {1, MIB, false}, {2, MIB, false}, {1, MIB, true},
+              {3, MIB, false}, {2, 20, true},   {4, 30, false},  {4, MIB + 1, true}};
+enum { MERGED = sizeof(merged) / sizeof(*merged), REMOVED = 4 }; /* the latter is an index */
+
+static void merge_large_records(uint64_t version) {
+    struct henge_record records[MERGED];
+    for (size_t i = 0; i < MIB + MERGED + version; i++) {
+        value[i] = (char)(i % 251);
+    }
+    for (size_t i = 0; i < MERGED; i++) {
+        records[i] = (struct henge_record){.hash = hash_of(merged[i].key),
+                                           .version = {version, i},
+                                           .key = &merged[i].key,
+                                           .key_bytes = sizeof(uint32_t),
+                                           .value = value + version + i,
+                                           .value_bytes = merged[i].bytes};
+    }
+    engine.merge(engine.context, begin_call(), records, MERGED);
+    CHECK(!is_call_done && await_call() == HENGE_OK); /* the event loop has not copied them */
+    engine.remove(engine.context, begin_call(), &records[REMOVED], 1);
+    CHECK(await_call() == HENGE_OK);
+}
+
+static void check_large_records(uint64_t version) {
+    for (size_t i = 0; i < MERGED; i++) {
+        const struct record *record =
+            store_find(&store, hash_of(merged[i].key), key_of(&merged[i].key));
+        const struct slice found = record_value(record);
+        CHECK((record == NULL) == (i == REMOVED));
+        CHECK(!merged[i].stays || found.size == merged[i].bytes);
+        for (size_t at = 0; merged[i].stays && at < found.size; at++) {
+            CHECK(found.bytes[at] == (char)((version + i + at) % 251));
+        }
+    }
+}
+
+static void run_with_large_records(void) {
+    disk_open(&store, directory, (size_t)1 << 30);
+    engine = storage_open(&storage, &store);
+    merge_large_records(1);
+    check_large_records(1);
+    engine.sync(engine.context, begin_call());
+    CHECK(await_call() == HENGE_OK);
+    merge_large_records(2);
+    check_large_records(2);
+    log_fails = true;
+    engine.sync(engine.context, begin_call());
+    CHECK(await_call() == HENGE_FULL);
+    check_large_records(1);
+}
+
+static void run_after_large_records(void) {
+    disk_open(&store, directory, (size_t)1 << 30);
+    check_large_records(1);
+}
+
 /* Writes continue during a checkpoint until the log is full, and then wait for it. */
 static void run_with_hanging_commits(void) {
     const uint32_t key = KEYS;
@@ -286,6 +375,23 @@ static void run_with_hanging_commits(void) {
     CHECK(store_find(&store, hash_of(key), key_of(&key))->time == version);
     CHECK(store_remove(&store, hash_of(key), key_of(&key)));
     change_and_commit(false);
+}
+
+/* The event loop must go on, whatever the kind of the write. */
+static void run_with_save_into_full_log(void) {
+    const struct henge_storage_state state = {.disk_id = 7};
+    disk_open(&store, directory, MAP_BYTES);
+    engine = storage_open(&storage, &store);
+    commit_hangs = true;
+    for (uint64_t version = 1; !store_must_wait(&store, 0); version += 7) {
+        CHECK(version < 1000);
+        CHECK(store_put(&store, hash_of(0), record_of(0, version, MAP_BYTES / 8)));
+        store_commit(&store, true);
+    }
+    engine.save(engine.context, begin_call(), &state);
+    CHECK(!is_call_done);
+    commit_hangs = false;
+    CHECK(await_call() == HENGE_OK && store.state.identity.disk_id == state.disk_id);
 }
 
 static void run_deletion(void) {
@@ -395,11 +501,14 @@ int main(int argc, char **argv) {
     run(run_with_cached_batch, first);
     run(run_with_hanging_commits, first);
     void (*const last[])(void) = {run_deletion, run_full_of_small_values, run_full_of_large_values,
-                                  run_with_short_write};
+                                  run_with_short_write, run_with_save_into_full_log};
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++) {
         run(last[i], first);
         CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0);
     }
+    run(run_with_large_records, first);
+    run(run_after_large_records, first);
+    CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0);
     CHECK(rmdir(directory) == 0);
     return 0;
 }
