@@ -19,11 +19,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { CACHE_MB = 256, MEMTABLE_MB = 64, OPEN_FILES = 1024 }; /* for all shards together */
+enum { OPEN_FILES = 1024 }; /* for all shards together */
 enum { SHARD_MB_MIN = 8, SHARD_FILES_MIN = 20 };
 /* A disk holds at least this many tables per shard, so that compactions need a tenth of it. */
 enum { TABLES_PER_DISK = 400, TABLE_BYTES_MIN = 64 << 10, TABLE_BYTES_MAX = 64 << 20 };
 enum { SMALL_DISK_LEVEL0_FILES = 16 };
+/* RocksDB's defaults: the WAL's buffer, and the most that a memtable allocates at a time. */
+enum { WAL_BUFFER_BYTES = 1 << 20, ARENA_BLOCK_BYTES = 1 << 20, ARENA_BLOCKS_MIN = 8 };
 
 /* --- Errors --- */
 #define FREE_SPACE "Free space on the disk or enlarge it; delete none of these files"
@@ -70,28 +72,31 @@ enum henge_status malformed(void) {
 }
 
 /* --- Options --- */
-static uint32_t share(uint32_t total, uint32_t shards, uint32_t least) {
+uint32_t database_share(uint32_t total, uint32_t shards, uint32_t least) {
     return total / shards > least ? total / shards : least;
 }
 
 /* The tables get at most a quarter of the process's descriptors. */
 uint32_t database_open_files_max(uint32_t shards) {
     const long quarter = sysconf(_SC_OPEN_MAX) / 4;
-    return share(quarter < OPEN_FILES ? (uint32_t)quarter : OPEN_FILES, shards, SHARD_FILES_MIN);
+    return database_share(quarter < OPEN_FILES ? (uint32_t)quarter : OPEN_FILES, shards,
+                          SHARD_FILES_MIN);
 }
 
 static void choose_sizes(struct database *database) {
     struct statvfs disk;
     uint64_t bytes = TABLE_BYTES_MAX;
     if (statvfs(database->directory, &disk) == 0 && disk.f_blocks > 0) {
-        bytes = (uint64_t)disk.f_blocks * disk.f_frsize / TABLES_PER_DISK / database->shards;
+        bytes = (uint64_t)disk.f_blocks * disk.f_frsize / TABLES_PER_DISK / database->sizing.shards;
     }
     if (bytes > TABLE_BYTES_MAX) {
         bytes = TABLE_BYTES_MAX;
     } else if (bytes < TABLE_BYTES_MIN) {
         bytes = TABLE_BYTES_MIN;
     }
-    const uint64_t memory = (uint64_t)share(MEMTABLE_MB, database->shards, SHARD_MB_MIN) << 20;
+    const uint64_t memory = (uint64_t)database_share(database->sizing.memtable_mb,
+                                                     database->sizing.shards, SHARD_MB_MIN)
+                            << 20;
     database->table_bytes = bytes;
     database->memtable_bytes = bytes < memory ? bytes : memory;
 }
@@ -110,6 +115,8 @@ static rocksdb_options_t *create_options(const struct database *database, char *
              /* A sync covers only the new WAL, so recovery must rewrite what it finds in the old
               * ones, which may be only in the page cache. */
              "avoid_flush_during_recovery=false;"
+             /* Otherwise the last read of an obsolete memtable also frees it. */
+             "avoid_unnecessary_blocking_io=true;"
              /* Each part of a sharded table cache would round its share of max_open_files up. */
              "table_cache_numshardbits=0;"
              /* Write back new tables gradually, so that a WAL sync does not queue behind one. */
@@ -118,10 +125,10 @@ static rocksdb_options_t *create_options(const struct database *database, char *
              "target_file_size_base=%" PRIu64 "; max_bytes_for_level_base=%" PRIu64 ";"
              "max_compaction_bytes=%" PRIu64 "; max_manifest_file_size=%" PRIu64 ";"
              "block_based_table_factory={block_cache=%uM; filter_policy=bloomfilter:10:false}",
-             database->memtable_bytes, MEMTABLES, database_open_files_max(database->shards),
+             database->memtable_bytes, MEMTABLES, database_open_files_max(database->sizing.shards),
              database->table_bytes, 4 * database->table_bytes,
              COMPACTION_TABLES * database->table_bytes, 4 * database->table_bytes,
-             share(CACHE_MB, database->shards, SHARD_MB_MIN));
+             database_share(database->sizing.cache_mb, database->sizing.shards, SHARD_MB_MIN));
     rocksdb_options_t *defaults = rocksdb_options_create();
     rocksdb_options_t *options = rocksdb_options_create();
     /* A table with a blanked block (damage.c) has fewer entries than it declares. The versions of
@@ -133,7 +140,7 @@ static rocksdb_options_t *create_options(const struct database *database, char *
     rocksdb_get_options_from_string(defaults, text, options, error);
     rocksdb_options_destroy(defaults);
     /* All databases share the pool of compaction threads, which this enlarges. */
-    rocksdb_options_increase_parallelism(options, (int)database->shards + 1);
+    rocksdb_options_increase_parallelism(options, (int)database->sizing.shards + 1);
     /* A compaction of level 0 rewrites the whole base level, which swells if level 0 always has
      * priority. With this trigger it has less, and is still compacted once it is large enough. */
     if (database->table_bytes < TABLE_BYTES_MAX) {
@@ -141,7 +148,8 @@ static rocksdb_options_t *create_options(const struct database *database, char *
     }
     /* Each database gets one of those threads, so that the space for its compactions is bounded. */
     rocksdb_options_set_max_background_compactions(options, 1);
-    rocksdb_options_set_max_background_flushes(options, (int)share(database->shards + 1, 4, 1));
+    rocksdb_options_set_max_background_flushes(
+        options, (int)database_share(database->sizing.shards + 1, 4, 1));
     return options;
 }
 
@@ -167,6 +175,20 @@ enum henge_status database_sync(struct database *database) {
         (void)sync_file_range(database->synced_fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     }
     return status_of(error);
+}
+
+/* A write that overflows the WAL's buffer writes it out, and the first one after the memtable has
+ * filled up creates the next WAL. A memtable is full once its last block is allocated. */
+int64_t database_buffer_bytes(const struct database *database) {
+    const uint64_t part = database->memtable_bytes / ARENA_BLOCKS_MIN;
+    const uint64_t limit =
+        database->memtable_bytes - 2 * (part < ARENA_BLOCK_BYTES ? part : ARENA_BLOCK_BYTES);
+    uint64_t used = 0;
+    if (rocksdb_property_int(database->db, "rocksdb.cur-size-active-mem-table", &used) != 0 ||
+        used >= limit) {
+        return 0;
+    }
+    return limit - used < WAL_BUFFER_BYTES ? (int64_t)(limit - used) : WAL_BUFFER_BYTES;
 }
 
 static bool has_synced_writes(const struct database *database, rocksdb_t *db) {
@@ -261,10 +283,10 @@ static bool open_synced(struct database *database) {
     return database->synced_fd >= 0;
 }
 
-bool database_open(struct database *database, const char *directory, uint32_t shards) {
+bool database_open(struct database *database, const char *directory, struct sizing sizing) {
     *database = (struct database){.lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP,
                                   .directory = allocate(strlen(directory) + 1),
-                                  .shards = shards};
+                                  .sizing = sizing};
     memcpy(database->directory, directory, strlen(directory) + 1);
     if (!open_synced(database)) {
         return false;
@@ -290,13 +312,21 @@ void database_close(struct database *database) {
 }
 
 /* --- Reopening --- */
-bool database_acquire(struct database *database) {
-    pthread_rwlock_rdlock(&database->lock);
+static bool keep_if_open(struct database *database) {
     if (database->db == NULL) {
         database_release(database);
         return false;
     }
     return true;
+}
+
+bool database_acquire(struct database *database) {
+    pthread_rwlock_rdlock(&database->lock);
+    return keep_if_open(database);
+}
+
+bool database_try_acquire(struct database *database) {
+    return pthread_rwlock_tryrdlock(&database->lock) == 0 && keep_if_open(database);
 }
 
 void database_release(struct database *database) {

@@ -14,6 +14,17 @@
 /* A compaction merges one table with about ten of the next level. */
 enum { COMPACTION_TABLES = 12, MEMTABLES = 3 };
 
+/* The memory of a process, which is divided among its shards. */
+enum { CACHE_MB = 256, MEMTABLE_MB = 64 }; /* the defaults */
+
+struct sizing {
+    uint32_t shards;
+    uint32_t cache_mb;
+    uint32_t memtable_mb; /* of each of the MEMTABLES */
+};
+
+#define DEFAULT_SIZING ((struct sizing){1, CACHE_MB, MEMTABLE_MB})
+
 struct database {
     rocksdb_t *db;         /* may be NULL if is_read_only */
     bool is_read_only;     /* the last reopen has failed */
@@ -21,7 +32,7 @@ struct database {
     pthread_rwlock_t lock;
     atomic_bool is_contended; /* a manual compaction is cancelled, so that it releases the lock */
     char *directory;
-    uint32_t shards;
+    struct sizing sizing;
     uint64_t memtable_bytes, table_bytes; /* smaller on a small disk */
     int synced_fd;
 };
@@ -34,16 +45,20 @@ enum henge_status status_of(char *error);
 enum henge_status malformed(void);
 
 /* Call database_close even if this fails. */
-bool database_open(struct database *database, const char *directory, uint32_t shards);
+bool database_open(struct database *database, const char *directory, struct sizing sizing);
 void database_close(struct database *database);
 uint32_t database_open_files_max(uint32_t shards);
+uint32_t database_share(uint32_t total, uint32_t shards, uint32_t least); /* of one shard */
 
 /* Takes the lock for reading. Returns false, without the lock, if there is no database. */
 bool database_acquire(struct database *database);
+bool database_try_acquire(struct database *database); /* also false if it would have to wait */
 void database_release(struct database *database);
 
 /* Only the sync thread may call the following. */
 enum henge_status database_sync(struct database *database);
+/* Returns how much can be written after a sync before RocksDB does I/O on the writing thread. */
+int64_t database_buffer_bytes(const struct database *database);
 /* Rewrites all that it recovers from the WAL, so later syncs are reliable even if one has failed.
  * Compactions stay paused until database_resume. */
 enum henge_status database_reopen(struct database *database);

@@ -44,6 +44,16 @@ static inline struct prefix prefix_of(char space, uint64_t hash) {
     return prefix;
 }
 
+/* Returns PREFIX_BYTES + record->key_bytes bytes, which the caller frees. */
+static inline char *key_create(char space, const struct henge_record *record) {
+    char *key = allocate(PREFIX_BYTES + record->key_bytes);
+    memcpy(key, prefix_of(space, record->hash).bytes, PREFIX_BYTES);
+    if (record->key_bytes > 0) {
+        memcpy(key + PREFIX_BYTES, record->key, record->key_bytes);
+    }
+    return key;
+}
+
 /* The exclusive upper bound of the keys of this hash. */
 static inline struct slice prefix_after(char space, uint64_t hash, struct prefix *buffer) {
     *buffer = prefix_of((char)(hash < UINT64_MAX ? space : space + 1), hash + 1);

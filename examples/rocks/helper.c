@@ -1,46 +1,75 @@
 #include "examples/rocks/helper.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <unistd.h>
+#include "examples/frontend/frontend.h"
 
-static void complete(const struct job *job, enum henge_status status) {
-    if (job->call != NULL) {
-        henge_storage_done(job->call, status);
+#include <stdlib.h>
+
+void complete_call(struct henge_storage_call *call, enum henge_status status) {
+    if (call != NULL && status != HANDED_OVER) {
+        henge_storage_done(call, status);
     }
 }
 
-static void *run_jobs(void *context) {
-    const struct helper *helper = context;
-    struct job job;
-    while (TEMP_FAILURE_RETRY(read(helper->pipe[0], &job, sizeof(job))) == sizeof(job)) {
-        complete(&job, job.run(&job));
+/* Returns NULL once the helper has stopped. */
+static struct job *take_job(struct helper *helper) {
+    pthread_mutex_lock(&helper->lock);
+    while (helper->first == NULL && !helper->is_stopping) {
+        pthread_cond_wait(&helper->has_work, &helper->lock);
+    }
+    struct job *job = helper->first;
+    helper->first = job != NULL ? job->next : NULL;
+    const bool has_more = helper->first != NULL;
+    pthread_mutex_unlock(&helper->lock);
+    if (has_more) {
+        pthread_cond_signal(&helper->has_work);
+    }
+    return job;
+}
+
+static void *run_jobs(void *helper) {
+    for (struct job *job; (job = take_job(helper)) != NULL; free(job)) {
+        complete_call(job->call, job->run(job));
     }
     return NULL;
 }
 
-bool helper_start(struct helper *helper, const char *name) {
-    if (pipe2(helper->pipe, O_CLOEXEC) != 0) {
-        return false;
+bool helper_start(struct helper *helper, const char *name, uint32_t threads) {
+    *helper =
+        (struct helper){.lock = PTHREAD_MUTEX_INITIALIZER, .has_work = PTHREAD_COND_INITIALIZER};
+    for (; helper->count < threads; helper->count++) {
+        if (pthread_create(&helper->threads[helper->count], NULL, run_jobs, helper) != 0) {
+            return false;
+        }
+        (void)pthread_setname_np(helper->threads[helper->count], name);
     }
-    if (pthread_create(&helper->thread, NULL, run_jobs, helper) != 0) {
-        close(helper->pipe[0]);
-        close(helper->pipe[1]);
-        return false;
-    }
-    (void)pthread_setname_np(helper->thread, name);
     return true;
 }
 
-/* A job is smaller than PIPE_BUF, so it is written and read as a whole. */
-void helper_submit(struct helper *helper, struct job job) {
-    if (TEMP_FAILURE_RETRY(write(helper->pipe[1], &job, sizeof(job))) != sizeof(job)) {
-        complete(&job, HENGE_SYSTEM);
+/* Wakes one thread, which wakes the next, so that a burst costs the caller only one wakeup. */
+enum henge_status helper_submit(struct helper *helper, struct job job) {
+    struct job *queued = allocate(sizeof(*queued));
+    *queued = job;
+    queued->next = NULL;
+    pthread_mutex_lock(&helper->lock);
+    const bool was_empty = helper->first == NULL;
+    *(was_empty ? &helper->first : &helper->last->next) = queued;
+    helper->last = queued;
+    pthread_mutex_unlock(&helper->lock);
+    if (was_empty) {
+        pthread_cond_signal(&helper->has_work);
     }
+    return HANDED_OVER;
 }
 
 void helper_stop(struct helper *helper) {
-    close(helper->pipe[1]);
-    pthread_join(helper->thread, NULL);
-    close(helper->pipe[0]);
+    if (helper->count == 0) {
+        return;
+    }
+    pthread_mutex_lock(&helper->lock);
+    helper->is_stopping = true;
+    pthread_mutex_unlock(&helper->lock);
+    pthread_cond_broadcast(&helper->has_work);
+    for (uint32_t i = 0; i < helper->count; i++) {
+        pthread_join(helper->threads[i], NULL);
+    }
 }

@@ -4,6 +4,7 @@
  * KV_SHARDS is the number of worker threads. This file starts and stops the process. */
 #include "examples/rocks/rocks.h"
 
+#include "examples/frontend/allocator.h"
 #include "examples/rocks/storage.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ static bool configure(struct member *member, struct henge_config *config, char *
     member->timeout_ms = server_timeout_ms();
     member->sigterm_drains = server_sigterm_drains();
     server_cluster_port(&member->ports);
-    if (!server_configure(config, reason)) {
+    if (!pinning_configure(member, reason) || !server_configure(config, reason)) {
         return false;
     }
     if (config->data_dir[0] == '\0' || config->topology_store[0] == '\0') {
@@ -75,10 +76,14 @@ static bool create_workers(struct member *member, struct henge_config *config, c
 
 static bool open_storages(struct member *member, const struct henge_config *config, char *reason) {
     char path[sizeof(config->data_dir) + 32];
+    const struct sizing sizing = {
+        .shards = member->shards,
+        .cache_mb = (uint32_t)server_setting("KV_CACHE_MB", CACHE_MB, SETTING_MAX),
+        .memtable_mb = (uint32_t)server_setting("KV_MEMTABLE_MB", MEMTABLE_MB, SETTING_MAX)};
     (void)mkdir(config->data_dir, 0700); /* if this fails, storage_open explains why */
     for (uint32_t i = 0; i < member->shards; i++) {
         snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);
-        if (!storage_open(path, member->shards, &member->storages[i])) {
+        if (!storage_open(path, sizing, &member->storages[i])) {
             reason[0] = '\0'; /* it has printed the cause and the remedy */
             return false;
         }
@@ -132,6 +137,7 @@ static void *run_thread(void *worker) {
 
 static bool start_workers(struct member *member, char *reason) {
     bool is_ok = server_watch(member->workers[0]->epoll, member->signals, EPOLLIN);
+    member->workers[0]->thread = pthread_self();
     member->info.name = henge_node_name(member->node);
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
         struct worker *worker = member->workers[i];
@@ -168,6 +174,7 @@ int main(int argc, char **argv) {
                         "HENGE_TOPOLOGY_STORE=URL rocks PORT\n");
         return 2;
     }
+    allocator_tune();
     member.signals = server_take_over_signals();
     if (!configure(&member, &config, reason) || !create_workers(&member, &config, reason) ||
         !open_storages(&member, &config, reason) || !open_replica(&member, &config, reason) ||
@@ -178,6 +185,7 @@ int main(int argc, char **argv) {
         _exit(1);
     }
     admin_open(&member.admin, member.node, &config, member.replica);
+    pinning_apply(&member);
     server_announce_node(member.node);
     const enum henge_status status = worker_run(member.workers[0]);
     const bool has_failed = status != HENGE_OK && status != HENGE_STOPPED;

@@ -10,6 +10,7 @@
 #include "examples/frontend/server.h"
 
 #include <pthread.h>
+#include <sched.h>
 
 struct worker {
     struct member *member;
@@ -33,6 +34,8 @@ struct member {
     uint32_t timeout_ms; /* of a command */
     size_t clients_max;  /* of all workers together */
     struct ports ports;
+    cpu_set_t cpus; /* on which the process may run */
+    bool pins_workers;
     /* Only for worker 0: */
     int signals;
     struct server_admin admin;
@@ -51,6 +54,11 @@ struct engine engine_of(struct worker *worker);
 struct server_info engine_current_info(struct member *member); /* on worker 0 */
 /* Refreshes member->info, and returns when to call it again. On worker 0. */
 uint64_t engine_refresh_info(struct member *member, uint64_t now);
+
+/* --- pinning.c: the workers' CPUs --- */
+bool pinning_configure(struct member *member, char *reason); /* reads KV_PIN */
+/* Call it once all threads have started, because a new one inherits the CPUs of its creator. */
+void pinning_apply(const struct member *member);
 
 /* --- worker.c: the event loop --- */
 /* Runs until the replica stops, and returns the reason. Worker 0 returns HENGE_OK if the process

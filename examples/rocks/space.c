@@ -88,7 +88,7 @@ static enum henge_status run_reclaim(const struct job *job) {
 }
 
 static void reclaim_if_worthwhile(struct space *space, uint64_t record_bytes, uint64_t free_bytes) {
-    const uint64_t garbage_bytes = space->garbage_bytes, shards = space->database->shards;
+    const uint64_t garbage_bytes = space->garbage_bytes, shards = space->database->sizing.shards;
     const double gain = (double)garbage_bytes / (double)(garbage_bytes + record_bytes + 1);
     const uint64_t share = free_bytes / shards;
     if (!space->is_reclaiming && gain * (double)space->usage.stored_bytes * GAIN_PER_FREE >
@@ -139,10 +139,8 @@ static void measure(struct space *space, const struct database *database) {
 void space_measure(struct space *space, uint64_t record_bytes, uint64_t free_bytes,
                    struct usage *total) {
     struct database *database = space->database;
-    if (pthread_rwlock_tryrdlock(&database->lock) == 0) {
-        if (database->db != NULL) {
-            measure(space, database);
-        }
+    if (database_try_acquire(database)) {
+        measure(space, database);
         database_release(database);
     }
     total->stored_bytes += space->usage.stored_bytes;
@@ -172,7 +170,7 @@ bool space_allows_reopen(const struct database *database) {
 bool space_start(struct space *space, struct database *database, uint64_t record_bytes) {
     space->database = database;
     space->garbage_bytes = record_bytes / ASSUMED_GAIN_PER_STORED + 1;
-    return helper_start(&space->compactor, "rocks-compact");
+    return helper_start(&space->compactor, "rocks-compact", 1);
 }
 
 void space_stop(struct space *space) {

@@ -1,25 +1,41 @@
-/* storage.c - the storage callbacks, on RocksDB. format.h has the layout of the keys. */
+/* storage.c - the storage callbacks, on RocksDB. format.h has the layout of the keys.
+ *
+ * A write has two stages: it builds a batch, for which it looks up each key, and then writes it.
+ * The worker does each stage itself if that is quick and needs no I/O, which saves a small write
+ * two thread switches. Otherwise a reader builds the batch, and the sync thread writes it. */
 #include "examples/rocks/storage.h"
 
 #include "examples/rocks/damage.h"
+#include "examples/rocks/reads.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-enum { UNCACHED_FILES = 18 }; /* the helpers' pipes, and the tables of compactions and scans */
+enum { UNCACHED_FILES = 18 }; /* the tables of compactions, scans and readers */
 enum { EXTENTS_MAX = 1024 };  /* that one discard heals */
+/* A record takes at least as long as copying this much, and adds less to the WAL and memtable. */
+enum { RECORD_COST_BYTES = 1024 };
+
+struct storage;
+/* `key` is that of the index, and `old` its current header, or NULL. */
+typedef void record_writer(struct storage *storage, const struct henge_record *record, char *key,
+                           const struct header *old);
 
 struct storage {
     struct database database;
     struct space space;
-    rocksdb_readoptions_t *reads;
+    struct reads reads;
     rocksdb_writeoptions_t *writes, *writes_without_stall;
-    struct helper syncer, scanner;
+    struct helper syncer;
     atomic_bool is_syncing;
-    struct buffer key;
+    int64_t buffer_bytes; /* that can still be written without I/O; each sync renews it */
     /* The write in flight, and the totals and the state once it has succeeded. */
+    const struct henge_record *next, *end; /* the records that are not in the batch yet */
+    record_writer *apply;
+    int64_t cost_bytes;
     rocksdb_writebatch_wi_t *batch;
+    atomic_bool has_batch; /* which depends on the database's contents, so it must stay open */
     bool is_saving;
     struct storage_totals totals;
     struct henge_storage_state state;
@@ -41,157 +57,23 @@ static enum henge_status note_failure(struct storage *storage, enum henge_status
 }
 
 /* --- Reads --- */
-/* The result is valid until the next call. */
-static struct slice key_of(struct storage *storage, char space, const struct henge_record *record) {
-    struct buffer *key = &storage->key;
-    const struct prefix prefix = prefix_of(space, record->hash);
-    buffer_take(key, buffer_size(key));
-    buffer_append(key, prefix.bytes, PREFIX_BYTES);
-    buffer_append(key, record->key, record->key_bytes);
-    return (struct slice){buffer_bytes(key), buffer_size(key)};
-}
-
-/* Decodes an entry of the records or the index. Returns false if it is malformed. */
-static bool decode(struct slice key, struct slice entry, struct henge_record *record_out) {
-    struct header header;
-    if (key.size < PREFIX_BYTES || entry.size < sizeof(header)) {
-        return false;
-    }
-    memcpy(&header, entry.bytes, sizeof(header));
-    *record_out = (struct henge_record){.hash = hash_of(key),
-                                        .version = header.version,
-                                        .key = key.bytes + PREFIX_BYTES,
-                                        .key_bytes = key.size - PREFIX_BYTES,
-                                        .value = entry.bytes + sizeof(header),
-                                        .value_bytes = entry.size - sizeof(header),
-                                        .is_deleted = header.is_deleted != 0};
-    return true;
-}
-
-/* Returns true if an error, which may be NULL, is a corrupt block, and then logs and frees it. */
-static bool take_damage(char *error, uint64_t *table_out) {
-    struct block block;
-    if (!damage_parse(error, &block)) {
-        return false;
-    }
-    fprintf(stderr, "rocks: %s. Check the disk\n", error);
-    rocksdb_free(error);
-    *table_out = block.table;
-    return true;
-}
-
-static enum henge_status run_report(const struct job *job) {
-    struct storage *storage = job->context;
-    struct range range;
-    if (!database_acquire(&storage->database)) {
-        return HENGE_SYSTEM;
-    }
-    const enum henge_status status = damage_locate(storage->database.db, job->table, job->space,
-                                                   (struct range){job->first, job->last}, &range);
-    database_release(&storage->database);
-    if (status == HENGE_OK) { /* if the block is gone by now, a report gets the call repeated */
-        range = is_empty(range) ? (struct range){job->first, job->first} : range;
-        henge_storage_damaged(job->call, range.first, range.last);
-    }
-    return status;
-}
-
-/* Completes a call whose lookup has failed. Locating damage takes many reads. */
-static void fail_lookup(struct storage *storage, struct henge_storage_call *call, char space,
-                        uint64_t hash, char *error) {
-    struct job job = {run_report, storage, call, hash, hash, .space = space};
-    if (take_damage(error, &job.table)) {
-        helper_submit(&storage->scanner, job);
-    } else {
-        henge_storage_done(call, status_of(error));
-    }
-}
-
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *wanted) {
     struct storage *storage = context;
-    const struct slice key = key_of(storage, RECORD, wanted);
-    char *error = NULL;
-    if (!database_acquire(&storage->database)) {
-        henge_storage_done(call, HENGE_SYSTEM);
-        return;
-    }
-    rocksdb_pinnableslice_t *found =
-        rocksdb_get_pinned(storage->database.db, storage->reads, key.bytes, key.size, &error);
-    enum henge_status status = HENGE_OK;
-    if (found != NULL) {
-        struct slice entry;
-        struct henge_record record;
-        entry.bytes = rocksdb_pinnableslice_value(found, &entry.size);
-        if (decode(key, entry, &record)) {
-            henge_storage_yield(call, &record);
-        } else {
-            status = malformed();
-        }
-        rocksdb_pinnableslice_destroy(found);
-    }
-    database_release(&storage->database);
-    if (error != NULL) {
-        fail_lookup(storage, call, RECORD, wanted->hash, error);
-    } else {
-        henge_storage_done(call, status);
-    }
-}
-
-/* Advances job->first as it goes. */
-static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct job *job) {
-    for (; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
-        struct slice key, entry;
-        struct henge_record record;
-        key.bytes = rocksdb_iter_key(iterator, &key.size);
-        entry.bytes = rocksdb_iter_value(iterator, &entry.size);
-        if (!decode(key, entry, &record)) {
-            return malformed();
-        }
-        job->first = record.hash;
-        if (!henge_storage_yield(job->call, &record)) {
-            break;
-        }
-    }
-    return HENGE_OK;
-}
-
-static enum henge_status run_scan(const struct job *job) {
-    struct storage *storage = job->context;
-    struct job rest = *job;
-    struct prefix buffer;
-    const struct prefix first = prefix_of(INDEX, job->first);
-    const struct slice end = prefix_after(INDEX, job->last, &buffer);
-    if (!database_acquire(&storage->database)) {
-        return HENGE_SYSTEM;
-    }
-    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(options, false); /* keep the hot blocks in the cache */
-    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(storage->database.db, options);
-    rocksdb_iter_seek(iterator, first.bytes, PREFIX_BYTES);
-    const enum henge_status status = yield_all(iterator, &rest);
-    char *error = NULL;
-    rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */
-    rocksdb_iter_destroy(iterator);
-    rocksdb_readoptions_destroy(options);
-    database_release(&storage->database);
-    if (error == NULL) {
-        return status;
-    }
-    return take_damage(error, &rest.table) ? run_report(&rest) : status_of(error);
+    reads_get(&storage->reads, call, wanted);
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
     struct storage *storage = context;
-    helper_submit(&storage->scanner,
-                  (struct job){run_scan, storage, call, first, last, .space = INDEX});
+    reads_scan(&storage->reads, call, first, last);
 }
 
 /* Leaves `out` unchanged if the key is absent. */
 static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
     char *error = NULL;
     size_t size = 0;
-    char *found = rocksdb_get(storage->database.db, storage->reads, key, 1, &size, &error);
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    char *found = rocksdb_get(storage->database.db, options, key, 1, &size, &error);
+    rocksdb_readoptions_destroy(options);
     const enum henge_status status =
         found != NULL && size != out_bytes ? malformed() : status_of(error);
     if (found != NULL && status == HENGE_OK) {
@@ -219,6 +101,7 @@ static enum henge_status end_write(struct storage *storage, enum henge_status st
     }
     storage->totals = storage_totals(storage);
     rocksdb_writebatch_wi_clear(storage->batch);
+    storage->has_batch = false;
     return status;
 }
 
@@ -227,7 +110,7 @@ static enum henge_status end_write(struct storage *storage, enum henge_status st
 static enum henge_status run_recovery(const struct job *job) {
     struct storage *storage = job->context;
     const enum henge_status status = storage->failure;
-    if (status == HENGE_FULL && time(NULL) != storage->reopened_s &&
+    if (status == HENGE_FULL && !storage->has_batch && time(NULL) != storage->reopened_s &&
         space_allows_reopen(&storage->database)) {
         if (database_reopen(&storage->database) == HENGE_OK) {
             database_resume(&storage->database);
@@ -243,7 +126,7 @@ static enum henge_status run_recovery(const struct job *job) {
 }
 
 /* Returns false if the storage has failed, and then takes over the call. Otherwise the database
- * stays open until the write is submitted: that takes a failure, and then another call. */
+ * stays open until the next call at least, because a recovery takes a failure and then a call. */
 static bool begin_write(struct storage *storage, struct henge_storage_call *call) {
     if (storage->failure != HENGE_OK) {
         helper_submit(&storage->syncer,
@@ -264,6 +147,7 @@ static enum henge_status run_write(const struct job *job) {
     struct database *database = &storage->database;
     char *error = NULL;
     uint64_t table;
+    storage->buffer_bytes -= storage->cost_bytes;
     if (storage->failure != HENGE_OK) {
         return end_write(storage, storage->failure);
     }
@@ -298,9 +182,11 @@ static bool try_write(struct storage *storage) {
     char *error = NULL;
     struct block block;
     /* Pairs with the release in run_sync. */
-    if (atomic_load_explicit(&storage->is_syncing, memory_order_acquire)) {
+    if (atomic_load_explicit(&storage->is_syncing, memory_order_acquire) ||
+        storage->cost_bytes > storage->buffer_bytes) {
         return false;
     }
+    storage->buffer_bytes -= storage->cost_bytes;
     if (storage->failure == HENGE_OK) {
         rocksdb_write_writebatch_wi(storage->database.db, storage->writes_without_stall,
                                     storage->batch, &error);
@@ -314,32 +200,30 @@ static bool try_write(struct storage *storage) {
     return true;
 }
 
-/* Writes the batch, and completes the call. */
-static void commit(struct storage *storage, struct henge_storage_call *call, bool is_saving) {
+static enum henge_status commit(struct storage *storage, struct henge_storage_call *call,
+                                bool is_worker) {
     rocksdb_writebatch_wi_put(storage->batch, TOTALS_KEY, 1, (const char *)&storage->totals,
                               sizeof(storage->totals));
-    storage->is_saving = is_saving;
-    if (try_write(storage)) {
-        henge_storage_done(call, end_write(storage, storage->failure));
-    } else {
-        helper_submit(&storage->syncer,
-                      (struct job){.run = run_write, .context = storage, .call = call});
-    }
+    return is_worker && try_write(storage)
+               ? end_write(storage, storage->failure)
+               : helper_submit(&storage->syncer,
+                               (struct job){.run = run_write, .context = storage, .call = call});
 }
 
-static void put_record(struct storage *storage, const struct henge_record *record) {
+static void put_record(struct storage *storage, const struct henge_record *record, char *key) {
     const struct header header = {.version = record->version,
                                   .value_bytes =
                                       record->is_deleted ? 0 : (uint32_t)record->value_bytes,
                                   .is_deleted = record->is_deleted};
-    const char *const parts[] = {(const char *)&header, record->value};
+    const char *const parts[] = {(const char *)&header, record->value}, *const key_part = key;
     const size_t sizes[] = {sizeof(header), header.value_bytes};
-    struct slice key = key_of(storage, INDEX, record);
-    rocksdb_writebatch_wi_put(storage->batch, key.bytes, key.size, parts[0], sizes[0]);
-    key = key_of(storage, RECORD, record);
-    rocksdb_writebatch_wi_putv(storage->batch, 1, &key.bytes, &key.size, sizes[1] > 0 ? 2 : 1,
+    const size_t key_bytes = PREFIX_BYTES + record->key_bytes;
+    rocksdb_writebatch_wi_put(storage->batch, key, key_bytes, parts[0], sizes[0]);
+    key[0] = RECORD;
+    rocksdb_writebatch_wi_putv(storage->batch, 1, &key_part, &key_bytes, sizes[1] > 0 ? 2 : 1,
                                parts, sizes);
     count_record(&storage->totals, record->key_bytes, &header, 1);
+    reads_note_write(&storage->reads, record->hash, header.value_bytes);
 }
 
 static void retire(struct storage *storage, const struct henge_record *record,
@@ -348,8 +232,7 @@ static void retire(struct storage *storage, const struct henge_record *record,
     space_note_garbage(&storage->space, record->key_bytes + old->value_bytes);
 }
 
-/* `old` is the key's current header, or NULL. */
-static void merge_record(struct storage *storage, const struct henge_record *record,
+static void merge_record(struct storage *storage, const struct henge_record *record, char *key,
                          const struct header *old) {
     if (old != NULL && !henge_record_version_is_newer(record->version, old->version)) {
         return;
@@ -357,50 +240,83 @@ static void merge_record(struct storage *storage, const struct henge_record *rec
     if (old != NULL) {
         retire(storage, record, old);
     }
-    put_record(storage, record);
+    put_record(storage, record, key);
 }
 
-static void erase_record(struct storage *storage, const struct henge_record *record,
+static void erase_record(struct storage *storage, const struct henge_record *record, char *key,
                          const struct header *old) {
     if (old != NULL && !henge_record_version_is_newer(old->version, record->version)) {
-        struct slice key = key_of(storage, INDEX, record);
-        rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
-        key = key_of(storage, RECORD, record);
-        rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
+        rocksdb_writebatch_wi_delete(storage->batch, key, PREFIX_BYTES + record->key_bytes);
+        key[0] = RECORD;
+        rocksdb_writebatch_wi_delete(storage->batch, key, PREFIX_BYTES + record->key_bytes);
         retire(storage, record, old);
     }
 }
 
-/* Looks up each key in the index, as the batch will leave it. henge has one write in flight per
+static enum henge_status run_build(const struct job *job);
+
+static enum henge_status hand_to_reader(struct storage *storage, struct henge_storage_call *call) {
+    return helper_submit(&storage->reads.readers,
+                         (struct job){.run = run_build, .context = storage, .call = call});
+}
+
+/* Looks up the next key in the index, as the batch will leave it. henge has one write in flight per
  * storage, so nothing intervenes between a lookup and the write. */
+static enum henge_status add_next(struct storage *storage, struct henge_storage_call *call,
+                                  bool is_worker) {
+    const struct henge_record *record = storage->next;
+    struct reads *reads = &storage->reads;
+    char *key = key_create(INDEX, record), *error = NULL;
+    size_t size = 0;
+    enum henge_status status = HENGE_OK;
+    struct header *old = (struct header *)(void *)rocksdb_writebatch_wi_get_from_batch_and_db(
+        storage->batch, storage->database.db, is_worker ? reads->in_memory : reads->anywhere, key,
+        PREFIX_BYTES + record->key_bytes, &size, &error);
+    if (is_worker && take_miss(error, old != NULL, size)) {
+        status = hand_to_reader(storage, call);
+    } else if (error != NULL) {
+        (void)end_write(storage, HENGE_SYSTEM);
+        status = reads_fail(reads, call, INDEX, record->hash, error);
+    } else if (old != NULL && size != sizeof(*old)) {
+        status = end_write(storage, malformed());
+    } else {
+        storage->apply(storage, record, key, old);
+        storage->next++;
+    }
+    rocksdb_free(old);
+    free(key);
+    return status;
+}
+
+static enum henge_status build(struct storage *storage, struct henge_storage_call *call,
+                               bool is_worker) {
+    enum henge_status status = HENGE_OK;
+    while (status == HENGE_OK && storage->next != storage->end) {
+        status = add_next(storage, call, is_worker);
+    }
+    return status == HENGE_OK ? commit(storage, call, is_worker) : status;
+}
+
+static enum henge_status run_build(const struct job *job) {
+    return build(job->context, job->call, false);
+}
+
 static void write_records(struct storage *storage, struct henge_storage_call *call,
-                          const struct henge_record *records, size_t count,
-                          void (*apply)(struct storage *storage, const struct henge_record *record,
-                                        const struct header *old)) {
+                          const struct henge_record *records, size_t count, record_writer *apply) {
     if (!begin_write(storage, call)) {
         return;
     }
-    for (size_t i = 0; i < count; i++) {
-        const struct slice key = key_of(storage, INDEX, &records[i]);
-        char *error = NULL;
-        size_t size = 0;
-        struct header *old = (struct header *)(void *)rocksdb_writebatch_wi_get_from_batch_and_db(
-            storage->batch, storage->database.db, storage->reads, key.bytes, key.size, &size,
-            &error);
-        if (error != NULL) {
-            (void)end_write(storage, HENGE_SYSTEM);
-            fail_lookup(storage, call, INDEX, records[i].hash, error);
-            return;
-        }
-        if (old != NULL && size != sizeof(*old)) {
-            rocksdb_free(old);
-            henge_storage_done(call, end_write(storage, malformed()));
-            return;
-        }
-        apply(storage, &records[i], old);
-        rocksdb_free(old);
+    storage->has_batch = true;
+    storage->is_saving = false;
+    storage->apply = apply;
+    storage->next = storage->end = records;
+    storage->cost_bytes = RECORD_COST_BYTES; /* the totals */
+    for (size_t i = 0; i < count; i++, storage->end++) {
+        storage->cost_bytes +=
+            RECORD_COST_BYTES + (int64_t)(2 * records[i].key_bytes + records[i].value_bytes);
     }
-    commit(storage, call, false);
+    complete_call(call, storage->cost_bytes > WORKER_BYTES_MAX ? hand_to_reader(storage, call)
+                                                               : build(storage, call, true));
 }
 
 static void merge(void *context, struct henge_storage_call *call,
@@ -417,10 +333,12 @@ static void save(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     struct storage *storage = context;
     if (begin_write(storage, call)) {
+        storage->is_saving = true;
+        storage->cost_bytes = RECORD_COST_BYTES;
         storage->state = *state;
         rocksdb_writebatch_wi_put(storage->batch, STATE_KEY, 1, (const char *)state,
                                   sizeof(*state));
-        commit(storage, call, true);
+        complete_call(call, commit(storage, call, true));
     }
 }
 
@@ -429,6 +347,7 @@ static enum henge_status run_sync(const struct job *job) {
     const enum henge_status status = storage->failure != HENGE_OK
                                          ? run_recovery(job)
                                          : note_failure(storage, database_sync(&storage->database));
+    storage->buffer_bytes = status == HENGE_OK ? database_buffer_bytes(&storage->database) : 0;
     /* Pairs with the acquire in try_write. */
     atomic_store_explicit(&storage->is_syncing, false, memory_order_release);
     return status;
@@ -526,33 +445,30 @@ uint32_t storage_descriptors(uint32_t shards) {
     return database_open_files_max(shards) + UNCACHED_FILES;
 }
 
-static void release(struct storage *storage) {
+void storage_close(void *context) {
+    struct storage *storage = context;
+    reads_stop(&storage->reads); /* first, because a reader submits to the syncer */
+    helper_stop(&storage->syncer);
+    space_stop(&storage->space);
     database_close(&storage->database);
     rocksdb_writebatch_wi_destroy(storage->batch);
     rocksdb_writeoptions_destroy(storage->writes_without_stall);
     rocksdb_writeoptions_destroy(storage->writes);
-    rocksdb_readoptions_destroy(storage->reads);
-    buffer_free(&storage->key);
     free(storage);
 }
 
 static bool start_helpers(struct storage *storage) {
-    if (helper_start(&storage->syncer, "rocks-sync")) {
-        if (helper_start(&storage->scanner, "rocks-scan")) {
-            if (space_start(&storage->space, &storage->database, storage->totals.bytes)) {
-                return true;
-            }
-            helper_stop(&storage->scanner);
-        }
-        helper_stop(&storage->syncer);
+    if (reads_start(&storage->reads, &storage->database) &&
+        helper_start(&storage->syncer, "rocks-sync", 1) &&
+        space_start(&storage->space, &storage->database, storage->totals.bytes)) {
+        return true;
     }
-    fprintf(stderr, "rocks: cannot start a thread; check the limits on threads and open files\n");
+    fprintf(stderr, "rocks: cannot start a thread; check the limit on threads\n");
     return false;
 }
 
-bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out) {
+bool storage_open(const char *directory, struct sizing sizing, struct henge_storage *storage_out) {
     struct storage *storage = allocate(sizeof(*storage));
-    storage->reads = rocksdb_readoptions_create();
     storage->writes = rocksdb_writeoptions_create();
     storage->writes_without_stall = rocksdb_writeoptions_create();
     rocksdb_writeoptions_set_no_slowdown(storage->writes_without_stall, true);
@@ -566,22 +482,14 @@ bool storage_open(const char *directory, uint32_t shards, struct henge_storage *
                                           .save = save,
                                           .sync = begin_sync,
                                           .discard = discard};
-    if (!database_open(&storage->database, directory, shards) ||
+    if (!database_open(&storage->database, directory, sizing) ||
         !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||
         !load(storage, TOTALS_KEY, &storage->totals, sizeof(storage->totals)) ||
         !start_helpers(storage)) {
-        release(storage);
+        storage_close(storage);
         return false;
     }
     storage_out->state = storage->state;
     publish_totals(storage);
     return true;
-}
-
-void storage_close(void *context) {
-    struct storage *storage = context;
-    helper_stop(&storage->scanner);
-    helper_stop(&storage->syncer);
-    space_stop(&storage->space);
-    release(storage);
 }

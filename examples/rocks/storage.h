@@ -1,6 +1,6 @@
 /* storage.h - one shard's records in a RocksDB database, as a struct henge_storage.
  *
- * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on
+ * The shard's thread runs the callbacks. Those that would block, or copy much data, complete on
  * helper threads, which belong to this storage alone. */
 #ifndef EXAMPLES_ROCKS_STORAGE_H
 #define EXAMPLES_ROCKS_STORAGE_H
@@ -11,7 +11,7 @@
 /* Opens or creates the database, which gets 1/shards of the memory and descriptors. On failure,
  * prints the cause and the remedy, and returns false. The other functions take
  * storage_out->context. */
-bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out);
+bool storage_open(const char *directory, struct sizing sizing, struct henge_storage *storage_out);
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */
 uint32_t storage_descriptors(uint32_t shards);       /* how many each storage may need */

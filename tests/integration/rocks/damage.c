@@ -174,12 +174,12 @@ static void start(void) {
     random_state = seed;
     reports = 0;
     memset(was_reported, 0, sizeof(was_reported));
-    CHECK(storage_open(directory, 1, &storage));
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
 }
 
 static void reopen(void) { /* which writes a table */
     storage_close(storage.context);
-    CHECK(storage_open(directory, 1, &storage));
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
 }
 
 /* Returns the size of the file at this position among those that match. -1 is the last. */
@@ -238,7 +238,7 @@ static void heals_table(void) {
             zero(path, size * 15 / 100, 16384); /* across the end of the index */
         }
     }
-    CHECK(storage_open(directory, 1, &storage));
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
     if (seed % 12 == 0 || seed % 12 == 7) {
         compact_away(path);
     } else if (seed % 2 == 0) {
@@ -281,7 +281,7 @@ static void drops_torn_tail(void) {
     const size_t synced_bytes = write_log(path);
     const size_t sector = (synced_bytes / 512 + 1 + random_below(8)) * 512;
     zero(path, seed % 2 == 0 ? synced_bytes : sector, seed % 2 == 0 ? sector - synced_bytes : 512);
-    CHECK(storage_open(directory, 1, &storage) && check_contents() == KEYS);
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage) && check_contents() == KEYS);
     storage_close(storage.context);
 }
 
@@ -291,21 +291,21 @@ static void refuses_damaged_log(void) {
     const size_t synced_bytes = write_log(path), size = find_file("*.log", -1, path);
     shell("cp -r \"$SHARD\" \"$SHARD.good\"");
     zero(path, random_below(synced_bytes / 512 - 1) * (size_t)512 + 512, 512);
-    CHECK(!storage_open(directory, 1, &storage));
+    CHECK(!storage_open(directory, DEFAULT_SIZING, &storage));
     /* After a power failure, SYNCED may be out of date. */
     shell("cp \"$SHARD.good\"/*.log \"$SHARD\" && : >\"$SHARD/SYNCED\" && rm -r \"$SHARD.good\"");
     const size_t offsets[] = {random_below(synced_bytes), size / 32768 * 32768 + 5};
     for (size_t i = 0; i < 2; i++) { /* the second makes a length point past the end of the file */
         flip(path, offsets[i], 6);
-        CHECK(!storage_open(directory, 1, &storage));
+        CHECK(!storage_open(directory, DEFAULT_SIZING, &storage));
         flip(path, offsets[i], 6);
     }
     CHECK(truncate(path, (off_t)synced_bytes) == 0);
-    CHECK(storage_open(directory, 1, &storage) && check_contents() == KEYS);
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage) && check_contents() == KEYS);
     storage_close(storage.context);
     find_file("SYNCED", 0, path);
     flip(path, random_below(16), random_below(8));
-    CHECK(storage_open(directory, 1, &storage));
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
     storage_close(storage.context);
 }
 

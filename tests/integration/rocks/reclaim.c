@@ -60,7 +60,7 @@ static bool reclaims(void) {
 int main(void) {
     char directory[] = "/tmp/henge-rocks-XXXXXX", command[64];
     if (sem_init(&done, 0, 0) != 0 || mkdtemp(directory) == NULL ||
-        !storage_open(directory, 1, &storage)) {
+        !storage_open(directory, DEFAULT_SIZING, &storage)) {
         return 1;
     }
     write_keys(KEYS, 1);

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """run.py PROGRAM: what examples/rocks does with a wrong start, a full disk and a missing log."""
+import contextlib
 import glob
 import os
 import signal
@@ -39,11 +40,32 @@ def wrong_starts(cluster, member):
     refuses(member, "Address already in use")
     member.stop(signal.SIGINT)
     refuses(member, "KV_SHARDS must be", KV_SHARDS="129")
+    for name in ("KV_CACHE_MB", "KV_MEMTABLE_MB", "KV_PIN"):
+        refuses(member, f"{name} must be", **{name: "0"})
     refuses(member, "HENGE_DATA_DIR", HENGE_DATA_DIR="")
     for shards in ("1", "3"):
         refuses(member, "shard", KV_SHARDS=shards)
     cluster.settle()
     until(lambda: member.info()["db0"] != f"keys={KEYS}" and "the member lacks keys")
+
+
+def pinning(cluster, member):
+    """Each worker gets its own CPU, and the other threads keep all of them."""
+    cpus = os.sched_getaffinity(0)
+    member.stop(signal.SIGINT)
+    if len(cpus) < 2:
+        refuses(member, "needs a CPU for each", KV_PIN="yes")
+    else:
+        member.start(KV_PIN="yes")
+        cluster.settle()
+        masks = set()
+        for thread in Path(f"/proc/{member.child.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # it has exited
+                name = (thread / "comm").read_text().strip()
+                masks.add((frozenset(os.sched_getaffinity(int(thread.name))), name))
+        assert {min(mask) for mask, _ in masks if mask != cpus} == set(sorted(cpus)[:2]), masks
+        assert {mask for mask, name in masks if name.startswith("rocks")} == {frozenset(cpus)}
+    cluster.settle()
 
 
 def fill(member):
@@ -105,7 +127,7 @@ def main():
     try:
         cluster.settle()
         write_all(member, "a")
-        for scenario in (wrong_starts, full_disk, start_on_full_disk, missing_log):
+        for scenario in (wrong_starts, pinning, full_disk, start_on_full_disk, missing_log):
             print(scenario.__name__, flush=True)
             scenario(cluster, member)
     finally:

@@ -21,7 +21,7 @@ static enum henge_status open_storage(void *context, const char *directory,
                                       struct henge_storage *storage_out) {
     (void)context;
     snprintf(path, sizeof(path), "%s/shard", directory);
-    if (!storage_open(path, 1, storage_out)) {
+    if (!storage_open(path, DEFAULT_SIZING, storage_out)) {
         return HENGE_SYSTEM;
     }
     shell("find \"$SHARD\" -name '*.log' -size +0 -delete");
