@@ -19,12 +19,6 @@ void load_fail(const char *problem, const char *detail, size_t detail_bytes) {
     exit(1);
 }
 
-void load_check(bool is_ok, const char *problem) {
-    if (!is_ok) {
-        load_fail(problem, strerror(errno), SIZE_MAX);
-    }
-}
-
 uint64_t load_clock_ns(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);

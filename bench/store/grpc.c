@@ -8,7 +8,7 @@
 #include <sys/param.h>
 
 enum frame { DATA = 0, HEADERS, RST_STREAM = 3, SETTINGS, PING = 6, GOAWAY, WINDOW_UPDATE };
-enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
+enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4, ERROR_CANCEL = 8 };
 enum { FRAME_HEADER_BYTES = 9, FRAME_BYTES_MAX = 16384, GRANT_BYTES = 1 << 24 };
 enum { INITIAL_WINDOW = 65535, SETTING_BYTES = 6, SETTINGS_INITIAL_WINDOW_SIZE = 4 };
 
@@ -119,15 +119,32 @@ static void apply_settings(struct connection *connection, const char *payload, s
     }
 }
 
-/* Returns NULL if no client awaits this stream. */
+static void cancel(struct connection *connection, const struct client *client) {
+    if (client->stream == 0) {
+        return;
+    }
+    if (client->stream == connection->session.stream) {
+        connection->session.message_sent = connection->session.message.size;
+    }
+    put_header(&connection->out, 4, RST_STREAM, 0, client->stream);
+    put_u32(&connection->out, ERROR_CANCEL);
+}
+
+/* Returns NULL if no client awaits this stream. Drops the cancelled streams before it, which will
+ * get no reply. */
 static struct client *take_stream(struct connection *connection, uint32_t stream) {
-    struct client *previous = NULL;
+    struct client *previous = NULL, *next;
     for (struct client *client = connection->sent.first; client != NULL && client->stream <= stream;
-         client = client->next) {
+         client = next) {
+        next = client->next;
         if (client->stream == stream) {
             return clients_take(&connection->sent, previous);
         }
-        previous = client;
+        if (client->is_abandoned) {
+            client_complete(clients_take(&connection->sent, previous), IN_DOUBT);
+        } else {
+            previous = client;
+        }
     }
     return NULL;
 }
@@ -168,4 +185,4 @@ static size_t decode(struct connection *connection, const struct workload *workl
     return FRAME_HEADER_BYTES + payload_bytes;
 }
 
-const struct protocol protocol_grpc = {"grpc", encode, decode};
+const struct protocol protocol_grpc = {"grpc", encode, decode, cancel};

@@ -65,7 +65,9 @@ static void client_free(struct client *client) {
 static struct client *client_allocate(void) {
     if (load.unused == NULL) {
         struct client *slab = malloc(SLAB_CLIENTS * sizeof(*slab));
-        load_check(slab != NULL, "cannot allocate a client");
+        if (slab == NULL) {
+            load_fail("cannot allocate a client", "out of memory", SIZE_MAX);
+        }
         for (size_t i = SLAB_CLIENTS; i > 0; i--) {
             client_free(&slab[i - 1]);
         }
@@ -171,6 +173,7 @@ static void finish_request(struct client *client) {
 static void retry_or_finish(struct client *client) {
     if (client->attempts < load.workload.retries) {
         client->attempts++;
+        client->stream = 0;
         tally_count(RETRIED);
         begin_attempt(client);
     } else {
@@ -232,6 +235,10 @@ static void time_out(struct client *client) {
     struct client *successor = client_allocate();
     *successor = *client;
     client->is_abandoned = true;
+    if (load.workload.protocol->cancel != NULL) {
+        load.workload.protocol->cancel(connection, client);
+        mark_due(connection);
+    }
     drop_abandoned(&connection->unsent);
     retry_or_finish(successor);
 }

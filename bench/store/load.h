@@ -13,10 +13,12 @@
 #ifndef BENCH_STORE_LOAD_H
 #define BENCH_STORE_LOAD_H
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 enum { KEY_BYTES = 16, VALUE_BYTES_MAX = 16 << 20, SERVERS_MAX = 16, TIMEOUTS_MAX = 8 };
 enum { ROUTE_UNUSED = 255, NS_PER_MS = 1000000 };
@@ -52,7 +54,7 @@ struct client {
     uint64_t began_ns; /* when the first attempt should have been sent */
     uint32_t index;
     uint32_t key;
-    uint32_t stream; /* gRPC */
+    uint32_t stream; /* gRPC; 0 until the request is encoded */
     uint8_t attempts, timeout;
     bool is_abandoned; /* it has timed out, and only holds its place on a shared connection */
 };
@@ -113,6 +115,8 @@ struct protocol {
     /* Handles one message. Returns its size, or 0 if it is incomplete. */
     size_t (*decode)(struct connection *connection, const struct workload *workload,
                      const char *data, size_t size);
+    /* Tells the server that a client on a shared connection has given up. May be NULL. */
+    void (*cancel)(struct connection *connection, const struct client *client);
 };
 
 extern const struct protocol protocol_resp, protocol_waitaof, protocol_grpc;
@@ -128,7 +132,6 @@ void client_complete(struct client *client, enum event outcome);
 
 /* --- connection.c --- */
 _Noreturn void load_fail(const char *problem, const char *detail, size_t detail_bytes);
-void load_check(bool is_ok, const char *problem); /* fails with errno */
 uint64_t load_clock_ns(void);
 void bytes_append(struct bytes *bytes, const void *data, size_t size);
 void clients_push(struct clients *clients, struct client *client);
@@ -142,6 +145,12 @@ bool connection_send(struct connection *connection, const struct workload *workl
 bool connection_receive(struct connection *connection, const struct workload *workload,
                         uint64_t *now_ns);
 void connection_close(struct connection *connection); /* leaves the clients in its lists */
+
+static inline void load_check(bool is_ok, const char *problem) {
+    if (!is_ok) {
+        load_fail(problem, strerror(errno), SIZE_MAX);
+    }
+}
 
 /* --- tally.c --- */
 void tally_count(enum event event);

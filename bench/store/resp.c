@@ -81,7 +81,7 @@ static size_t decode(struct connection *connection, const struct workload *workl
     return used;
 }
 
-const struct protocol protocol_resp = {"resp", encode, decode};
+const struct protocol protocol_resp = {"resp", encode, decode, NULL};
 
 /* WAITAOF blocks its connection, and covers all earlier writes on it. So the clients that share a
  * connection also share one WAITAOF, and those that arrive meanwhile share the next. */
@@ -128,4 +128,4 @@ static size_t decode_waitaof(struct connection *connection, const struct workloa
     return used;
 }
 
-const struct protocol protocol_waitaof = {"waitaof", encode_waitaof, decode_waitaof};
+const struct protocol protocol_waitaof = {"waitaof", encode_waitaof, decode_waitaof, NULL};

@@ -3,6 +3,7 @@ import argparse
 import contextlib
 import dataclasses
 import math
+import os
 import time
 from collections.abc import Callable, Iterator
 from typing import Any, Optional
@@ -21,7 +22,8 @@ RECOVERY_S = 5
 DEDICATED_POOL = 1000  # per server
 LIGHT_RATE = 500
 SLOW_ROUND_TRIP_MS, FAST_MS, FAST_FOR_S = 500, 100, 3
-BLOCKED_KEYS, BLOCKED_GETS, BLOCKED_BYTES = 16, 256, 4 * MIB
+BLOCKED_GETS = 256
+BLOCKED_VALUES = {"client": (1, 16 * MIB), "member": (BLOCKED_GETS, 2 * MIB)}  # count and size
 GROWTH_VALUE_BYTES = 4096
 LAG_MS_MAX = 50
 
@@ -104,13 +106,19 @@ def recovery_fault(bed: Testbed, fault: str, hot: Workload) -> Any:
         return bed.load(hot)
     if fault == "disks":
         return bed.injected("disk_slow", bed.processes)
-    return {"pause": bed.paused, "kill": bed.killed, "partition": bed.partitioned}[fault]()
+    return bed.paused() if fault == "pause" else bed.killed() if fault == "kill" \
+        else bed.partitioned()
 
 
 def seconds_to_recover(loads: list[Load], wanted: float, end: float) -> float:
-    """The start of the first second after `end` in which `wanted` requests succeeded."""
-    return next((tenths / 10 for tenths in range(10 * RECOVERY_S + 1) if wanted <= sum(
-        load.window(end + tenths / 10, end + tenths / 10 + 1).per_s() for load in loads)), math.inf)
+    """From how long after `end` all windows of a second had `wanted` successes."""
+    recovered_s = math.inf
+    for offset_s in (tenths / 10 for tenths in range(10 * RECOVERY_S, -1, -1)):
+        rate = sum(load.window(end + offset_s, end + offset_s + 1).per_s() for load in loads)
+        if not 0 < wanted <= rate:
+            break
+        recovered_s = offset_s
+    return recovered_s
 
 
 def recovery(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
@@ -149,9 +157,10 @@ def recovery(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
 @contextlib.contextmanager
 def unread_gets(server: Any, keys: list[str], connections: int) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
-        for _ in range(connections):
+        for first in range(connections):
             client = stack.enter_context(Client(server.port, server.host))
-            client.send(f"GET {keys[i % len(keys)]}" for i in range(BLOCKED_GETS // connections))
+            client.send(f"GET {keys[i % len(keys)]}"
+                        for i in range(first, BLOCKED_GETS, connections))
         yield
 
 
@@ -161,7 +170,7 @@ def block(bed: Testbed, case: str, keys: list[str], stack: contextlib.ExitStack)
         stack.enter_context(unread_gets(bed.processes[0], keys, 1))
     elif case == "member":
         with bed.paused():  # so that the victim has sent its requests, and has read no answer
-            stack.enter_context(unread_gets(bed.processes[-1], keys, len(keys)))
+            stack.enter_context(unread_gets(bed.processes[-1], keys, 64))
             time.sleep(0.05)
             stack.enter_context(bed.injected("application_hangs", bed.processes[-1:]))
             time.sleep(0.05)
@@ -173,11 +182,12 @@ def blocked(bed: Testbed, case: str, options: Options) -> Iterator[Row]:
     routes = bed.fill(options.keys, options.value_bytes)
     indexes = range(len(bed.processes))
     victims = {"client": indexes[:0], "member": indexes[-1:], "zone": indexes[::-3]}[case]
+    count, size = BLOCKED_VALUES.get(case, (0, 0))
     keys = [key_name(BULK_FIRST_KEY + number) for number, primary in enumerate(
-        bed.routes(100 * BLOCKED_KEYS, BULK_FIRST_KEY)) if primary == 0][:BLOCKED_KEYS]
+        bed.routes(10 * BLOCKED_GETS, BULK_FIRST_KEY)) if primary == 0][:count]
     with Client(bed.processes[0].port, bed.processes[0].host) as client:
-        for key in keys if case != "zone" else []:
-            client.write({key: bytes(BLOCKED_BYTES)})
+        for key in keys:
+            client.write({key: os.urandom(size)})
     bed.settle()
     others = Workload("set", only(routes, lambda server: server not in victims),
                       options.value_bytes, clients=200)

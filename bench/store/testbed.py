@@ -61,19 +61,15 @@ class Testbed:
 
     def sample_memory(self) -> None:
         """Leaves out mapped files, such as LMDB's, because they are page cache."""
-        for child in filter(None, [each.process for each in self.processes]):
-            with contextlib.suppress(OSError, IndexError):  # it has just been killed
+        for child in [each.process for each in self.processes]:
+            with contextlib.suppress(AttributeError, OSError, IndexError):  # it has been killed
                 status = Path(f"/proc/{child.pid}/status").read_text()
                 mib = int(status.split("RssAnon:")[1].split()[0]) / 1024
                 self.peaks.anonymous_mib = max(self.peaks.anonymous_mib, mib)
 
     def watch(self, member: BridgedMember) -> None:
         def sample() -> None:
-            peaks = self.peaks
-            try:
-                info = member.info()
-            except AssertionError:  # not a reply, from a member that is being killed
-                return
+            peaks, info = self.peaks, member.info()
             peaks.down = max(peaks.down, info.get("down", 0))
             peaks.budget_share = max(peaks.budget_share, *(
                 info.get(name, 0) / (mib * MIB) for name, mib in BUDGETS.items()))
@@ -108,7 +104,8 @@ class Testbed:
         """Waits until all members are up and have finished their background work."""
         for process in self.processes:
             process.check()
-        if cluster := self.cluster:
+        if self.cluster:
+            cluster: BridgedCluster = self.cluster
             until(lambda: cluster.problem() or any(
                 info.get("down", 1) or info["catching_up"]
                 for info in map(BridgedMember.info, cluster.members)) and "a member is down")

@@ -22,6 +22,12 @@ henge_kv_variant(kv_adverse "kv_adverse.c;kv_slow_disk.c"
 henge_kv_wrap_library(kv_adverse kv_adverse.c henge_ring_hash henge_topology_next)
 add_dependencies(integration_tests example_kv example_kv_unfenced kv_adverse kv_hurried)
 
+if(HENGE_SANITIZE STREQUAL "") # the benchmark needs the preloaded library of tests/nemesis
+    henge_integration_test(bench_store SCRIPT bench_store.py ARGUMENTS ${PROJECT_BINARY_DIR})
+    add_dependencies(integration_tests bench_store_load)
+    henge_waits(10 bench_store)
+endif()
+
 function(henge_kv_test scenario program)
     henge_integration_test(kv_${scenario} SCRIPT run.py
         ARGUMENTS $<TARGET_FILE:${program}> ${scenario})

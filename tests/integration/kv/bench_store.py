@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""bench_store.py BUILD: the open-loop generator counts each outcome exactly, against a scripted
+server, and bench/store/stress runs to its end on kv."""
+import collections
+import json
+import socketserver
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness import ROOT  # noqa: E402
+from harness.ports import free_port  # noqa: E402
+
+BUILD = sys.argv[1]
+KEYS = 30
+REPLIES = [b"+OK\r\n", b"-OVERLOADED the server is busy; nothing was changed\r\n",
+           b"-INDOUBT too few owners answered; the change may have happened\r\n"]
+
+
+class Handler(socketserver.StreamRequestHandler):
+    """Replies to each SET according to its key, unless the server is silent."""
+
+    def handle(self):
+        try:
+            for line in self.rfile:
+                if line.startswith(b"key:") and not self.server.is_silent:
+                    self.wfile.write(REPLIES[int(line[4:]) % len(REPLIES)])
+        except ConnectionError:
+            pass
+
+
+def serve(is_silent):
+    server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler)
+    server.daemon_threads, server.is_silent = True, is_silent
+    server.socket.listen(4 * KEYS)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.server_address[1]
+
+
+def count(port, *options):
+    """Writes each key once, with up to two retries. Returns the counters that are not zero."""
+    output = subprocess.check_output(
+        [f"{BUILD}/bench/bench_store_load", "-i20", "-r1000", "-a2", *options, "resp", "fill", "1",
+         str(KEYS), str(KEYS), "8", "1", "1", str(port)], input=bytes(KEYS))
+    totals = collections.Counter()
+    for interval in map(json.loads, output.splitlines()):
+        assert sum(number for _, number in interval["latencies_ms"]) == interval["succeeded"]
+        totals.update({name: value for name, value in interval.items() if isinstance(value, int)})
+    return dict(+totals)
+
+
+for mode in ([], ["-d"]):
+    counts = count(serve(is_silent=False), *mode)
+    assert counts == {"offered": 30, "succeeded": 10, "rejected": 30, "in_doubt": 30,
+                      "retried": 40}, counts
+    counts = count(serve(is_silent=True), "-t10", "-t40", *mode)
+    assert counts == {"offered": 30, "timed_out": 90, "retried": 60}, counts
+counts = count(free_port(), "-d")
+assert counts == {"offered": 30, "unsent": 90, "retried": 60}, counts
+
+done = subprocess.run(
+    [ROOT / "bench/store/stress", "overload", "--json", "--build", BUILD, "--directory", BUILD,
+     *"--systems kv --delay-ms 0 --capacity 200 --multiples 2 --keys 200 --seconds 0.3".split()],
+    stdout=subprocess.PIPE)
+if done.returncode != 0:
+    sys.exit(done.returncode)
+row, = json.loads(done.stdout)["rows"]
+cells = {cell["title"]: cell["value"] for cell in row["cells"]}
+assert (row["system"], row["case"], cells["peak/s"]) == ("kv", "2x", 200), row
+assert 0 < cells["of limit"] < 1, row
