@@ -65,8 +65,7 @@ static struct connection *make(struct henge_messenger *messenger) {
 static void buffers_free(struct henge_messenger *messenger, struct connection *connection) {
     outbox_free(messenger, connection);
     input_free(messenger, connection);
-    memory_release(messenger->memory, connection->large, connection->large_capacity,
-                   HENGE_MEMORY_NET);
+    shared_bytes_release(messenger->memory, connection->large, HENGE_MEMORY_NET);
     connection->large = NULL;
 }
 

@@ -134,9 +134,8 @@ struct connection {
     uint32_t in_end;
     uint32_t text_end; /* end of the decrypted record at in_start; 0 = none */
     bool is_reading;
-    uint8_t *large; /* reassembles a message that spans records */
+    struct shared_bytes *large; /* reassembles a message that spans records */
     uint64_t large_bytes;
-    uint64_t large_capacity;
     uint64_t large_wanted;
 
     /* upkeep.c */
@@ -252,8 +251,7 @@ struct henge_messenger {
     struct messenger_broadcasts *broadcasts; /* broadcasts.c; NULL: not used yet */
 
     /* The payload of the last event, which the next call releases. */
-    uint8_t *lent;
-    uint64_t lent_capacity;
+    struct shared_bytes *lent;
 
     struct keys_copy keys;
     struct aead aead;
@@ -450,6 +448,7 @@ struct payload {
     const void *prefix;
     size_t prefix_bytes;
     const void *rest;
+    struct shared_bytes *shared; /* contains `rest`, which then need not be copied; or NULL */
 };
 /* Adds a message. A large one may be written before the call returns. */
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
@@ -461,8 +460,9 @@ static inline enum henge_status outbox_add(struct henge_messenger *messenger,
                                            struct connection *connection,
                                            const struct messenger_header *header,
                                            const char name[HENGE_NAME_BYTES], const void *payload) {
-    return outbox_add_split(messenger, connection, QUEUE_MAIN, header,
-                            (struct payload){name, name != NULL ? HENGE_NAME_BYTES : 0, payload});
+    return outbox_add_split(
+        messenger, connection, QUEUE_MAIN, header,
+        (struct payload){name, name != NULL ? HENGE_NAME_BYTES : 0, payload, NULL});
 }
 /* The queue for a small message that must arrive after all earlier ones. */
 static inline enum queue_kind outbox_rear(const struct connection *connection) {
@@ -576,8 +576,7 @@ struct transport_sink messenger_sink(struct henge_messenger *messenger);
 /* Releases the payload of the last event. */
 static inline void messenger_unlend(struct henge_messenger *messenger) {
     if (messenger->lent != NULL) {
-        memory_release(messenger->memory, messenger->lent, messenger->lent_capacity,
-                       HENGE_MEMORY_NET);
+        shared_bytes_release(messenger->memory, messenger->lent, HENGE_MEMORY_NET);
         messenger->lent = NULL;
     }
 }

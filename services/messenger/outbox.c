@@ -6,6 +6,9 @@
  * A message that fills a record skips that copy if nothing is queued ahead of it: it is encrypted
  * straight from the caller's buffers and written, for as long as the socket accepts its records.
  *
+ * The same goes for a bulk message in a shared buffer, however long it waits. Only its first record
+ * is copied.
+ *
  * Until its block is sealed, a request can be withdrawn. That is what makes `in_doubt = false`
  * true for a request that times out in the queue. */
 #include "base/assert.h"
@@ -20,6 +23,8 @@ enum {
     /* Nothing overtakes what the kernel has accepted, so it gets only enough to stay busy. */
     KERNEL_UNSENT_BYTES = 2 * BLOCK_BYTES
 };
+
+static const uint8_t zeros[8]; /* padding */
 
 static uint8_t *text_of(struct block *block) {
     return block->record + RECORD_HEADER_BYTES;
@@ -38,6 +43,7 @@ static void block_append(struct connection *connection, struct send_queue *queue
     block->written = 0;
     block->expires_ns = TIME_NEVER;
     block->requests = 0;
+    block->remainder = (struct remainder){0};
     *(queue->last != NULL ? &queue->last->next : &queue->first) = block;
     queue->last = block;
 }
@@ -52,7 +58,8 @@ static void block_remove(struct henge_messenger *messenger, struct connection *c
         queue->last = previous;
     }
     (block->part == RECORD_WHOLE ? &connection->queues[QUEUE_MAIN] : queue)->unsent_bytes -=
-        block->text_bytes;
+        block->text_bytes + block->remainder.bytes;
+    shared_bytes_release(messenger->memory, block->remainder.shared, HENGE_MEMORY_NET);
     block_give(messenger, block);
 }
 
@@ -93,10 +100,12 @@ static uint64_t bytes_at(struct block *block, uint32_t offset) {
     return message_bytes(&header);
 }
 
-/* Removes the blocks of a message of `bytes` that starts after `previous`. */
+/* Removes the blocks of the message that starts after `previous`. */
 static void message_remove(struct henge_messenger *messenger, struct connection *connection,
-                           struct send_queue *queue, struct block *previous, uint64_t bytes) {
-    for (uint64_t count = blocks_of(bytes); count > 0; count--) {
+                           struct send_queue *queue, struct block *previous) {
+    for (bool has_more = true; has_more;) {
+        const struct block *block = previous != NULL ? previous->next : queue->first;
+        has_more = block->part == RECORD_PART && block->remainder.shared == NULL;
         block_remove(messenger, connection, queue, previous);
     }
     queues_shrunk(messenger, connection);
@@ -117,7 +126,7 @@ void outbox_withdraw(struct henge_messenger *messenger, const struct request *re
         block->withdrawn_bytes += (uint32_t)bytes;
         return;
     }
-    message_remove(messenger, request->connection, queue, previous, bytes);
+    message_remove(messenger, request->connection, queue, previous);
 }
 
 void outbox_expire_at(struct connection *connection, uint64_t bytes, uint64_t deadline_ns) {
@@ -142,9 +151,9 @@ static uint32_t expired_remove(struct henge_messenger *messenger, struct connect
     for (struct block *previous = NULL, *block = queue->first; block != NULL; block = block->next) {
         const uint64_t expires_ns = block->bytes == 0 ? block->expires_ns : TIME_NEVER;
         if (expires_ns <= now_ns) {
-            const struct messenger_header header = header_at(block, 0);
-            message_remove(messenger, connection, queue, previous, message_bytes(&header));
-            return header.number;
+            const uint32_t number = header_at(block, 0).number;
+            message_remove(messenger, connection, queue, previous);
+            return number;
         }
         connection->expires_ns = time_earlier(connection->expires_ns, expires_ns);
         previous = block;
@@ -205,9 +214,30 @@ static void record_begin(struct henge_messenger *messenger, struct connection *c
     connection->overtaking_bytes = overtakes ? connection->overtaking_bytes + block->bytes : 0;
 }
 
+/* Encrypts the next part of the message straight from the shared buffer. */
+static void seal_remainder(struct henge_messenger *messenger, struct connection *connection,
+                           struct block *block) {
+    struct remainder *remainder = &block->remainder;
+    const uint32_t bytes = remainder->bytes < RECORD_TEXT_MAX ? remainder->bytes : RECORD_TEXT_MAX;
+    const uint32_t data_bytes = bytes < remainder->data_bytes ? bytes : remainder->data_bytes;
+    const struct aead_piece pieces[] = {{remainder->data, data_bytes}, {zeros, bytes - data_bytes}};
+    remainder->data += data_bytes;
+    remainder->data_bytes -= data_bytes;
+    remainder->bytes -= bytes;
+    block->text_bytes = bytes;
+    block->part = remainder->bytes > 0 ? RECORD_PART : RECORD_LAST_PART;
+    record_begin(messenger, connection, QUEUE_BULK);
+    seal_session_close_from(&connection->session, block->record, RECORD_HEADER_BYTES,
+                            text_of(block), bytes, pieces, data_bytes < bytes ? 2 : 1);
+}
+
 static void seal(struct henge_messenger *messenger, struct connection *connection,
                  enum queue_kind kind) {
     struct block *block = connection->queues[kind].first;
+    if (block->remainder.shared != NULL && block->text_bytes == 0) {
+        seal_remainder(messenger, connection, block);
+        return;
+    }
     if (block->withdrawn_bytes > 0) {
         drop_withdrawn(connection, block);
     }
@@ -278,9 +308,15 @@ void outbox_write(struct henge_messenger *messenger, struct connection *connecti
 void outbox_written(struct henge_messenger *messenger, struct connection *connection,
                     uint32_t bytes) {
     struct send_queue *queue = &connection->queues[connection->writing];
-    queue->first->written += bytes;
-    if (queue->first->written == queue->first->bytes) {
+    struct block *block = queue->first;
+    block->written += bytes;
+    if (block->written == block->bytes && block->remainder.bytes == 0) {
         block_remove(messenger, connection, queue, NULL);
+    } else if (block->written == block->bytes) {
+        queue->unsent_bytes -= block->text_bytes;
+        block->number++;
+        block->text_bytes = block->bytes = block->written = 0;
+        block->expires_ns = TIME_NEVER;
     }
     queues_shrunk(messenger, connection);
 }
@@ -295,8 +331,7 @@ void outbox_free(struct henge_messenger *messenger, struct connection *connectio
 
 /* Messages. */
 
-/* The message header, the two buffers of the payload, and the padding. */
-enum { MESSAGE_PIECES = 4 };
+enum { PIECE_HEADER = 0, PIECE_PREFIX, PIECE_REST, PIECE_PADDING, MESSAGE_PIECES };
 
 /* Moves the next `bytes` of a message to pieces_out. Returns the number of pieces. */
 static size_t pieces_take(struct aead_piece message[MESSAGE_PIECES], size_t bytes,
@@ -342,6 +377,38 @@ static void block_fill(struct henge_messenger *messenger, struct connection *con
     records_write(messenger, connection);
 }
 
+static void message_copy(struct henge_messenger *messenger, struct connection *connection,
+                         enum queue_kind kind, struct aead_piece message[MESSAGE_PIECES],
+                         uint64_t bytes) {
+    struct send_queue *queue = &connection->queues[kind];
+    const uint64_t burst_end =
+        kind == QUEUE_BULK ? connection->blocks_made + BULK_BURST_RECORDS : UINT64_MAX;
+    for (; bytes > RECORD_TEXT_MAX; bytes -= RECORD_TEXT_MAX) {
+        queue->last->part = RECORD_PART;
+        block_fill(messenger, connection, kind, message, RECORD_TEXT_MAX,
+                   connection->blocks_made < burst_end);
+        block_append(connection, queue, block_take(messenger));
+        queue->last->part = RECORD_LAST_PART;
+    }
+    block_fill(messenger, connection, kind, message, (uint32_t)bytes, true);
+}
+
+/* Copies only the first record, which has the headers, and reserves numbers for the others. */
+static void message_share(struct henge_messenger *messenger, struct connection *connection,
+                          struct aead_piece message[MESSAGE_PIECES], uint64_t bytes,
+                          struct shared_bytes *shared) {
+    struct block *block = connection->queues[QUEUE_BULK].last;
+    block->part = RECORD_PART;
+    block_fill(messenger, connection, QUEUE_BULK, message, RECORD_TEXT_MAX, false);
+    ASSERT(message[PIECE_PREFIX].bytes == 0);
+    block->remainder =
+        (struct remainder){.shared = shared_bytes_hold(messenger->memory, shared, HENGE_MEMORY_NET),
+                           .data = message[PIECE_REST].data,
+                           .data_bytes = (uint32_t)message[PIECE_REST].bytes,
+                           .bytes = (uint32_t)(bytes - RECORD_TEXT_MAX)};
+    connection->blocks_made += blocks_of(bytes) - 1;
+}
+
 /* Ensures that a message of `bytes` can start in the queue's last block. Returns false if out of
  * memory. */
 static bool block_prepare(struct henge_messenger *messenger, struct connection *connection,
@@ -371,8 +438,6 @@ static bool block_prepare(struct henge_messenger *messenger, struct connection *
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
                                    enum queue_kind kind, const struct messenger_header *header,
                                    struct payload payload) {
-    static const uint8_t zeros[8];
-    struct send_queue *queue = &connection->queues[kind];
     const uint64_t bytes = message_bytes(header);
     uint8_t encoded[MESSENGER_HEADER_BYTES_MAX];
     struct aead_piece message[MESSAGE_PIECES] = {
@@ -380,22 +445,18 @@ enum henge_status outbox_add_split(struct henge_messenger *messenger, struct con
         {payload.prefix, payload.prefix_bytes},
         {payload.rest, header->payload_bytes - payload.prefix_bytes},
         {zeros, message_padded(header->payload_bytes) - header->payload_bytes}};
-    if (!block_prepare(messenger, connection, kind, bytes)) {
+    const bool is_shared = kind == QUEUE_BULK && payload.shared != NULL &&
+                           bytes > RECORD_TEXT_MAX && payload.prefix_bytes <= RECORD_FULL_BYTES;
+    if (!block_prepare(messenger, connection, kind, is_shared ? RECORD_TEXT_MAX : bytes)) {
         return HENGE_NO_MEMORY;
     }
     messenger_header_write(header, encoded);
     connection->queues[bytes > RECORD_TEXT_MAX ? kind : QUEUE_MAIN].unsent_bytes += bytes;
-    const uint64_t burst_end =
-        kind == QUEUE_BULK ? connection->blocks_made + BULK_BURST_RECORDS : UINT64_MAX;
-    uint64_t left = bytes;
-    for (; left > RECORD_TEXT_MAX; left -= RECORD_TEXT_MAX) {
-        queue->last->part = RECORD_PART;
-        block_fill(messenger, connection, kind, message, RECORD_TEXT_MAX,
-                   connection->blocks_made < burst_end);
-        block_append(connection, queue, block_take(messenger));
-        queue->last->part = RECORD_LAST_PART;
+    if (is_shared) {
+        message_share(messenger, connection, message, bytes, payload.shared);
+    } else {
+        message_copy(messenger, connection, kind, message, bytes);
     }
-    block_fill(messenger, connection, kind, message, (uint32_t)left, true);
     write_in_next_poll(messenger, connection);
     return HENGE_OK;
 }

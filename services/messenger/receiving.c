@@ -95,22 +95,26 @@ static enum input_result message_in_record(const struct henge_messenger *messeng
 
 /* Large messages. */
 
-/* The buffer grows with the bytes received, not with the announced size. */
+/* The buffer grows with the bytes received, not with the announced size. The factor is high, so
+ * that little is copied. */
 static bool large_grow(struct henge_messenger *messenger, struct connection *connection,
                        uint64_t bytes) {
-    if (bytes <= connection->large_capacity) {
+    enum { GROWTH = 16 };
+    if (connection->large != NULL && bytes <= connection->large->capacity) {
         return true;
     }
-    uint64_t capacity =
-        connection->large_capacity * 2 > bytes ? connection->large_capacity * 2 : bytes;
-    capacity = capacity < connection->large_wanted ? capacity : connection->large_wanted;
-    uint8_t *large = memory_resize(messenger->memory, connection->large, connection->large_capacity,
-                                   capacity, HENGE_MEMORY_NET);
-    if (large != NULL) {
-        connection->large = large;
-        connection->large_capacity = capacity;
+    const uint64_t capacity =
+        bytes * GROWTH < connection->large_wanted ? bytes * GROWTH : connection->large_wanted;
+    struct shared_bytes *large = shared_bytes_create(messenger->memory, capacity, HENGE_MEMORY_NET);
+    if (large == NULL) {
+        return false;
     }
-    return large != NULL;
+    if (connection->large != NULL) {
+        memcpy(large->bytes, connection->large->bytes, connection->large_bytes);
+        shared_bytes_release(messenger->memory, connection->large, HENGE_MEMORY_NET);
+    }
+    connection->large = large;
+    return true;
 }
 
 /* Consumes the whole record. Returns INPUT_END if more parts follow. */
@@ -130,22 +134,20 @@ SLOW_PATH static enum input_result large_add(struct henge_messenger *messenger,
         !large_grow(messenger, connection, connection->large_bytes + bytes)) {
         return INPUT_INVALID;
     }
-    memcpy(connection->large + connection->large_bytes, text, bytes);
+    memcpy(connection->large->bytes + connection->large_bytes, text, bytes);
     connection->large_bytes += bytes;
     record_end(connection);
     if (part != RECORD_LAST_PART) {
         return INPUT_END;
     }
     if (connection->large_bytes != connection->large_wanted ||
-        !messenger_header_read(connection->large, connection->large_bytes, header)) {
+        !messenger_header_read(connection->large->bytes, connection->large_bytes, header)) {
         return INPUT_INVALID;
     }
     /* The messenger keeps it until the next call. */
     messenger->lent = connection->large;
-    messenger->lent_capacity = connection->large_capacity;
-    incoming_out->payload = connection->large + messenger_header_bytes(header);
+    incoming_out->payload = connection->large->bytes + messenger_header_bytes(header);
     connection->large = NULL;
-    connection->large_capacity = 0;
     connection->large_bytes = 0;
     return INPUT_MESSAGE;
 }
@@ -419,6 +421,10 @@ SLOW_PATH static void take_writable(struct henge_messenger *messenger,
     if (connection->stream == TRANSPORT_NO_STREAM) { /* it was kept only for this event */
         connection_free(messenger, connection);
     }
+}
+
+struct shared_bytes *messenger_event_buffer(const struct henge_messenger *messenger) {
+    return messenger->lent;
 }
 
 HOT_PATH enum henge_status henge_messenger_next(struct henge_messenger *messenger,

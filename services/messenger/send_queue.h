@@ -15,6 +15,7 @@
 #ifndef SERVICES_MESSENGER_SEND_QUEUE_H
 #define SERVICES_MESSENGER_SEND_QUEUE_H
 
+#include "base/shared_bytes.h"
 #include "io/crypto/seal_session.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -30,7 +31,15 @@ enum {
 
 enum record_part { RECORD_WHOLE = 0, RECORD_PART, RECORD_LAST_PART };
 
-/* One outgoing record. */
+/* The part of a message that is still in the sender's shared buffer. */
+struct remainder {
+    struct shared_bytes *shared; /* NULL: the block has none */
+    const uint8_t *data;
+    uint32_t data_bytes;
+    uint32_t bytes; /* including the padding */
+};
+
+/* One outgoing record. A block with a remainder is reused for each part of its message. */
 struct block {
     struct block *next;
     uint64_t number;          /* within its connection, from 1 */
@@ -42,6 +51,7 @@ struct block {
     uint32_t written;
     uint64_t expires_ns; /* of the large reply that starts in it, or TIME_NEVER */
     uint64_t requests;   /* the number of requests that end in it */
+    struct remainder remainder;
     uint8_t record[];
 };
 

@@ -188,7 +188,7 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
     return connection_is_full(messenger, connection, QUEUE_MAIN)
                ? HENGE_FULL
                : put(messenger, connection, QUEUE_MAIN, &wire_header,
-                     (struct payload){header, header_bytes, message->payload});
+                     (struct payload){header, header_bytes, message->payload, NULL});
 }
 
 /* The fast path appends to the previous message's record. It skips the rest of is_valid, because
@@ -235,10 +235,10 @@ static void flush_early(struct henge_messenger *messenger, struct connection *co
 
 static enum henge_status request_send(struct henge_messenger *messenger, uint16_t service,
                                       enum order order, const struct henge_message *message,
-                                      const void *header, size_t header_bytes, uint64_t *id_out) {
+                                      const struct message_parts parts, uint64_t *id_out) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message) ||
-        !is_valid_header(messenger, header, header_bytes, message->payload_bytes)) {
+        !is_valid_header(messenger, parts.header, parts.header_bytes, message->payload_bytes)) {
         return HENGE_INVALID;
     }
     if (messenger->last_id >= messenger->wrap_check_id && messenger->forks == registry_forks()) {
@@ -249,7 +249,7 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
         return status;
     }
     const uint32_t timeout_ms = message->timeout_ms > 0 ? message->timeout_ms : TIMEOUT_MS;
-    struct messenger_header wire_header = header_of(message, header_bytes);
+    struct messenger_header wire_header = header_of(message, parts.header_bytes);
     enum queue_kind kind = order == ORDER_PUBLIC ? QUEUE_MAIN : queue_by_size(&wire_header);
     struct request *request =
         connection_is_full(messenger, connection, kind)
@@ -261,8 +261,9 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
     kind = order == ORDER_AFTER_ALL && kind == QUEUE_MAIN ? outbox_rear(connection) : kind;
     wire_header.number = (uint32_t)request->id;
     wire_header.timeout_ms = timeout_ms;
-    status = put(messenger, connection, kind, &wire_header,
-                 (struct payload){header, header_bytes, message->payload});
+    status =
+        put(messenger, connection, kind, &wire_header,
+            (struct payload){parts.header, parts.header_bytes, message->payload, parts.shared});
     if (status != HENGE_OK) {
         request_release(messenger, request);
         return status;
@@ -277,32 +278,25 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
 
 HOT_PATH enum henge_status henge_request(struct henge_messenger *messenger,
                                          const struct henge_message *message, uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message, NULL, 0,
-                        id_out);
+    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message,
+                        (struct message_parts){0}, id_out);
 }
 
 HOT_PATH enum henge_status henge_request_with_header(struct henge_messenger *messenger,
                                                      const struct henge_message *message,
                                                      const void *header, size_t header_bytes,
                                                      uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message, header,
-                        header_bytes, id_out);
+    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message,
+                        (struct message_parts){header, header_bytes, NULL}, id_out);
 }
 
 HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *messenger,
-                                                        uint16_t service,
+                                                        uint16_t service, bool is_ordered,
                                                         const struct henge_message *message,
-                                                        const void *header, size_t header_bytes,
+                                                        const struct message_parts *parts,
                                                         uint64_t *id_out) {
-    return request_send(messenger, service, ORDER_AFTER_ALL, message, header, header_bytes, id_out);
-}
-
-HOT_PATH enum henge_status messenger_request_unordered(struct henge_messenger *messenger,
-                                                       uint16_t service,
-                                                       const struct henge_message *message,
-                                                       const void *header, size_t header_bytes,
-                                                       uint64_t *id_out) {
-    return request_send(messenger, service, ORDER_BY_SIZE, message, header, header_bytes, id_out);
+    return request_send(messenger, service, is_ordered ? ORDER_AFTER_ALL : ORDER_BY_SIZE, message,
+                        *parts, id_out);
 }
 
 void messenger_wake(struct henge_messenger *messenger) {
@@ -366,39 +360,41 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
 }
 
 static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, enum queue_kind kind,
-                               const void *header, size_t header_bytes, const void *payload,
-                               size_t payload_bytes) {
+                               struct payload payload, size_t payload_bytes) {
     const struct messenger_header wire_header = {.kind = MESSAGE_REPLY,
                                                  .number = (uint32_t)id,
-                                                 .payload_bytes = header_bytes + payload_bytes};
+                                                 .payload_bytes =
+                                                     payload.prefix_bytes + payload_bytes};
     if (payload_bytes > messenger->settings.message_bytes_max || wire_header.number == 0 ||
-        (payload == NULL && payload_bytes > 0) ||
-        !is_valid_header(messenger, header, header_bytes, payload_bytes)) {
+        (payload.rest == NULL && payload_bytes > 0) ||
+        !is_valid_header(messenger, payload.prefix, payload.prefix_bytes, payload_bytes)) {
         return HENGE_INVALID;
     }
-    return answer(messenger, id, kind, &wire_header,
-                  (struct payload){header, header_bytes, payload});
+    return answer(messenger, id, kind, &wire_header, payload);
 }
 
 HOT_PATH enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
                                        const void *payload, size_t payload_bytes) {
-    return reply(messenger, id, QUEUE_MAIN, NULL, 0, payload, payload_bytes);
+    return reply(messenger, id, QUEUE_MAIN, (struct payload){.rest = payload}, payload_bytes);
 }
 
 HOT_PATH enum henge_status henge_reply_with_header(struct henge_messenger *messenger, uint64_t id,
                                                    const void *header, size_t header_bytes,
                                                    const void *payload, size_t payload_bytes) {
-    return reply(messenger, id, QUEUE_MAIN, header, header_bytes, payload, payload_bytes);
+    return reply(messenger, id, QUEUE_MAIN, (struct payload){header, header_bytes, payload, NULL},
+                 payload_bytes);
 }
 
 HOT_PATH enum henge_status messenger_reply_until(struct henge_messenger *messenger, uint64_t id,
-                                                 const void *header, size_t header_bytes,
+                                                 const struct message_parts *parts,
                                                  const void *payload, size_t payload_bytes,
                                                  uint64_t deadline_ns) {
-    const struct messenger_header sized = {.payload_bytes = header_bytes + payload_bytes};
+    const struct messenger_header sized = {.payload_bytes = parts->header_bytes + payload_bytes};
     const enum queue_kind kind = queue_by_size(&sized);
     const enum henge_status status =
-        reply(messenger, id, kind, header, header_bytes, payload, payload_bytes);
+        reply(messenger, id, kind,
+              (struct payload){parts->header, parts->header_bytes, payload, parts->shared},
+              payload_bytes);
     if (status == HENGE_OK && kind == QUEUE_BULK) {
         outbox_expire_at(messenger->last_source, message_bytes(&sized), deadline_ns);
     }

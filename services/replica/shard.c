@@ -176,6 +176,8 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     request.flags = bytes_get_u32(&reader);
     request.body = reader.at;
     request.body_bytes = bytes_left(&reader);
+    request.shared =
+        request_is_known(request.kind) ? messenger_event_buffer(shard->messenger) : NULL;
     if (shard->epoch != 0 &&
         (request_is_known(request.kind) || legacy_decode(&shard->blocks, &request, &translated))) {
         serve(shard, event, request);

@@ -20,9 +20,11 @@ bool answers_admit(const struct henge_shard *shard, uint32_t sender, size_t byte
 /* Returns false if the answer must be tried again. After any other error, the request fails at its
  * sender. */
 static bool reply(struct henge_shard *shard, struct respondent respondent, const void *header,
-                  const void *body, size_t body_bytes) {
-    const enum henge_status status = henge_reply_with_header(
-        shard->messenger, respondent.id, header, WIRE_HEADER_BYTES, body, body_bytes);
+                  const struct answer *answer) {
+    const struct message_parts parts = {header, WIRE_HEADER_BYTES, answer->shared};
+    const enum henge_status status =
+        messenger_reply_until(shard->messenger, respondent.id, &parts, answer->body,
+                              answer->body_bytes, respondent.deadline_ns);
     shard->peers.has_unflushed |= status != HENGE_FULL;
     return status != HENGE_FULL;
 }
@@ -34,7 +36,7 @@ static bool reply_or_keep(struct henge_shard *shard, struct respondent responden
     const size_t size = sizeof(header) + answer->body_bytes;
     const uint32_t sender = sender_id(respondent.id);
     struct unsent_answer *unsent;
-    if (reply(shard, respondent, header, answer->body, answer->body_bytes)) {
+    if (reply(shard, respondent, header, answer)) {
         return true;
     }
     if ((answer->is_repeatable && answer->body_bytes > 0 && !answers_admit(shard, sender, size)) ||
@@ -79,8 +81,11 @@ static void unsent_free(struct henge_shard *shard, struct unsent_answer *unsent)
 void answers_resend(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->peers.unsent) {
         struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);
-        if (reply(shard, unsent->respondent, unsent->bytes, unsent->bytes + WIRE_HEADER_BYTES,
-                  unsent->size - WIRE_HEADER_BYTES)) {
+        const struct answer answer = {.body = unsent->bytes + WIRE_HEADER_BYTES,
+                                      .body_bytes = unsent->size - WIRE_HEADER_BYTES,
+                                      .shared =
+                                          blocks_shared(unsent, sizeof(*unsent) + unsent->size)};
+        if (reply(shard, unsent->respondent, unsent->bytes, &answer)) {
             unsent_free(shard, unsent);
         }
     }

@@ -39,6 +39,10 @@ void blocks_deinit(struct blocks *blocks) {
     }
 }
 
+static bool has_space(const struct blocks *blocks, size_t bytes) {
+    return blocks_held(blocks) + bytes <= blocks->bytes_max;
+}
+
 void *blocks_alloc(struct blocks *blocks, size_t bytes) {
     const unsigned size_class = class_of(bytes);
     bytes = rounded(bytes);
@@ -50,9 +54,14 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes) {
         blocks->recycled_bytes -= bytes;
         return block;
     }
-    return blocks_held(blocks) + bytes <= blocks->bytes_max
-               ? memory_alloc(&blocks->memory, bytes, HENGE_MEMORY_CORE)
-               : NULL;
+    if (!has_space(blocks, bytes)) {
+        return NULL;
+    }
+    if (bytes < BLOCK_SHARED_BYTES_MIN) {
+        return memory_alloc(&blocks->memory, bytes, HENGE_MEMORY_CORE);
+    }
+    struct shared_bytes *shared = shared_bytes_create(&blocks->memory, bytes, HENGE_MEMORY_CORE);
+    return shared != NULL ? shared->bytes : NULL;
 }
 
 void blocks_release(struct blocks *blocks, void *block, size_t bytes) {
@@ -63,9 +72,22 @@ void blocks_release(struct blocks *blocks, void *block, size_t bytes) {
         *(void **)block = blocks->recycled[size_class];
         blocks->recycled[size_class] = block;
         blocks->recycled_bytes += bytes;
-    } else {
+    } else if (bytes < BLOCK_SHARED_BYTES_MIN) {
         memory_release(&blocks->memory, block, bytes, HENGE_MEMORY_CORE);
+    } else {
+        shared_bytes_release(&blocks->memory, blocks_shared(block, bytes), HENGE_MEMORY_CORE);
     }
+}
+
+bool byte_buffer_hold(struct blocks *blocks, struct byte_buffer *buffer,
+                      struct shared_bytes *shared) {
+    if (!has_space(blocks, shared->capacity)) {
+        return false;
+    }
+    *buffer = (struct byte_buffer){
+        .bytes = shared_bytes_hold(&blocks->memory, shared, HENGE_MEMORY_CORE)->bytes,
+        .capacity = shared->capacity};
+    return true;
 }
 
 uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, size_t more) {

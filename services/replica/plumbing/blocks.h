@@ -7,10 +7,11 @@
 #ifndef SERVICES_REPLICA_PLUMBING_BLOCKS_H
 #define SERVICES_REPLICA_PLUMBING_BLOCKS_H
 
-#include "base/memory.h"
+#include "base/shared_bytes.h"
 #include <pthread.h>
 
 enum { BLOCK_BYTES_MIN = 64, BLOCK_CLASSES = 8 }; /* powers of two, up to 8 KiB */
+enum { BLOCK_SHARED_BYTES_MIN = 64 << 10 };
 
 struct blocks {
     struct memory memory;
@@ -56,6 +57,23 @@ static inline uint64_t blocks_held(const struct blocks *blocks) {
 void *blocks_alloc(struct blocks *blocks, size_t bytes);
 /* `bytes` is the size that was requested. NULL is ignored. */
 void blocks_release(struct blocks *blocks, void *block, size_t bytes);
+
+/* Returns the shared buffer that a block of `bytes` is, or NULL if it is too small to be one. Once
+ * another holder has it, the block must not be overwritten. */
+static inline struct shared_bytes *blocks_shared(void *block, size_t bytes) {
+    return bytes >= BLOCK_SHARED_BYTES_MIN && block != NULL
+               ? (void *)((char *)block - offsetof(struct shared_bytes, bytes))
+               : NULL;
+}
+
+static inline struct shared_bytes *byte_buffer_shared(const struct byte_buffer *buffer) {
+    return blocks_shared(buffer->bytes, buffer->capacity);
+}
+
+/* Makes an empty `buffer` a holder of `shared`, which has at least BLOCK_SHARED_BYTES_MIN. The
+ * buffer may only be freed. Returns false at the limit. */
+bool byte_buffer_hold(struct blocks *blocks, struct byte_buffer *buffer,
+                      struct shared_bytes *shared);
 
 /* Appends `more` uninitialized bytes, and returns them. Returns NULL, with no effect, if out of
  * memory. */

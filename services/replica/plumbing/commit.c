@@ -5,6 +5,10 @@
  * One batch is applied at a time, in order, while the previous ones are being synced. So whatever
  * arrives meanwhile shares the next write and the next sync, and a removal never overtakes a merge.
  *
+ * There is one exception to the order, so that a small write waits for at most one large value. A
+ * large write has a dedicated batch, which is held back while another one awaits its sync. Small
+ * writes overtake it meanwhile, which is safe because merges commute.
+ *
  * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
  * with no storage failure in between. */
 #include "core/runtime/runtime_internal.h"
@@ -12,6 +16,8 @@
 
 enum {
     BATCH_BYTES = 4 << 20, /* beyond this, further writes start a new batch */
+    LARGE_WRITE_BYTES = 1 << 20,
+    UNSYNCED_LARGE_BYTES = 16 << 20, /* large writes may share a sync up to this total */
     SPARE_BATCHES = 4,
     SPARE_BYTES = 512 << 10 /* the capacity that a spare batch may keep */
 };
@@ -21,17 +27,21 @@ struct batch {
     enum batch_kind kind;
     uint64_t hold;
     uint64_t deadline_ns; /* the latest of its respondents' */
+    size_t large_bytes;   /* not 0: it has a single large write */
+    bool may_overtake;    /* it has only small writes, and nobody waits in it for earlier batches */
     bool has_tombstones;
     bool has_background;        /* some of its records are copied or purged */
     enum henge_status status;   /* a sync has failed while the batch was being applied */
     struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
     struct byte_buffer bytes;   /* their keys and values, or the state */
+    struct byte_buffer lender;  /* or the buffer to which its large record points */
     struct byte_buffer respondents;
 };
 
 static void batch_free(struct henge_shard *shard, struct batch *batch) {
     byte_buffer_free(&shard->blocks, &batch->records);
     byte_buffer_free(&shard->blocks, &batch->bytes);
+    byte_buffer_free(&shard->blocks, &batch->lender);
     byte_buffer_free(&shard->blocks, &batch->respondents);
     blocks_release(&shard->blocks, batch, sizeof(*batch));
 }
@@ -52,7 +62,8 @@ static struct batch *batch_create(struct henge_shard *shard, struct list_link *l
     batch->kind = BATCH_WAIT;
     batch->status = HENGE_OK;
     batch->deadline_ns = 0;
-    batch->has_tombstones = batch->has_background = false;
+    batch->large_bytes = 0;
+    batch->has_tombstones = batch->has_background = batch->may_overtake = false;
     list_insert_last(list, &batch->link);
     return batch;
 }
@@ -64,16 +75,14 @@ static struct batch *last_of(const struct list_link *list) {
 
 /* --- Adding --- */
 
-struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
-    struct list_link *queued = &shard->commit.queued;
-    struct batch *batch = last_of(queued);
-    const bool fits =
-        batch != NULL &&
-        (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
-         (batch->kind == kind && kind != BATCH_SAVE && batch->bytes.size < BATCH_BYTES));
-    if (!fits && (batch = batch_create(shard, queued)) == NULL) {
-        return NULL;
-    }
+static bool fits(const struct batch *batch, enum batch_kind kind) {
+    return batch != NULL && (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
+                             (batch->kind == kind && kind != BATCH_SAVE &&
+                              batch->large_bytes == 0 && batch->bytes.size < BATCH_BYTES));
+}
+
+static void batch_use(struct henge_shard *shard, struct batch *batch, enum batch_kind kind,
+                      uint64_t epoch) {
     batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
     batch->has_background |= epoch == 0 && (kind == BATCH_MERGE || kind == BATCH_REMOVE);
     if (epoch != 0 && (batch->hold == 0 || epoch < batch->hold) && !MUTANT(WRITE_NOT_HELD)) {
@@ -81,6 +90,16 @@ struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint6
         batch->hold = fence_hold(shard, epoch);
         fence_release(shard, later);
     }
+}
+
+struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
+    struct list_link *queued = &shard->commit.queued;
+    struct batch *batch = last_of(queued);
+    if (!fits(batch, kind) && (batch = batch_create(shard, queued)) == NULL) {
+        return NULL;
+    }
+    batch->may_overtake = false;
+    batch_use(shard, batch, kind, epoch);
     return batch;
 }
 
@@ -99,6 +118,39 @@ bool commit_add(struct henge_shard *shard, struct batch *batch, const struct hen
     bytes_put(&writer, record->value, record->value_bytes);
     batch->has_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
     return true;
+}
+
+/* Returns the last queued batch that has no large write, or NULL. */
+static struct batch *last_small(const struct list_link *queued) {
+    for (struct list_link *link = queued->previous; link != queued; link = link->previous) {
+        if (LIST_ITEM(link, struct batch, link)->large_bytes == 0) {
+            return LIST_ITEM(link, struct batch, link);
+        }
+    }
+    return NULL;
+}
+
+struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
+                           const struct henge_record *record, struct shared_bytes *shared) {
+    const size_t size = record->key_bytes + record->value_bytes;
+    const bool is_large = size >= LARGE_WRITE_BYTES;
+    struct batch *batch = is_large ? NULL : last_small(&shard->commit.queued);
+    if (!fits(batch, BATCH_MERGE)) {
+        if ((batch = batch_create(shard, &shard->commit.queued)) == NULL) {
+            return NULL;
+        }
+        batch->large_bytes = is_large ? size : 0;
+        batch->may_overtake = !is_large;
+    }
+    batch_use(shard, batch, BATCH_MERGE, epoch);
+    if (!is_large || shared == NULL) {
+        return commit_add(shard, batch, record) ? batch : NULL;
+    }
+    batch->has_tombstones = record->is_deleted;
+    return byte_buffer_hold(&shard->blocks, &batch->lender, shared) &&
+                   byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))
+               ? batch
+               : NULL;
 }
 
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
@@ -169,7 +221,9 @@ bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_
             const size_t size = records[i].key_bytes + records[i].value_bytes;
             if (records[i].hash == hash &&
                 memcmp(&records[i].version, &version, sizeof(version)) == 0) {
-                cut(&batch->bytes, at, size);
+                if (batch->lender.bytes == NULL) {
+                    cut(&batch->bytes, at, size);
+                }
                 cut(&batch->records, i * sizeof(*records), sizeof(*records));
                 return true;
             }
@@ -193,7 +247,7 @@ static void answer_all(struct henge_shard *shard, struct list_link *list,
         for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
             respond(shard, respondents[i], &answer);
         }
-        if (commit->spare_count < SPARE_BATCHES &&
+        if (commit->spare_count < SPARE_BATCHES && batch->large_bytes == 0 &&
             batch->bytes.capacity + batch->records.capacity <= SPARE_BYTES) {
             list_insert_last(&commit->spare, &batch->link);
             commit->spare_count++;
@@ -246,7 +300,7 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
     struct henge_record *records = (void *)batch->records.bytes;
     const size_t count = batch->records.size / sizeof(*records);
     const uint8_t *at = batch->bytes.bytes;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && batch->lender.bytes == NULL; i++) {
         records[i].key = at;
         records[i].value = at + records[i].key_bytes;
         at += records[i].key_bytes + records[i].value_bytes;
@@ -264,10 +318,46 @@ static void discard_ended(struct henge_shard *shard, struct henge_storage_call *
     (void)commit_open(shard, BATCH_WAIT, 0); /* which causes a sync */
 }
 
-/* A discard goes before all queued batches, and before the rest of one that it has interrupted. */
-static bool may_apply(const struct henge_shard *shard) {
-    return shard->commit.applying == NULL && !list_is_empty(&shard->commit.queued) &&
-           shard->storage.discard == DISCARD_NONE;
+static size_t large_bytes_in(const struct list_link *list) {
+    size_t bytes = 0;
+    LIST_FOR_EACH(link, list) {
+        bytes += LIST_ITEM(link, struct batch, link)->large_bytes;
+    }
+    return bytes;
+}
+
+static bool is_held_back(const struct commit *commit, const struct batch *batch) {
+    const size_t unsynced_bytes = batch->large_bytes == 0 ? 0
+                                                          : large_bytes_in(&commit->applied) +
+                                                                large_bytes_in(&commit->syncing);
+    return unsynced_bytes > 0 && unsynced_bytes + batch->large_bytes > UNSYNCED_LARGE_BYTES;
+}
+
+/* Returns the batch to apply now, or NULL. A discard goes before all queued batches, and before the
+ * rest of one that it has interrupted. */
+static struct batch *next_batch(const struct henge_shard *shard) {
+    const struct commit *commit = &shard->commit;
+    if (commit->applying != NULL || list_is_empty(&commit->queued) ||
+        shard->storage.discard != DISCARD_NONE) {
+        return NULL;
+    }
+    struct batch *first = LIST_ITEM(commit->queued.next, struct batch, link);
+    if (!is_held_back(commit, first)) {
+        return first;
+    }
+    LIST_FOR_EACH(link, &commit->queued) {
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        if (batch->large_bytes == 0) {
+            return batch->may_overtake ? batch : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* Small writes that have been applied start their sync before a large one can join it. */
+static bool needs_sync_first(const struct commit *commit, const struct batch *batch) {
+    return batch->large_bytes > 0 && !commit->is_syncing && !list_is_empty(&commit->applied) &&
+           large_bytes_in(&commit->applied) == 0;
 }
 
 /* Nobody waits for such writes any longer, so they would only delay those that still count. */
@@ -298,8 +388,8 @@ static void apply_next(struct henge_shard *shard) {
     if (discard != NULL) {
         storage_issue(shard, discard);
     }
-    while (may_apply(shard)) {
-        struct batch *batch = LIST_ITEM(commit->queued.next, struct batch, link);
+    for (struct batch *batch;
+         (batch = next_batch(shard)) != NULL && !needs_sync_first(commit, batch);) {
         if ((batch->kind == BATCH_SAVE ? batch->bytes.size : batch->records.size) == 0) {
             list_remove(&batch->link);
             applied(shard, batch);
@@ -361,11 +451,15 @@ static void sync_next(struct henge_shard *shard) {
 
 bool commit_is_due(const struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
-    return may_apply(shard) || storage_needs_discard(&shard->storage) ||
+    return next_batch(shard) != NULL || storage_needs_discard(&shard->storage) ||
            (!commit->is_syncing && !list_is_empty(&commit->applied));
 }
 
 void commit_step(struct henge_shard *shard) {
+    const struct batch *next = next_batch(shard);
+    if (next != NULL && needs_sync_first(&shard->commit, next)) {
+        sync_next(shard);
+    }
     apply_next(shard);
     /* If the engine has completed that write already, the sync should cover it too. */
     if (shard->commit.applying != NULL && storage_complete(shard)) {

@@ -207,9 +207,10 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                                           .payload = sent.body,
                                           .payload_bytes = sent.body_bytes,
                                           .context = (char *)call + 1};
+    const struct message_parts parts = {header, header_bytes, request->shared};
     const enum henge_status status =
         messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
-                                     &message, header, header_bytes, NULL);
+                                     request->is_ordered, &message, &parts, NULL);
     if (status != HENGE_OK) {
         target->is_full = status == HENGE_FULL;
         call_free(shard, call);
@@ -263,6 +264,7 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
         answer.next = bytes_get_u64(&reader);
         answer.body = reader.at;
         answer.body_bytes = bytes_left(&reader);
+        answer.shared = messenger_event_buffer(shard->messenger);
     }
     call_end(shard, (struct call *)(void *)((char *)event->context - 1), &answer);
     return true;

@@ -323,7 +323,11 @@ struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint6
 bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
                       const struct henge_storage_state *state);
-/* Answers the respondent once the batch and all earlier ones are durable, or when this batch fails.
+/* Queues the merge of a primary's record, and returns its batch, or NULL if out of memory. A small
+ * record may overtake large ones. `shared`, unless it is NULL, contains the record's bytes. */
+struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
+                           const struct henge_record *record, struct shared_bytes *shared);
+/* Answers the respondent once the batch and those ahead of it are durable, or when the batch fails.
  * A batch is rejected instead of being applied if the deadlines of all its respondents have passed.
  * Returns false, and does not answer, if `batch` is NULL or out of memory. */
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);

@@ -52,7 +52,9 @@ struct request {
     uint64_t token;
     const void *body;
     size_t body_bytes;
-    uint32_t flags; /* enum request_flag, or see forward.c */
+    struct shared_bytes *shared; /* contains the body, which then need not be copied; or NULL */
+    bool is_ordered;             /* it must not overtake a large request on its link */
+    uint32_t flags;              /* enum request_flag, or see forward.c */
     uint32_t timeout_ms;
     const struct envelope *envelope; /* NULL: it goes straight to its target */
     /* Hints about a COMPARE or COPY, which the current protocol does not transmit. */
@@ -75,6 +77,7 @@ struct answer {
     uint64_t next;
     const uint8_t *body;
     size_t body_bytes;
+    struct shared_bytes *shared; /* as in a request */
     /* The request has had no effect. If the answer would have to wait and its budget is used up,
      * it is replaced by a REJECTED whose `next` is its size. */
     bool is_repeatable;

@@ -189,6 +189,7 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue,
                      : 0,
         .body = body.bytes,
         .body_bytes = body.size,
+        .shared = byte_buffer_shared(&body),
         .timeout_ms = (uint32_t)time_earlier(remaining_ms + 1, INT32_MAX) + ANSWER_MS};
     struct call *call = relay_send(shard, primary, &request, forwarded, queue);
     byte_buffer_free(&shard->blocks, &body);
@@ -273,6 +274,7 @@ static void collect(void *context, const struct henge_result *result) {
     if (--origin->remaining == 0) {
         const struct answer answer = {.body = origin->body.bytes,
                                       .body_bytes = origin->body.size,
+                                      .shared = byte_buffer_shared(&origin->body),
                                       .is_repeatable = !origin->may_write};
         const bool is_final = origin->is_final && (origin->may_write || !origin->is_truncated);
         respond(shard, origin->respondent,

@@ -320,6 +320,7 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
                             .needs_own_vote = is_required(shard, options, shard->self),
                             .result.is_same = true};
     /* A round that needs every owner relies on arriving after the earlier direct writes. */
+    round->request.is_ordered = options->needs_all;
     round->needs_relay = !options->needs_all && relay_is_needed(shard, options->quorum);
     list_insert_last(&shard->rounds, &round->link);
     for (uint32_t i = 0; i < owners; i++) {
@@ -333,6 +334,8 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
     if (options->record != NULL) {
         round->request.body = options->record->bytes;
         round->request.body_bytes = options->record->size;
+        round->request.shared =
+            options->kind == REQUEST_WRITE ? byte_buffer_shared(options->record) : NULL;
     }
     for (uint32_t i = 0; i < owners; i++) {
         if (round->ballots[i].slot == shard->self) {

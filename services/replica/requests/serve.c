@@ -31,6 +31,7 @@ static void answer_read(struct henge_shard *shard, const struct read *read,
     if (is_newer && (read->is_current_owner || MUTANT(LEFTOVERS_ARE_READ))) {
         answer.body = output->bytes;
         answer.body_bytes = output->size;
+        answer.shared = byte_buffer_shared(output);
     }
     respond(shard, read->respondent, &answer);
 }
@@ -95,13 +96,15 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
         budget_take(&shard->budgets, serve_charge(respondent.id, request->body_bytes));
     if (epoch != 0 && request->kind == REQUEST_READ) {
         is_begun = begin_read(shard, request->token, &hashed, respondent);
-    } else if (epoch != 0 && (is_write ? space_accept_write(shard, sender, &hashed)
-                                       : !is_being_pulled(shard, hash))) {
-        if (!is_write &&
-            henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
+    } else if (epoch != 0 && is_write) {
+        is_begun =
+            space_accept_write(shard, sender, &hashed) &&
+            commit_wait(shard, commit_write(shard, epoch, &hashed, request->shared), respondent);
+    } else if (epoch != 0 && !is_being_pulled(shard, hash)) {
+        if (henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
             shard->relaying.forgotten = record->version;
         }
-        struct batch *batch = commit_open(shard, is_write ? BATCH_MERGE : BATCH_REMOVE, epoch);
+        struct batch *batch = commit_open(shard, BATCH_REMOVE, epoch);
         is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
                    commit_wait(shard, batch, respondent);
     }

@@ -12,7 +12,13 @@ enum { LARGE_BYTES = 3 << 20, SMALL_BYTES = 8, QUEUE_BYTES = 8 << 20, TIMEOUT_MS
 enum call_kind { PUBLIC, ORDERED, UNORDERED, CALL_KINDS };
 
 static struct world world;
-static uint8_t filler[LARGE_BYTES];
+static struct memory memory;
+static struct shared_bytes *filler;
+
+/* Odd tags are sent without a copy. */
+static struct message_parts parts_of(const uint64_t *tag) {
+    return (struct message_parts){tag, sizeof(*tag), *tag % 2 == 1 ? filler : NULL};
+}
 
 /* The payload is `tag`, and then `bytes` of the filler. */
 static enum henge_status request(enum call_kind kind, uint64_t tag, size_t bytes,
@@ -22,17 +28,18 @@ static enum henge_status request(enum call_kind kind, uint64_t tag, size_t bytes
                                           .target = HENGE_TO_MEMBER,
                                           .slot = world_slot(&world, CLIENT, SERVER),
                                           .timeout_ms = TIMEOUT_MS,
-                                          .payload = filler,
+                                          .payload = filler->bytes,
                                           .payload_bytes = bytes};
     if (kind == PUBLIC) {
         return henge_request_with_header(client, &message, &tag, sizeof(tag), id_out);
     }
-    return (kind == ORDERED ? messenger_request_to_service : messenger_request_unordered)(
-        client, 0, &message, &tag, sizeof(tag), id_out);
+    const struct message_parts parts = parts_of(&tag);
+    return messenger_request_to_service(client, 0, kind == ORDERED, &message, &parts, id_out);
 }
 
 static enum henge_status reply(uint64_t id, uint64_t tag, size_t bytes, uint64_t deadline_ns) {
-    return messenger_reply_until(world.messengers[SERVER], id, &tag, sizeof(tag), filler, bytes,
+    const struct message_parts parts = parts_of(&tag);
+    return messenger_reply_until(world.messengers[SERVER], id, &parts, filler->bytes, bytes,
                                  deadline_ns);
 }
 
@@ -41,7 +48,7 @@ static uint64_t tag_of(struct henge_message_event event) {
     cr_assert_geq(event.payload_bytes, sizeof(tag), "event %d, status %d", event.type,
                   event.status);
     memcpy(&tag, event.payload, sizeof(tag));
-    cr_assert_eq(memcmp((const char *)event.payload + sizeof(tag), filler,
+    cr_assert_eq(memcmp((const char *)event.payload + sizeof(tag), filler->bytes,
                         event.payload_bytes - sizeof(tag)),
                  0);
     return tag;
@@ -68,8 +75,11 @@ static uint64_t deliver(void) {
 static void begin(void) {
     const struct world_options options = {.is_encrypted = true,
                                           .messenger.queue_bytes_max = QUEUE_BYTES};
-    for (size_t i = 0; i < sizeof(filler); i++) {
-        filler[i] = (uint8_t)(i % 251);
+    memory_init(&memory, NULL);
+    filler = shared_bytes_create(&memory, LARGE_BYTES, HENGE_MEMORY_CORE);
+    cr_assert_not_null(filler);
+    for (size_t i = 0; i < LARGE_BYTES; i++) {
+        filler->bytes[i] = (uint8_t)(i % 251);
     }
     world_begin(&world, 2, &options);
     cr_assert_eq(reply(deliver(), 0, 0, TIME_NEVER), HENGE_OK);
@@ -78,6 +88,8 @@ static void begin(void) {
 
 static void end(void) {
     world_end(&world);
+    cr_assert_eq(filler->holders, 1);
+    shared_bytes_release(&memory, filler, HENGE_MEMORY_CORE);
 }
 
 TestSuite(bulk, .init = begin, .fini = end, .timeout = WORLD_CASE_S);
@@ -133,19 +145,36 @@ Test(bulk, a_small_reply_overtakes_a_full_queue_of_large_ones) {
 
 Test(bulk, expired_replies_to_a_client_that_does_not_read_are_freed) {
     struct henge_messenger *server = world.messengers[SERVER];
-    const uint64_t ids[] = {deliver(), deliver(), deliver()};
+    const uint64_t ids[] = {deliver(), deliver(), deliver(), deliver()};
     const uint64_t deadline_ns = clock_monotonic_ns() + 50 * NS_PER_MS;
-    cr_assert_eq(reply(ids[0], 1, LARGE_BYTES, deadline_ns), HENGE_OK); /* partly sent */
-    cr_assert_eq(reply(ids[1], 2, LARGE_BYTES, deadline_ns), HENGE_OK);
-    cr_assert_eq(reply(ids[2], 3, LARGE_BYTES, TIME_NEVER), HENGE_OK);
-    while (server->used_blocks_count > 2 * blocks_of(LARGE_BYTES) + 1) {
+    cr_assert_eq(reply(ids[0], 0, LARGE_BYTES, deadline_ns), HENGE_OK); /* partly sent */
+    cr_assert_eq(reply(ids[1], 2, LARGE_BYTES / 4, deadline_ns), HENGE_OK);
+    cr_assert_eq(reply(ids[2], 3, LARGE_BYTES / 4, deadline_ns), HENGE_OK);
+    cr_assert_eq(reply(ids[3], 4, LARGE_BYTES, TIME_NEVER), HENGE_OK);
+    while (filler->holders > 1) {
         cr_assert_eq(henge_messenger_wait(server, 10), HENGE_OK);
     }
-    const struct henge_message_event emptied = world_await(&world, CLIENT, BOTH);
-    cr_assert_eq(emptied.status, HENGE_OK);
-    cr_assert_eq(emptied.payload_bytes, 0);
-    cr_assert_eq(next_tag(CLIENT), 1);
-    cr_assert_eq(next_tag(CLIENT), 3);
+    for (int i = 0; i < 2; i++) {
+        const struct henge_message_event emptied = world_await(&world, CLIENT, BOTH);
+        cr_assert_eq(emptied.status, HENGE_OK);
+        cr_assert_eq(emptied.payload_bytes, 0);
+    }
+    cr_assert_eq(next_tag(CLIENT), 0);
+    cr_assert_eq(next_tag(CLIENT), 4);
+    cr_assert_eq(server->used_blocks_count, 0);
+}
+
+Test(bulk, a_payload_passes_through_both_ends_in_shared_buffers) {
+    cr_assert_eq(request(UNORDERED, 1, LARGE_BYTES, NULL), HENGE_OK);
+    cr_assert_eq(world.messengers[CLIENT]->used_blocks_count, 1);
+    const struct henge_message_event event = world_await(&world, SERVER, BOTH);
+    struct shared_bytes *kept = shared_bytes_hold(
+        &memory, messenger_event_buffer(world.messengers[SERVER]), HENGE_MEMORY_CORE);
+    cr_assert_eq(filler->holders, 1);
+    (void)deliver();
+    cr_assert_null(messenger_event_buffer(world.messengers[SERVER]));
+    cr_assert_eq(tag_of(event), 1);
+    shared_bytes_release(&memory, kept, HENGE_MEMORY_CORE);
 }
 
 struct sent {

@@ -71,11 +71,11 @@ enum henge_status __wrap_henge_member_version(const struct henge_member *member,
 
 /* Records the last FORWARD, and may turn one of a single operation into that of release 0.2.0. */
 enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *messenger,
-                                                      uint16_t service,
+                                                      uint16_t service, bool is_ordered,
                                                       const struct henge_message *message,
-                                                      const void *header, size_t header_bytes,
+                                                      const struct message_parts *parts,
                                                       uint64_t *id_out) {
-    struct bytes_reader reader = bytes_reader_of(header, header_bytes);
+    struct bytes_reader reader = bytes_reader_of(parts->header, parts->header_bytes);
     struct henge_message sent = *message;
     uint8_t body[64];
     (void)bytes_get_u64(&reader);
@@ -89,7 +89,7 @@ enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *me
             memset(body + sizeof(uint64_t), 0, sizeof(uint64_t));
         }
     }
-    return __real_messenger_request_to_service(messenger, service, &sent, header, header_bytes,
+    return __real_messenger_request_to_service(messenger, service, is_ordered, &sent, parts,
                                                id_out);
 }
 
