@@ -7,31 +7,50 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
-    REPLIES_MAX = 256,        /* pending replies per client */
-    OUTPUT_MAX = 1024 * 1024, /* stop reading from a client with this much unsent output */
-    PARTIAL_MAX = 64 * 1024,  /* a larger partial command is rejected when memory is short */
-    READ_BYTES = 16 * 1024
+    READ_BYTES = 2 * INPUT_MIN,
+    TURN_BYTES = 512 * 1024, /* read or sent for one client before the others have their turn */
+    HEAVY_BYTES = 64 * 1024, /* a client that holds no more is never evicted */
+    STALLED_MS = 2000,       /* nor is one whose socket has moved data this recently */
+    EVICTION_MS = 250,       /* between searches for one, while a client waits for memory */
+    GAVE_UP_MS = 100         /* see has_given_up */
 };
 
 struct client {
-    struct session session;    /* must be first */
-    struct client *next_ready; /* in clients->ready */
+    struct session session;      /* must be first */
+    struct client *next_ready;   /* in clients->ready */
+    TAILQ_ENTRY(client) waiting; /* in clients->waiting, while session.wait has a cause */
     int fd;
     struct buffer in;
+    size_t used;                /* by the command that has run last, or is the job */
+    size_t missing;             /* as in struct command */
+    uint64_t input_deadline_ms; /* of the wait for a larger input buffer */
+    uint64_t unread_ms;         /* when the socket became readable; 0 once it has been drained */
+    uint64_t input_ms;          /* unread_ms at the last read, which bounds the age of `in` */
+    uint64_t stalled_ms;        /* since when the peer has owed a read or a write, or 0 */
     bool is_ready;
+    bool needs_input; /* `in` holds no complete command */
     bool has_input;   /* the socket may be readable */
     bool has_hung_up; /* it has shut down its side, possibly behind input that is still unread */
-    bool is_at_end;   /* end of file was reached */
-    bool is_broken;   /* close immediately */
+    bool is_at_end;   /* nothing more will be read */
+    bool is_evicted;
 };
 
 static atomic_size_t total; /* of all threads */
 
 size_t clients_total(void) {
     return atomic_load_explicit(&total, memory_order_relaxed);
+}
+
+static size_t smaller(size_t a, size_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
 }
 
 static void touch(struct client *client) {
@@ -46,44 +65,150 @@ static void reply_completed(struct replies *replies) {
     touch((struct client *)replies);
 }
 
-static bool is_full(const struct client *client) {
-    const struct replies *replies = &client->session.replies;
-    return replies->count >= (client->session.is_throttled ? 1 : REPLIES_MAX) ||
-           buffer_size(&replies->out) >= OUTPUT_MAX;
+/* The commands that have been read are still executed, because the client may not want replies. */
+static void lose_connection(struct client *client) {
+    client->session.is_gone = client->is_at_end = true;
+    client->has_input = false;
 }
 
-static bool accepts_commands(const struct client *client) {
-    return !client->session.is_ending && !is_full(client);
-}
-
-static void run_commands(struct client *client) {
+/* --- Input --- */
+/* Runs commands until the input is used up, which it returns, or the client has to wait. */
+static bool run_commands(struct client *client) {
     struct session *session = &client->session;
     struct buffer *in = &client->in;
+    const struct clients *clients = session->clients;
     struct command command;
-    ssize_t used = 1;
-    replies_flush(&session->replies);
-    session->is_throttled &= session->replies.count > 0;
-    while (accepts_commands(client) && used > 0) {
-        used = resp_read(buffer_bytes(in), buffer_size(in), &command);
-        if (used > 0 && command.count > 0) {
+    const uint64_t since_ms = client->needs_input ? client->unread_ms : client->input_ms;
+    session->is_late = clients->limits.delay_ms_max > 0 && since_ms != 0 &&
+                       clients->now_ms - since_ms > clients->limits.delay_ms_max;
+    while (operations_resume(session)) {
+        buffer_take(in, client->used);
+        client->used = 0;
+        if (session->is_ending || !operations_have_capacity(session)) {
+            break;
+        }
+        const ssize_t used = resp_read(buffer_bytes(in), buffer_size(in), &command);
+        client->needs_input = used == 0;
+        client->missing = command.missing;
+        if (used < 0) {
+            resp_write_text(replies_now(&session->replies), "-ERR Protocol error");
+        }
+        if (used <= 0) {
+            session->is_ending = used < 0 || client->is_at_end;
+            return !session->is_ending;
+        }
+        client->used = (size_t)used;
+        session->is_pipelining |= client->used < buffer_size(in) || client->has_input;
+        if (command.count > 0) {
             command_run(session, &command);
         }
-        buffer_take(in, used > 0 ? (size_t)used : 0);
+        if (session->replies.first != NULL) {
+            replies_recount(session->replies.last);
+        }
     }
-    const bool is_out_of_memory = buffer_size(in) > PARTIAL_MAX && commands_lack_memory();
-    if (used < 0) {
-        resp_write_text(replies_now(&session->replies), "-ERR Protocol error");
-    } else if (used == 0 && is_out_of_memory) {
-        command_reject_for_memory(session);
-    }
-    session->is_ending |= used < 0 || (used == 0 && (client->is_at_end || is_out_of_memory));
-    replies_flush(&session->replies);
+    return false;
 }
 
+/* Makes space for a read. A large argument gets all of its memory before it is read, so that it is
+ * never moved, and clients cannot each hold a part of what they all need. */
+static bool reserve_input(struct client *client) {
+    struct session *session = &client->session;
+    struct buffer *in = &client->in;
+    const size_t size = buffer_size(in), needed = size + client->missing;
+    if (size > INPUT_MIN && in->room - in->end > client->missing) {
+        return true;
+    }
+    const size_t least = needed < INPUT_MIN ? READ_BYTES : needed + INPUT_MIN + size / 8;
+    const size_t wanted = least > in->room ? least : in->room;
+    const bool is_affordable = wanted == in->room || wanted <= buffers_share();
+    if (!is_affordable && needed >= INPUT_MIN) {
+        const struct clients *clients = session->clients;
+        if (client->input_deadline_ms == 0) {
+            client->input_deadline_ms = clients->now_ms + clients->limits.timeout_ms;
+        }
+        if (clients->now_ms < client->input_deadline_ms) {
+            session->wait = (struct wait){FOR_MEMORY, client->input_deadline_ms};
+            return false;
+        }
+    } else if (buffer_resize(in, is_affordable ? wanted : INPUT_MIN)) {
+        client->input_deadline_ms = 0;
+        return true;
+    }
+    resp_write_text(replies_now(&session->replies), OUT_OF_MEMORY);
+    session->is_ending = true;
+    return false;
+}
+
+static size_t read_input(struct client *client, size_t limit) {
+    struct buffer *in = &client->in;
+    const size_t room = smaller(in->room - in->end, limit);
+    const ssize_t got = read(client->fd, in->memory + in->end, room);
+    in->end += got > 0 ? (size_t)got : 0;
+    /* After a short read, epoll reports further input. It does not report a hangup twice, so in
+     * that case keep reading until end of file. A late client may have more in its own buffers. */
+    client->has_input =
+        got == (ssize_t)room || (got > 0 && (client->has_hung_up || client->session.is_late));
+    client->is_at_end = got == 0;
+    client->needs_input = false;
+    client->input_ms = client->unread_ms;
+    client->unread_ms = client->has_input ? client->unread_ms : 0;
+    if (got < 0 && errno != EAGAIN) {
+        lose_connection(client);
+    }
+    return got > 0 ? (size_t)got : 0;
+}
+
+/* Reads once, or more often if the bytes cause little work. Returns true if more can be read. */
+static bool serve_input(struct client *client, size_t *moved) {
+    size_t got = 0;
+    bool reads = run_commands(client) && client->has_input;
+    while (reads && got < TURN_BYTES &&
+           (got == 0 || client->session.is_late ||
+            buffer_size(&client->in) + client->missing > INPUT_MIN)) {
+        if (reserve_input(client)) {
+            got += read_input(client, TURN_BYTES - got);
+            reads = run_commands(client) && client->has_input;
+        } else {
+            reads = false;
+        }
+    }
+    *moved += got;
+    return reads;
+}
+
+/* --- Output --- */
+/* Returns true if more can be sent. */
+static bool send_output(struct client *client, size_t *moved) {
+    struct replies *replies = &client->session.replies;
+    struct buffer *out = &replies->out;
+    for (size_t left = TURN_BYTES;;) {
+        replies_flush(replies);
+        const size_t size = smaller(buffer_size(out), left);
+        if (size == 0) {
+            return buffer_size(out) > 0;
+        }
+        const ssize_t sent = client->session.is_gone
+                                 ? (ssize_t)size
+                                 : send(client->fd, buffer_bytes(out), size, MSG_NOSIGNAL);
+        if (sent < 0 && errno != EAGAIN) {
+            lose_connection(client);
+            return true;
+        }
+        buffer_take(out, sent > 0 ? (size_t)sent : 0);
+        *moved += sent > 0 ? (size_t)sent : 0;
+        if (sent < (ssize_t)size) {
+            return false;
+        }
+        left -= size;
+    }
+}
+
+/* --- A client's turn --- */
 static void close_client(struct client *client) {
     struct clients *clients = client->session.clients;
     close(client->fd);
-    replies_free(&client->session.replies);
+    client->is_ready = true; /* failing its job must not schedule it again */
+    operations_close(&client->session);
     buffer_free(&client->session.name);
     buffer_free(&client->in);
     clients->by_fd[client->fd] = NULL;
@@ -92,47 +217,146 @@ static void close_client(struct client *client) {
     free(client);
 }
 
-/* Reads once. Backpressure: stops reading while too many replies are pending or unsent. */
-static void read_input(struct client *client) {
-    struct buffer *in = &client->in;
-    if (client->has_input && accepts_commands(client)) {
-        char *end = buffer_reserve(in, READ_BYTES);
-        const size_t room = in->room - in->end;
-        const ssize_t got = read(client->fd, end, room);
-        in->end += got > 0 ? (size_t)got : 0;
-        /* After a short read, epoll reports further input. It does not report a hangup twice, so
-         * in that case keep reading until end of file. */
-        client->has_input = got == (ssize_t)room || (got > 0 && client->has_hung_up);
-        client->is_at_end = got == 0;
-        client->is_broken |= got < 0 && errno != EAGAIN;
+/* Returns the memory of a large command that has run, and that of idle buffers if it is scarce. */
+static void trim_buffers(struct client *client) {
+    struct buffer *in = &client->in, *out = &client->session.replies.out;
+    const bool is_scarce = buffers_unused() < SHARED_BYTES / 2;
+    if (client->used == 0 && in->room > HEAVY_BYTES &&
+        buffer_size(in) + client->missing < in->room / 4) {
+        (void)buffer_resize(in, buffer_size(in) + INPUT_MIN);
     }
+    if (is_scarce && buffer_size(in) == 0) {
+        buffer_free(in);
+    }
+    if (is_scarce && buffer_size(out) == 0) {
+        buffer_free(out);
+    }
+}
+
+/* Returns true if the client has more work. */
+static bool serve(struct client *client) {
+    struct session *session = &client->session;
+    const struct replies *replies = &session->replies;
+    size_t received = 0, sent = 0;
+    if (client->has_input && client->unread_ms == 0) {
+        client->unread_ms = session->clients->now_ms;
+    }
+    const bool can_read = serve_input(client, &received);
+    const bool was_blocked = session->dropped > 0 || !operations_have_capacity(session);
+    const bool can_send = send_output(client, &sent);
+    const bool is_pending = replies->count > 0, has_output = buffer_size(&replies->out) > 0;
+    const bool is_partial = client->needs_input && buffer_size(&client->in) > 0 && !was_blocked;
+    trim_buffers(client);
+    session->is_pipelining = client->has_input || buffer_size(&client->in) > 0
+                                 ? session->is_pipelining || is_pending
+                                 : session->is_pipelining && is_pending;
+    if (!has_output && !is_partial) {
+        client->stalled_ms = 0;
+    } else if (client->stalled_ms == 0 || received + sent > 0) {
+        client->stalled_ms = session->clients->now_ms;
+    }
+    return can_read || can_send || (was_blocked && sent > 0);
 }
 
 static void client_turn(struct client *client) {
     struct session *session = &client->session;
-    struct buffer *out = &session->replies.out;
-    read_input(client);
-    run_commands(client);
-    const bool was_full = is_full(client);
-    if (buffer_size(out) > 0) {
-        const ssize_t sent = send(client->fd, buffer_bytes(out), buffer_size(out), MSG_NOSIGNAL);
-        buffer_take(out, sent > 0 ? (size_t)sent : 0);
-        client->is_broken |= sent < 0 && errno != EAGAIN;
+    struct clients *clients = session->clients;
+    const struct wait before = session->wait;
+    session->wait = (struct wait){0};
+    const bool has_work = !client->is_evicted && serve(client);
+    const bool has_replies = session->replies.count > 0 || buffer_size(&session->replies.out) > 0;
+    const bool is_over =
+        client->is_evicted || (session->is_ending && (session->is_gone || !has_replies));
+    if (is_over) {
+        session->wait = (struct wait){0};
     }
-    client->is_broken |= session->is_ending && session->replies.count == 0 && buffer_size(out) == 0;
-    if (client->is_broken && !client->is_ready) {
+    /* A client keeps its place for as long as the same command waits. */
+    const bool moves = before.deadline_ms != session->wait.deadline_ms;
+    if (moves && before.cause != FOR_NOTHING) {
+        TAILQ_REMOVE(&clients->waiting, client, waiting);
+    }
+    if (moves && session->wait.cause != FOR_NOTHING) {
+        TAILQ_INSERT_TAIL(&clients->waiting, client, waiting);
+    }
+    if (session->wait.cause != FOR_NOTHING) {
+        clients->retry_ms = earlier(clients->retry_ms, session->wait.deadline_ms);
+    }
+    if (session->wait.cause == FOR_MEMORY) {
+        clients->retry_ms = earlier(clients->retry_ms, clients->now_ms + EVICTION_MS);
+        clients->unused_bytes = smaller(clients->unused_bytes, buffers_unused() + HEAVY_BYTES);
+    }
+    if (is_over && !client->is_ready) {
         close_client(client);
-    } else if (accepts_commands(client) && (was_full || client->has_input)) {
-        touch(client); /* more work remains */
+    } else if (has_work) {
+        touch(client);
+    }
+}
+
+/* --- All clients --- */
+/* Disconnects the client that holds the most memory among those that have stalled. Memory that is
+ * held by any other client becomes free without that. */
+static void evict_heaviest(struct clients *clients) {
+    struct client *heaviest = NULL;
+    size_t most = HEAVY_BYTES;
+    for (size_t fd = 0; fd < DESCRIPTORS_MAX; fd++) {
+        struct client *client = clients->by_fd[fd];
+        if (client != NULL && !client->is_ready && client->stalled_ms != 0 &&
+            clients->now_ms - client->stalled_ms >= STALLED_MS) {
+            const struct replies *replies = &client->session.replies;
+            const size_t bytes = client->in.room + replies->out.room + replies->held;
+            heaviest = bytes > most ? client : heaviest;
+            most = bytes > most ? bytes : most;
+        }
+    }
+    if (heaviest != NULL) {
+        clients->evicted++;
+        heaviest->is_evicted = true;
+        client_turn(heaviest);
+    }
+}
+
+static bool should_retry(const struct clients *clients) {
+    return clients->has_completed || buffers_unused() > clients->unused_bytes;
+}
+
+/* Gives each waiting client a turn, before those that have not waited. */
+static void retry_waiting(struct clients *clients) {
+    const struct client *last = TAILQ_LAST(&clients->waiting, client_list);
+    const bool may_evict = clients->now_ms >= clients->eviction_ms;
+    bool lacks_memory = false;
+    clients->retry_ms = UINT64_MAX;
+    clients->unused_bytes = SIZE_MAX;
+    for (struct client *client = TAILQ_FIRST(&clients->waiting), *next; client != NULL;
+         client = next) {
+        next = client == last ? NULL : TAILQ_NEXT(client, waiting);
+        client_turn(client);
+    }
+    for (const struct client *client = TAILQ_FIRST(&clients->waiting);
+         may_evict && client != NULL && !lacks_memory; client = TAILQ_NEXT(client, waiting)) {
+        lacks_memory = client->session.wait.cause == FOR_MEMORY;
+    }
+    if (lacks_memory) {
+        const size_t evicted = clients->evicted;
+        evict_heaviest(clients);
+        clients->eviction_ms = clients->now_ms + (clients->evicted > evicted ? 0 : EVICTION_MS);
     }
 }
 
 void clients_turn(struct clients *clients) {
-    struct client *client = clients->ready;
-    clients->ready = NULL;
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    clients->now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    clients->is_out_of_memory = !buffers_restore_reserve();
     if (clients->routing != NULL) {
         routing_turn(clients->routing);
     }
+    const bool retries = should_retry(clients) || clients->now_ms >= clients->retry_ms;
+    clients->has_completed = false;
+    if (retries) {
+        retry_waiting(clients);
+    }
+    struct client *client = clients->ready;
+    clients->ready = NULL;
     while (client != NULL) {
         struct client *next = client->next_ready;
         client->is_ready = false;
@@ -141,9 +365,38 @@ void clients_turn(struct clients *clients) {
     }
 }
 
+uint64_t clients_due_ns(const struct clients *clients) {
+    if (clients->ready != NULL || (!TAILQ_EMPTY(&clients->waiting) && should_retry(clients))) {
+        return 0;
+    }
+    return TAILQ_EMPTY(&clients->waiting) ? UINT64_MAX : clients->retry_ms * 1000000;
+}
+
+/* A client that hangs up right after its last command wants it executed, and if it has only shut
+ * down its sending side, also answered. One that first waited in vain for a reply has timed out,
+ * and is probably retrying elsewhere. Both send the same FIN, so the silence before it decides. The
+ * kernel measures that, so a delay in this process does not count. */
+static bool has_given_up(const struct client *client) {
+    struct tcp_info info;
+    socklen_t size = sizeof(info);
+    if (buffer_size(&client->session.replies.out) > 0 ||
+        getsockopt(client->fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
+        return false;
+    }
+    const uint32_t hangup_age_ms = info.tcpi_state == TCP_CLOSE_WAIT ? info.tcpi_last_ack_recv : 0;
+    return smaller(info.tcpi_last_data_recv, info.tcpi_last_data_sent) >=
+           (size_t)hangup_age_ms + GAVE_UP_MS;
+}
+
 void client_ready(struct client *client, bool has_hung_up) {
+    struct session *session = &client->session;
+    const bool is_waiting = session->replies.count > 0 || operations_have_job(session);
+    if (has_hung_up && !client->has_hung_up && is_waiting && has_given_up(client)) {
+        session->is_ending = true;
+        operations_cancel(session);
+    }
     client->has_hung_up |= has_hung_up;
-    client->has_input = true;
+    client->has_input = !client->is_at_end;
     touch(client);
 }
 
@@ -155,8 +408,15 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
                     .clients = clients,
                     .id = ++clients->last_id},
         .fd = fd};
+    operations_open(&client->session);
     clients->by_fd[fd] = client;
     clients->count++;
     atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+}
+
+void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
+    clients->engine = engine;
+    clients->limits = limits;
+    TAILQ_INIT(&clients->waiting);
 }

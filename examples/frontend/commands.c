@@ -6,62 +6,41 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { BUFFERS_MAX = 512 * 1024 * 1024 /* total for all buffers; above it, GET and SET fail */ };
-
 static const char wrong_arguments[] = "-ERR wrong number of arguments";
 
 static void reply(struct session *session, const char *text) {
     resp_write_text(replies_now(&session->replies), text);
 }
 
-bool commands_lack_memory(void) {
-    return buffers_total() > BUFFERS_MAX;
-}
-
-void command_reject_for_memory(struct session *session) {
-    reply(session, "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed");
-}
-
 /* --- Commands on keys --- */
 static void on_key(struct session *session, enum operation_kind operation, enum reply_kind kind,
-                   struct slice key, struct slice value) {
-    const struct engine *engine = &session->clients->engine;
-    if (commands_lack_memory()) {
-        command_reject_for_memory(session);
-    } else {
-        session->is_throttled |= !engine->execute(engine->self, operation, key, value, reply_part,
-                                                  replies_add(&session->replies, kind, 1, false));
-    }
+                   const struct command *command, struct slice value) {
+    operations_start(session, operation, kind, &command->arguments[1], 1, value);
 }
 
 /* Each key is a separate operation. */
 static void on_keys(struct session *session, enum operation_kind operation,
                     const struct command *command) {
-    const struct engine *engine = &session->clients->engine;
-    struct reply *sum =
-        replies_add(&session->replies, NUMBER, command->count - 1, operation == DELETE);
-    for (size_t i = 1; i < command->count; i++) {
-        session->is_throttled |= !engine->execute(engine->self, operation, command->arguments[i],
-                                                  (struct slice){0}, reply_part, sum);
-    }
+    operations_start(session, operation, NUMBER, &command->arguments[1], command->count - 1,
+                     (struct slice){0});
 }
 
 static void run_get(struct session *session, const struct command *command) {
-    on_key(session, GET, VALUE, command->arguments[1], (struct slice){0});
+    on_key(session, GET, VALUE, command, (struct slice){0});
 }
 
 static void run_set(struct session *session, const struct command *command) {
     if (command->count == 3) {
-        on_key(session, SET, STATUS, command->arguments[1], command->arguments[2]);
+        on_key(session, SET, STATUS, command, command->arguments[2]);
     } else if (resp_is_word(command->arguments[3], "nx")) {
-        on_key(session, SET_NX, STATUS_IF_SET, command->arguments[1], command->arguments[2]);
+        on_key(session, SET_NX, STATUS_IF_SET, command, command->arguments[2]);
     } else {
         reply(session, wrong_arguments);
     }
 }
 
 static void run_setnx(struct session *session, const struct command *command) {
-    on_key(session, SET_NX, NUMBER_IF_SET, command->arguments[1], command->arguments[2]);
+    on_key(session, SET_NX, NUMBER_IF_SET, command, command->arguments[2]);
 }
 
 static void run_del(struct session *session, const struct command *command) {
@@ -73,18 +52,17 @@ static void run_exists(struct session *session, const struct command *command) {
 }
 
 static void add(struct session *session, const struct command *command, int64_t sign) {
-    char digits[24];
     int64_t amount = 1;
     if (command->count == 3 && !resp_parse_integer(command->arguments[2], &amount)) {
         reply(session, "-ERR value is not an integer or out of range");
     } else if (sign < 0 && amount == INT64_MIN) {
         reply(session, "-ERR decrement would overflow");
     } else if (sign * amount == 1) { /* every version of kv can execute this operation */
-        on_key(session, INCR, INTEGER, command->arguments[1], (struct slice){0});
+        on_key(session, INCR, INTEGER, command, (struct slice){0});
     } else {
-        const int size = snprintf(digits, sizeof(digits), "%" PRId64, sign * amount);
-        on_key(session, INCR_BY, INTEGER, command->arguments[1],
-               (struct slice){digits, (size_t)size});
+        const int size =
+            snprintf(session->digits, sizeof(session->digits), "%" PRId64, sign * amount);
+        on_key(session, INCR_BY, INTEGER, command, (struct slice){session->digits, (size_t)size});
     }
 }
 
@@ -99,7 +77,9 @@ static void run_decrement(struct session *session, const struct command *command
 /* --- Commands that describe this process --- */
 static void run_echo(struct session *session, const struct command *command) {
     const struct slice text = command->arguments[1];
-    resp_write_value(replies_now(&session->replies), text.bytes, text.size);
+    struct reply *echo = replies_add(&session->replies, VALUE, 1, text);
+    const bool has_memory = reply_reserve(echo, text.size);
+    reply_part(echo, &(struct result){has_memory ? SUCCEEDED : NO_MEMORY, true, text});
 }
 
 static void run_ping(struct session *session, const struct command *command) {
@@ -124,8 +104,10 @@ static void run_info(struct session *session, const struct command *command) {
     (void)command;
     text.end = (size_t)snprintf(
         buffer_reserve(&text, SECTION_BYTES), SECTION_BYTES,
-        "# Server\r\nhenge_version:%.64s\r\nprocess_id:%d\r\nconnected_clients:%zu\r\nloading:0\r\n",
-        engine->version, (int)getpid(), session->clients->count);
+        "# Server\r\nhenge_version:%.64s\r\nprocess_id:%d\r\nconnected_clients:%zu\r\nloading:0\r\n"
+        "rejected_commands:%zu\r\nevicted_clients:%zu\r\n",
+        engine->version, (int)getpid(), session->clients->count, session->clients->rejected,
+        session->clients->evicted);
     if (session->clients->routing != NULL) {
         routing_describe(&text);
     }

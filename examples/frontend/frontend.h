@@ -2,16 +2,20 @@
  *
  * The front end parses commands, keeps the state of each connection, and replies in order. It knows
  * nothing about storage or the cluster: a struct engine executes the operations. One thread owns a
- * struct clients and all of its connections, and the engine calls back on that thread. */
+ * struct clients and all of its connections, and the engine calls back on that thread.
+ *
+ * Every queue belongs to one client. A command that cannot start stays in its client's input, and
+ * that socket is not read meanwhile, so no other client waits for it. */
 #ifndef EXAMPLES_FRONTEND_FRONTEND_H
 #define EXAMPLES_FRONTEND_FRONTEND_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/queue.h>
 #include <sys/types.h>
 
-/* --- buffer.c: a growable FIFO byte buffer --- */
+/* --- buffer.c: a growable FIFO byte buffer, and the budget of a thread's buffers --- */
 /* A zeroed struct is an empty buffer. The contents are memory[begin .. end - 1]. */
 struct buffer {
     char *memory;
@@ -26,16 +30,34 @@ static inline size_t buffer_size(const struct buffer *buffer) {
 }
 /* Returns space for `more` bytes. After writing, commit them with `buffer->end += written`. */
 char *buffer_reserve(struct buffer *buffer, size_t more);
+/* Sets the capacity, which must hold the contents. Returns false if there is no memory. */
+bool buffer_resize(struct buffer *buffer, size_t room);
 void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
 void buffer_take(struct buffer *buffer, size_t size);
 void buffer_free(struct buffer *buffer);
-size_t buffers_total(void);  /* bytes allocated by this thread's buffers */
 void *allocate(size_t size); /* zeroed; release with free() */
+
+/* A thread's buffers take at most 512 MiB. Each of CLIENTS_MAX clients can always have INPUT_MIN
+ * bytes of input and twice REPLIES_MIN of replies, and they share the rest. */
+enum { INPUT_MIN = 16 * 1024, REPLIES_MIN = 8 * 1024, SHARED_BYTES = 384 * 1024 * 1024 };
+
+size_t buffers_total(void);          /* bytes allocated by this thread's buffers */
+void buffers_count(ptrdiff_t bytes); /* adds other memory to that */
+size_t buffers_unused(void);         /* of SHARED_BYTES */
+/* The most that one client may hold now. The limit falls as memory fills up, so the heaviest
+ * clients reach it first (Choudhury and Hahne, "Dynamic queue length thresholds", 1998). */
+static inline size_t buffers_share(void) {
+    return buffers_unused() / 4;
+}
+/* A failed allocation releases a reserve and tries again. This restores the reserve, and returns
+ * false for as long as the system has no memory for it. */
+bool buffers_restore_reserve(void);
 
 /* --- resp.c: the Redis protocol --- */
 enum {
     RESP_VALUE_MAX = 16 * 1024 * 1024, /* maximum size of a key or value */
     RESP_COMMAND_MAX = 2 * RESP_VALUE_MAX + 1024 * 1024,
+    RESP_FRAME_MAX = 16, /* the bytes around a value */
     RESP_INLINE_MAX = 64 * 1024,
     RESP_ARGUMENTS_MAX = 1024
 };
@@ -49,6 +71,7 @@ struct command {
     struct slice arguments[RESP_ARGUMENTS_MAX]; /* point into the input buffer */
     size_t count;                               /* 0 for an empty line, which gets no reply */
     bool is_inline;                             /* a line of text, as opposed to an array */
+    size_t missing; /* if it is incomplete: the bytes that its current argument lacks, or 0 */
 };
 
 /* Parses one command and returns its size in bytes, or 0 if it is incomplete. Returns -1 if it is
@@ -87,23 +110,39 @@ struct result {
         NOT_AN_INTEGER,
         WOULD_OVERFLOW,
         NEEDS_TOPOLOGY,
-        NEEDS_UPGRADE /* the primary does not know the operation; nothing was changed */
+        NEEDS_UPGRADE, /* the primary does not know the operation; nothing was changed */
+        NO_MEMORY      /* GET: there was none for the value, of which only the size is set */
     } outcome;
     bool existed;       /* the key had a value before the operation; not set for SET */
     struct slice value; /* GET, INCR, INCR_BY; valid only during the callback */
 };
 
-typedef void (*operation_done)(void *context, const struct result *result); /* called once */
+/* An operation in flight. The caller embeds it in its own struct. */
+struct submission {
+    enum operation_kind kind;
+    void (*done)(struct submission *submission, const struct result *result); /* called once */
+    struct henge_ticket *ticket; /* set by the engine while it can cancel the operation */
+};
+
+/* As in struct henge_operation. */
+struct time_limits {
+    uint32_t timeout_ms, delay_ms_max;
+};
+
+enum admission {
+    STARTED,
+    MUST_WAIT, /* try again after another operation has completed */
+    OVERLOADED /* it would be queued for longer than delay_ms_max */
+};
 
 struct engine {
     void *self; /* passed to each function */
     const char *version;
     /* Starts an operation, and may call `done` before it returns. `value` is the new value for SET
-     * and SET_NX, and the decimal increment for INCR_BY. The slices are valid during the call.
-     * Returns false if the engine is congested. The operation has still been accepted, but the
-     * client is not read from until all of its operations have completed. */
-    bool (*execute)(void *self, enum operation_kind kind, struct slice key, struct slice value,
-                    operation_done done, void *context);
+     * and SET_NX, and the decimal increment for INCR_BY. The slices are valid during the call. */
+    enum admission (*execute)(void *self, struct submission *submission, struct slice key,
+                              struct slice value, struct time_limits limits);
+    void (*cancel)(void *self, struct henge_ticket *ticket); /* `done` is called later */
     uint64_t (*count_keys)(void *self);
     void (*describe)(void *self, struct buffer *text); /* appends sections of INFO */
     /* Appends the name of the key's primary, or nothing if it has none. */
@@ -118,34 +157,100 @@ struct engine {
 /* --- replies.c: the replies to one connection, in the order of its commands --- */
 enum reply_kind { VALUE, STATUS, NUMBER, STATUS_IF_SET, NUMBER_IF_SET, INTEGER };
 
+enum { OUTPUT_MAX = 1024 * 1024 }; /* no command runs while this much is unsent */
+
+/* A command has one part per key. With several, it replies with a count of keys or an error. */
+struct part {
+    struct submission submission; /* must be first */
+    struct reply *reply;
+};
+
+struct reply {
+    struct reply *next;
+    struct replies *queue; /* NULL once the client has disconnected */
+    struct clients *clients;
+    struct buffer text;
+    size_t rejections;    /* of the commands between this one and the next reply */
+    size_t size, counted; /* of this allocation; its share of queue->held */
+    size_t charge;        /* its share of queue->in_flight */
+    size_t keys;
+    size_t open, sum; /* parts that have not completed; keys found */
+    struct slice key; /* a copy; without bytes if the key is long or there are several */
+    /* A GET whose result does not fit is executed again: see operations.c. */
+    enum { WANTED = 0, STALE /* in flight, but its result will be dropped */, DROPPED } state;
+    size_t value_size;    /* of the dropped result */
+    uint64_t deadline_ms; /* of its wait for memory */
+    enum reply_kind kind;
+    enum outcome outcome; /* the last error */
+    bool deletes, is_in_doubt;
+    bool is_resp3; /* when the command was received: a later HELLO does not affect this reply */
+    struct part parts[];
+};
+
 struct replies {
     struct buffer out;          /* ready to be sent */
-    struct reply *first, *last; /* replies that are incomplete, or follow one that is */
+    size_t rejections;          /* that follow `out`, and precede `first` */
+    struct reply *first, *last; /* replies that are incomplete, or are not in `out` yet */
     size_t count;
+    size_t held;      /* the memory of that list */
+    size_t in_flight; /* the bytes of its writes, and the expected results of its reads */
     bool is_resp3;
     bool is_cluster_port;                       /* the client follows redirections: see routing.h */
     void (*completed)(struct replies *replies); /* replies_flush may have work to do */
 };
 
-/* Returns the buffer for an immediate reply. */
+/* Returns the buffer for an immediate reply. Call replies_recount after the command. */
 struct buffer *replies_now(struct replies *replies);
-/* Adds a reply that is complete once reply_part has been called `parts` times, once per key. */
-struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t parts,
-                          bool deletes);
-void reply_part(void *context, const struct result *result); /* `context` is the reply */
-void replies_flush(struct replies *replies); /* moves the leading complete replies to `out` */
+void replies_reject(struct replies *replies); /* as overloaded; allocates nothing */
+/* Adds a reply that is complete once reply_part has been called for each key. */
+struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t keys,
+                          struct slice key);
+/* Undoes the last replies_add. `previous` was `last` before it. */
+void replies_retract(struct replies *replies, struct reply *previous);
+void replies_recount(struct reply *reply);                  /* after its text has changed */
+bool reply_reserve(struct reply *reply, size_t value_size); /* false: there is no memory */
+void reply_part(struct reply *reply, const struct result *result);
+void replies_flush(struct replies *replies); /* moves leading complete replies to `out` */
 void replies_free(struct replies *replies);  /* incomplete replies are freed by their last part */
+static inline size_t replies_bytes(const struct replies *replies) {
+    return buffer_size(&replies->out) + replies->held;
+}
 
 /* --- session.c: commands that set up a connection --- */
 enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128 };
 
 struct clients {
     struct engine engine;
+    /* With delay_ms_max, pipelined commands are rejected under overload instead of waiting. */
+    struct time_limits limits;
     struct routing *routing; /* NULL without a cluster port */
     struct client *by_fd[DESCRIPTORS_MAX];
-    struct client *ready; /* clients with work for clients_turn */
     size_t count;
     size_t last_id;
+    size_t rejected, evicted; /* commands; clients */
+    uint64_t now_ms;          /* when this turn began */
+    bool is_out_of_memory;    /* the system is, whatever the budget says */
+    struct client *ready;     /* clients with work for clients_turn */
+    /* Clients that wait for the engine or for memory, oldest first. They try again when an
+     * operation has completed, when more than unused_bytes are unused, and at retry_ms. */
+    TAILQ_HEAD(client_list, client) waiting;
+    bool has_completed;
+    size_t unused_bytes;
+    uint64_t retry_ms;
+    uint64_t eviction_ms; /* when to look for a stalled client again */
+};
+
+/* A command on keys, some of whose operations have not started. It points into the input. */
+struct command_job {
+    enum operation_kind operation;
+    enum reply_kind kind;
+    const struct slice *keys;
+    size_t count, started; /* equal if there is no job */
+    struct slice value;
+    struct reply *reply;  /* once the first operation has started */
+    uint64_t deadline_ms; /* once the engine has been asked */
+    uint32_t delay_ms_max;
+    struct buffer saved_keys; /* while it waits */
 };
 
 struct session {
@@ -153,8 +258,19 @@ struct session {
     struct clients *clients;
     size_t id;
     struct buffer name;
+    struct command_job job;
+    char digits[24];       /* the job's value, for INCR_BY */
+    size_t expected_bytes; /* of a GET's result, judging by the recent ones */
+    size_t dropped;        /* replies that are STALE or DROPPED */
+    /* What the client waits for after its turn, other than its socket and its own operations. */
+    struct wait {
+        enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
+        uint64_t deadline_ms;
+    } wait;
+    bool is_pipelining;     /* it has sent a command without waiting for the previous reply */
+    bool is_late;           /* the input has waited for longer than delay_ms_max */
+    bool is_gone;           /* replies can no longer be sent */
     bool is_in_transaction; /* after MULTI */
-    bool is_throttled;      /* the engine was congested; cleared once no reply is pending */
     bool is_ending;         /* accept no more commands; close after the last reply */
 };
 
@@ -163,16 +279,32 @@ void session_client(struct session *session, const struct command *command);
 void session_select(struct session *session, const struct command *command);
 void session_auth(struct session *session, const struct command *command);
 
+/* --- operations.c: starts one client's operations, within its budget --- */
+void operations_open(struct session *session);
+/* Starts a command on keys, or leaves the rest of it in session->job. */
+void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
+                      const struct slice *keys, size_t count, struct slice value);
+/* Continues the job and repeats dropped reads. Returns false if a new command has to wait. */
+bool operations_resume(struct session *session);
+bool operations_have_capacity(const struct session *session); /* for another command */
+static inline bool operations_have_job(const struct session *session) {
+    return session->job.started < session->job.count;
+}
+void operations_cancel(struct session *session); /* and fails the job */
+void operations_close(struct session *session);  /* those in flight continue */
+
 /* --- commands.c: the command table --- */
 void command_run(struct session *session, const struct command *command);
-bool commands_lack_memory(void); /* the buffers have reached their limit */
-void command_reject_for_memory(struct session *session);
+#define OUT_OF_MEMORY "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed"
 
 /* --- client.c: the sockets --- */
+void clients_open(struct clients *clients, struct engine engine, struct time_limits limits);
 /* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
 void client_open(struct clients *clients, int fd, bool is_cluster_port);
 void client_ready(struct client *client, bool has_hung_up);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);
+/* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
+uint64_t clients_due_ns(const struct clients *clients);
 size_t clients_total(void); /* in the whole process; any thread */
 #endif

@@ -3,9 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum { DIGITS_BYTES = 24 };
 
@@ -51,19 +49,6 @@ uint32_t replicated_update(void *context, struct henge_update *update) {
 }
 
 /* --- Submitting --- */
-struct pending {
-    enum operation_kind kind;
-    operation_done done;
-    void *context;
-};
-
-/* An entry of the backlog, which its key and value follow. */
-struct waiting {
-    struct pending pending;
-    uint64_t deadline_ms;
-    size_t key_size, value_size;
-};
-
 static enum outcome outcome_of(enum operation_kind kind, const struct henge_result *result) {
     if (result->outcome == HENGE_IN_DOUBT) {
         return result->status == HENGE_FULL ? FULL_IN_DOUBT : IN_DOUBT;
@@ -79,83 +64,48 @@ static enum outcome outcome_of(enum operation_kind kind, const struct henge_resu
                                                                                  : SUCCEEDED;
 }
 
+static _Thread_local size_t in_flight; /* on this thread's shard */
+
 static void completed(void *context, const struct henge_result *result) {
-    const struct pending pending = *(struct pending *)context;
-    free(context);
-    pending.done(pending.context, &(struct result){.outcome = outcome_of(pending.kind, result),
-                                                   .existed = result->existed,
-                                                   .value = {result->value, result->value_bytes}});
+    struct submission *submission = context;
+    submission->ticket = NULL;
+    in_flight--;
+    submission->done(submission, &(struct result){.outcome = outcome_of(submission->kind, result),
+                                                  .existed = result->existed,
+                                                  .value = {result->value, result->value_bytes}});
 }
 
-/* Returns false if the shard has no capacity. Otherwise the operation has started, or failed. */
-static bool submit(struct henge_shard *shard, const struct pending *pending, struct slice key,
-                   struct slice value, uint32_t timeout_ms) {
+enum admission replicated_execute(struct henge_shard *shard, struct submission *submission,
+                                  struct slice key, struct slice value, struct time_limits limits) {
     static const enum henge_operation_kind kinds[] = {[GET] = HENGE_OP_GET,
                                                       [EXISTS] = HENGE_OP_EXISTS,
                                                       [SET] = HENGE_OP_PUT,
                                                       [DELETE] = HENGE_OP_DELETE};
-    const bool is_update = pending->kind >= SET_NX;
-    struct pending *copy = allocate(sizeof(*copy));
-    *copy = *pending;
+    const bool is_update = submission->kind >= SET_NX;
     const struct henge_operation operation = {.size_bytes = sizeof(operation),
                                               .kind = is_update ? HENGE_OP_UPDATE
-                                                                : kinds[pending->kind],
-                                              .command = is_update ? pending->kind - SET_NX : 0,
+                                                                : kinds[submission->kind],
+                                              .command = is_update ? submission->kind - SET_NX : 0,
                                               .key = key.bytes,
                                               .key_bytes = key.size,
                                               .value = value.bytes,
                                               .value_bytes = value.size,
-                                              .timeout_ms = timeout_ms,
+                                              .timeout_ms = limits.timeout_ms,
                                               .done = completed,
-                                              .context = copy};
+                                              .context = submission,
+                                              .delay_ms_max = limits.delay_ms_max,
+                                              .ticket_out = &submission->ticket};
     const enum henge_status status = henge_shard_submit(shard, &operation);
-    if (status == HENGE_FULL) {
-        free(copy);
-    } else if (status != HENGE_OK) {
-        completed(copy, &(struct henge_result){.outcome = HENGE_NOT_EXECUTED, .status = status});
+    /* With nothing in flight, HENGE_FULL means that an allocation has failed. */
+    if ((status == HENGE_FULL && in_flight > 0) || status == HENGE_BUSY) {
+        return status == HENGE_FULL ? MUST_WAIT : OVERLOADED;
     }
-    return status != HENGE_FULL;
-}
-
-static uint64_t now_ms(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-bool submitter_execute(struct submitter *submitter, enum operation_kind kind, struct slice key,
-                       struct slice value, uint32_t timeout_ms, operation_done done,
-                       void *context) {
-    const struct pending pending = {kind, done, context};
-    struct buffer *backlog = &submitter->backlog;
-    /* An operation must not overtake an earlier one on its key. */
-    if (buffer_size(backlog) == 0 && submit(submitter->shard, &pending, key, value, timeout_ms)) {
-        return true;
+    in_flight++;
+    if (status != HENGE_OK) {
+        completed(submission,
+                  &(struct henge_result){.outcome = HENGE_NOT_EXECUTED, .status = status});
     }
-    const struct waiting waiting = {pending, now_ms() + timeout_ms, key.size, value.size};
-    buffer_append(backlog, &waiting, sizeof(waiting));
-    buffer_append(backlog, key.bytes, key.size);
-    buffer_append(backlog, value.bytes, value.size);
-    return false;
-}
-
-bool submitter_retry(struct submitter *submitter) {
-    struct buffer *backlog = &submitter->backlog;
-    const size_t before = buffer_size(backlog);
-    for (const uint64_t now = before > 0 ? now_ms() : 0; buffer_size(backlog) > 0;) {
-        struct waiting waiting;
-        memcpy(&waiting, buffer_bytes(backlog), sizeof(waiting));
-        const struct slice key = {buffer_bytes(backlog) + sizeof(waiting), waiting.key_size};
-        const struct slice value = {key.bytes + key.size, waiting.value_size};
-        if (now >= waiting.deadline_ms) {
-            waiting.pending.done(waiting.pending.context, &(struct result){.outcome = UNAVAILABLE});
-        } else if (!submit(submitter->shard, &waiting.pending, key, value,
-                           (uint32_t)(waiting.deadline_ms - now))) {
-            break;
-        }
-        buffer_take(backlog, sizeof(waiting) + key.size + value.size);
-    }
-    return buffer_size(backlog) < before;
+    return STARTED;
 }
 
 /* --- Administration --- */

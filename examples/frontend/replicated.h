@@ -1,7 +1,6 @@
 /* replicated.h - runs the front end's operations on henge/replica.h, whatever the storage engine.
  *
- * Each worker thread has one struct submitter, for its shard. The other functions may be called on
- * any thread. */
+ * Call replicated_execute on the shard's thread. Any thread may call the other functions. */
 #ifndef EXAMPLES_FRONTEND_REPLICATED_H
 #define EXAMPLES_FRONTEND_REPLICATED_H
 
@@ -11,17 +10,9 @@
 
 enum { STREAM_MB_MAX = 1000000000 };
 
-struct submitter {
-    struct henge_shard *shard;
-    struct buffer backlog; /* operations that the shard had no capacity for, in order */
-};
-
-/* Starts an operation, as struct engine's `execute` does. Returns false if it has to wait in the
- * backlog, which counts toward its timeout. */
-bool submitter_execute(struct submitter *submitter, enum operation_kind kind, struct slice key,
-                       struct slice value, uint32_t timeout_ms, operation_done done, void *context);
-/* Call this after each henge_shard_poll. Returns true if the shard should be polled again. */
-bool submitter_retry(struct submitter *submitter);
+/* Implements struct engine's `execute`. Its tickets are those of henge_shard_cancel. */
+enum admission replicated_execute(struct henge_shard *shard, struct submission *submission,
+                                  struct slice key, struct slice value, struct time_limits limits);
 
 /* The update function of struct henge_replica_options: SET NX and the increments. */
 uint32_t replicated_update(void *context, struct henge_update *update);

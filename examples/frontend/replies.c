@@ -3,22 +3,18 @@
 #include "examples/frontend/frontend.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-/* A multi-key command has one part per key, and replies with a count of keys or an error. */
-struct reply {
-    struct reply *next;
-    struct replies *queue; /* NULL once the client has disconnected */
-    enum reply_kind kind;
-    size_t parts, sum;    /* parts outstanding; keys found */
-    enum outcome outcome; /* the last error */
-    bool deletes, is_in_doubt;
-    bool is_resp3; /* when the command was received: a later HELLO does not affect this reply */
-    struct buffer text;
+enum {
+    KEY_COPY_MAX = 4096,
+    COPY_MAX = 64 * 1024 /* a longer reply becomes the output buffer, and is not copied there */
 };
 
 /* Redis sends NOREPLICAS and CLUSTERDOWN only before it runs a command, so clients resend after
  * them. An outcome in doubt must not use either. No stock client resends after OOM or after a
- * prefix that it does not know. */
+ * prefix that it does not know. That includes OVERLOADED, for which a resend or a refresh of the
+ * slots would only add load. */
+static const char rejection[] = "-OVERLOADED the server is busy; nothing was changed\r\n";
 static const char *const errors[] = {
     [UNAVAILABLE] = "-NOREPLICAS too few owners answered; nothing was changed",
     [IN_DOUBT] = "-INDOUBT too few owners answered; the change may have happened",
@@ -29,29 +25,89 @@ static const char *const errors[] = {
     [NEEDS_TOPOLOGY] =
         "-ERR SET NX and INCR need a managed topology (see `henge topology init`); nothing was changed",
     [NEEDS_UPGRADE] =
-        "-ERR the primary of this key runs an older version of kv, which can only increment by 1; upgrade it; nothing was changed"};
+        "-ERR the primary of this key runs an older version of kv, which can only increment by 1; upgrade it; nothing was changed",
+    [NO_MEMORY] = OUT_OF_MEMORY};
 
-struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t parts,
-                          bool deletes) {
-    struct reply *reply = allocate(sizeof(*reply));
-    *reply = (struct reply){.queue = replies,
-                            .kind = kind,
-                            .parts = parts,
-                            .deletes = deletes,
-                            .is_resp3 = replies->is_resp3};
-    *(replies->first == NULL ? &replies->first : &replies->last->next) = reply;
-    replies->last = reply;
-    replies->count++;
-    return reply;
-}
+/* The last reply that was retracted. Reusing it saves an allocation for each rejected command. */
+static _Thread_local struct reply *spare;
 
-struct buffer *replies_now(struct replies *replies) {
-    return replies->first == NULL ? &replies->out : &replies_add(replies, VALUE, 0, false)->text;
+void replies_recount(struct reply *reply) {
+    reply->queue->held += reply->size + reply->text.room - reply->counted;
+    reply->counted = reply->size + reply->text.room;
 }
 
 static void reply_free(struct reply *reply) {
+    buffers_count(-(ptrdiff_t)reply->size);
     buffer_free(&reply->text);
     free(reply);
+}
+
+static struct reply *reply_create(size_t size) {
+    struct reply *reply = spare;
+    spare = NULL;
+    if (reply != NULL && reply->size >= size && reply->size <= 2 * size) {
+        return reply;
+    }
+    if (reply != NULL) {
+        reply_free(reply);
+    }
+    reply = allocate(size);
+    reply->size = size;
+    buffers_count((ptrdiff_t)size);
+    return reply;
+}
+
+struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t keys,
+                          struct slice key) {
+    const bool has_key = keys == 1 && key.size <= KEY_COPY_MAX;
+    struct reply *reply =
+        reply_create(sizeof(*reply) + keys * sizeof(struct part) + (has_key ? key.size : 0));
+    memset(reply->parts, 0, keys * sizeof(struct part));
+    reply->queue = replies;
+    reply->kind = kind;
+    reply->keys = reply->open = keys;
+    reply->is_resp3 = replies->is_resp3;
+    reply->key = (struct slice){has_key ? memcpy(&reply->parts[1], key.bytes, key.size) : NULL,
+                                has_key ? key.size : 0};
+    *(replies->first == NULL ? &replies->first : &replies->last->next) = reply;
+    replies->last = reply;
+    replies->count++;
+    replies_recount(reply);
+    return reply;
+}
+
+void replies_retract(struct replies *replies, struct reply *previous) {
+    spare = replies->last;
+    *(replies->first == spare ? &replies->first : &previous->next) = NULL;
+    replies->last = previous;
+    replies->count--;
+    replies->held -= spare->counted;
+    spare->counted = 0;
+}
+
+struct buffer *replies_now(struct replies *replies) {
+    return replies->first == NULL && replies->rejections == 0
+               ? &replies->out
+               : &replies_add(replies, VALUE, 0, (struct slice){0})->text;
+}
+
+void replies_reject(struct replies *replies) {
+    (*(replies->first == NULL ? &replies->rejections : &replies->last->rejections))++;
+}
+
+bool reply_reserve(struct reply *reply, size_t value_size) {
+    const size_t size = value_size + RESP_FRAME_MAX;
+    const bool has_memory =
+        size <= COPY_MAX || size <= reply->text.room || buffer_resize(&reply->text, size);
+    replies_recount(reply);
+    return has_memory;
+}
+
+/* Whether to append this much to the output, which grows by doubling. */
+static bool fits_output(const struct replies *replies, size_t size) {
+    const size_t total = buffer_size(&replies->out) + size;
+    return total <= REPLIES_MIN ||
+           (size <= COPY_MAX && total <= OUTPUT_MAX && total <= buffers_share());
 }
 
 static void reply_write(const struct reply *reply, const struct result *last, struct buffer *text) {
@@ -80,32 +136,59 @@ static void reply_write(const struct reply *reply, const struct result *last, st
     }
 }
 
-void reply_part(void *context, const struct result *result) {
-    struct reply *reply = context;
+void reply_part(struct reply *reply, const struct result *result) {
     reply->sum += result->outcome == SUCCEEDED && result->existed;
     reply->outcome = result->outcome != SUCCEEDED ? result->outcome : reply->outcome;
     reply->is_in_doubt |= result->outcome == IN_DOUBT || result->outcome == FULL_IN_DOUBT;
-    if (--reply->parts > 0) {
+    if (--reply->open > 0) {
         return;
     }
     struct replies *replies = reply->queue;
     if (replies == NULL) {
         reply_free(reply);
-    } else if (reply == replies->first) {
-        reply_write(reply, result, &replies->out);
+        return;
+    }
+    const bool is_first = reply == replies->first;
+    const bool is_direct = is_first && replies->rejections == 0 && reply->text.room == 0 &&
+                           fits_output(replies, result->value.size);
+    reply_write(reply, result, is_direct ? &replies->out : &reply->text);
+    replies_recount(reply);
+    if (is_first) { /* nothing can be sent before it */
         replies_flush(replies);
         replies->completed(replies);
-    } else {
-        reply_write(reply, result, &reply->text); /* nothing can be sent before the first one */
     }
 }
 
+/* Returns false if the text has to wait until the output has been sent. */
+static bool move_to_output(struct replies *replies, struct buffer *text) {
+    if (buffer_size(text) == 0 || fits_output(replies, buffer_size(text))) {
+        buffer_append(&replies->out, buffer_bytes(text), buffer_size(text));
+    } else if (buffer_size(&replies->out) == 0) {
+        const struct buffer empty = replies->out;
+        replies->out = *text;
+        *text = empty;
+    } else {
+        return false;
+    }
+    return true;
+}
+
 void replies_flush(struct replies *replies) {
-    while (replies->first != NULL && replies->first->parts == 0) {
+    for (;;) {
+        for (; replies->rejections > 0; replies->rejections--) {
+            if (!fits_output(replies, sizeof(rejection) - 1)) {
+                return;
+            }
+            buffer_append(&replies->out, rejection, sizeof(rejection) - 1);
+        }
         struct reply *reply = replies->first;
+        if (reply == NULL || reply->open > 0 || !move_to_output(replies, &reply->text)) {
+            return;
+        }
         replies->first = reply->next;
         replies->count--;
-        buffer_append(&replies->out, buffer_bytes(&reply->text), buffer_size(&reply->text));
+        replies->held -= reply->counted;
+        replies->rejections = reply->rejections;
         reply_free(reply);
     }
 }
@@ -115,7 +198,8 @@ void replies_free(struct replies *replies) {
         struct reply *reply = replies->first;
         replies->first = reply->next;
         reply->queue = NULL;
-        if (reply->parts == 0) {
+        buffer_free(&reply->text);
+        if (reply->open == 0 || reply->state == DROPPED) {
             reply_free(reply);
         }
     }

@@ -36,6 +36,7 @@ static ssize_t read_array(const char *bytes, size_t size, struct command *comman
         line = bytes[used] == '$' ? read_length(bytes + used, size - used, RESP_VALUE_MAX, &length)
                                   : -1;
         if (line > 0 && size - used - (size_t)line < length + 2) {
+            command->missing = length + 2 - (size - used - (size_t)line);
             return 0;
         }
         command->arguments[command->count++] = (struct slice){bytes + used + line, length};
@@ -108,7 +109,7 @@ static ssize_t read_inline(char *bytes, size_t size, struct command *command) {
 }
 
 ssize_t resp_read(char *bytes, size_t size, struct command *command_out) {
-    command_out->count = 0;
+    command_out->count = command_out->missing = 0;
     if (size == 0) {
         return 0;
     }
@@ -138,6 +139,7 @@ void resp_write_number(struct buffer *out, char type, size_t number) {
 }
 
 void resp_write_value(struct buffer *out, const void *bytes, size_t size) {
+    buffer_reserve(out, size + RESP_FRAME_MAX); /* so that the CRLF does not double the buffer */
     resp_write_number(out, '$', size);
     buffer_append(out, bytes, size);
     buffer_append(out, "\r\n", 2);

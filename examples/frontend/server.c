@@ -41,8 +41,12 @@ uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max) {
     return value;
 }
 
-uint32_t server_timeout_ms(void) {
-    return (uint32_t)server_setting("KV_TIMEOUT_MS", TIMEOUT_MS, SETTING_MAX);
+struct time_limits server_time_limits(void) {
+    const char *delay = getenv("KV_DELAY_MS_MAX");
+    const bool sheds = delay != NULL && *delay != '\0';
+    return (struct time_limits){
+        .timeout_ms = (uint32_t)server_setting("KV_TIMEOUT_MS", TIMEOUT_MS, SETTING_MAX),
+        .delay_ms_max = sheds ? (uint32_t)server_setting("KV_DELAY_MS_MAX", 0, SETTING_MAX) : 0};
 }
 
 uint64_t server_stream_rate(void) {

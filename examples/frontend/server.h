@@ -22,7 +22,7 @@ bool server_parse_arguments(int argc, char **argv, uint16_t *port_out, size_t *m
 bool server_configure(struct henge_config *config, char *reason);
 /* These read the server's own settings from the environment, and exit if one is invalid. */
 uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max);
-uint32_t server_timeout_ms(void);
+struct time_limits server_time_limits(void);
 uint64_t server_stream_rate(void); /* in bytes per second */
 bool server_sigterm_drains(void);
 bool server_allows_gossip_mode(void);

@@ -72,18 +72,20 @@ uint64_t cluster_next_time(struct cluster *cluster) {
 }
 
 /* --- Both modes --- */
-bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
-                     struct slice value, operation_done done, void *context) {
+enum admission cluster_execute(struct cluster *cluster, struct submission *submission,
+                               struct slice key, struct slice value, struct time_limits limits) {
     if (cluster->is_managed) {
-        return submitter_execute(&cluster->submitter, kind, key, value, cluster->timeout_ms, done,
-                                 context);
+        /* An operation must not overtake one that began in gossip mode. */
+        return TAILQ_EMPTY(&cluster->operations)
+                   ? replicated_execute(cluster->shard, submission, key, value, limits)
+                   : MUST_WAIT;
     }
-    if (kind == SET_NX || is_increment(kind)) {
-        done(context, &(struct result){.outcome = NEEDS_TOPOLOGY});
+    if (submission->kind == SET_NX || is_increment(submission->kind)) {
+        submission->done(submission, &(struct result){.outcome = NEEDS_TOPOLOGY});
     } else {
-        quorum_begin(cluster, kind, key, value, done, context);
+        quorum_begin(cluster, submission, key, value, limits.timeout_ms);
     }
-    return true;
+    return STARTED;
 }
 
 bool cluster_is_settled(struct cluster *cluster) {

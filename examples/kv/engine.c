@@ -4,13 +4,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static bool execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
-                    operation_done done, void *context) {
+static enum admission execute(void *self, struct submission *submission, struct slice key,
+                              struct slice value, struct time_limits limits) {
     struct cluster *cluster = self;
-    if (kind != SET) {
+    if (submission->kind != SET) {
         store_prefetch(&cluster->store, store_hash(&cluster->store, key));
     }
-    return cluster_execute(cluster, kind, key, value, done, context);
+    return cluster_execute(cluster, submission, key, value, limits);
+}
+
+static void cancel(void *self, struct henge_ticket *ticket) {
+    const struct cluster *cluster = self;
+    henge_shard_cancel(cluster->shard, ticket);
 }
 
 static uint64_t count_keys(void *self) {
@@ -62,6 +67,7 @@ struct engine engine_of(struct cluster *cluster) {
     return (struct engine){.self = cluster,
                            .version = henge_version_text(),
                            .execute = execute,
+                           .cancel = cancel,
                            .count_keys = count_keys,
                            .describe = describe,
                            .name_primary = name_primary,

@@ -59,7 +59,9 @@ static void run(struct server *server) {
     while (!cluster->is_over) {
         clients_turn(&server->clients);
         const uint64_t now = now_ns();
-        const uint64_t next = cluster_turn(cluster, now);
+        const uint64_t cluster_ns = cluster_turn(cluster, now);
+        const uint64_t clients_ns = clients_due_ns(&server->clients);
+        const uint64_t next = cluster_ns < clients_ns ? cluster_ns : clients_ns;
         if (cluster->is_managed) {
             admin_note_topology(&server->admin);
             drain_watch(&server->drain, cluster->node, cluster->reader, cluster->replica, now);
@@ -70,8 +72,7 @@ static void run(struct server *server) {
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;
         const int wait_ms = left_ms < WAIT_MS ? (int)left_ms : WAIT_MS;
         const int count =
-            epoll_wait(server->epoll, events, EVENTS_MAX,
-                       server->clients.ready != NULL || cluster->is_over ? 0 : wait_ms);
+            epoll_wait(server->epoll, events, EVENTS_MAX, cluster->is_over ? 0 : wait_ms);
         for (int i = 0; i < count; i++) {
             const int fd = events[i].data.fd;
             if (server_accept(server->epoll, &server->listeners, fd, &server->clients,
@@ -105,7 +106,6 @@ static bool start(struct server *server, size_t members) {
         fprintf(stderr, "kv: %s\n", reason);
         return false;
     }
-    cluster->timeout_ms = server_timeout_ms();
     cluster->stream_bytes_per_s = server_stream_rate();
     cluster->allows_gossip_mode = server_allows_gossip_mode();
     server->sigterm_drains = server_sigterm_drains();
@@ -113,7 +113,7 @@ static bool start(struct server *server, size_t members) {
     /* Keep descriptors in reserve: a listener that cannot accept stays readable forever. */
     const long room = sysconf(_SC_OPEN_MAX) - (DESCRIPTORS_MAX - CLIENTS_MAX);
     server->clients_max = room < 1 ? 1 : room < CLIENTS_MAX ? (size_t)room : CLIENTS_MAX;
-    server->clients.engine = engine_of(cluster);
+    clients_open(&server->clients, engine_of(cluster), server_time_limits());
     server->epoll = epoll_create1(EPOLL_CLOEXEC);
     server->signals = server_take_over_signals();
     if (!watch(server, server->signals, EPOLLIN)) {
@@ -130,7 +130,7 @@ static bool start(struct server *server, size_t members) {
         (cluster->transfers != NULL &&
          !watch(server, henge_transfers_fd(cluster->transfers), EPOLLIN)) ||
         !watch(server,
-               cluster->replica != NULL ? henge_shard_fd(cluster->submitter.shard)
+               cluster->replica != NULL ? henge_shard_fd(cluster->shard)
                                         : henge_messenger_fd(cluster->messenger),
                EPOLLIN)) {
         return false;

@@ -1,7 +1,7 @@
 /* kv.h - the modules of kv, from the bottom up. See README.md for the design and its guarantees.
  * frontend.h has the Redis front end, and replicated.h connects it to henge's replica layer.
  *
- * A single thread owns all of these structures. Allocation failure terminates the process, so
+ * A single thread owns all of these structures. Allocation failure can terminate the process, so
  * everything that clients can grow has an explicit limit. */
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
@@ -252,10 +252,10 @@ struct answer {
         DONE = 0,
         DONE_INCOMPLETE, /* done, but this member may lack earlier writes */
         REJECTED,        /* not executed: the two members disagree about the topology */
-        STORE_FULL       /* the store is full, or its commit has failed */
+        STORE_FULL /* the store is full or its commit has failed; READ: no memory for the value */
     } status;
     /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or
-     * 0. */
+     * 0. READ with STORE_FULL: the size of the value. */
     uint64_t next;
 };
 
@@ -305,7 +305,6 @@ struct cluster {
     struct henge_events *events;
     struct henge_messenger *messenger;
     uint32_t self;            /* this member's slot */
-    uint32_t timeout_ms;      /* of a command */
     bool is_managed;          /* never returns to false */
     bool is_hurried;          /* a second signal has arrived */
     bool is_leaving;          /* a drain or a graceful stop has begun */
@@ -326,7 +325,7 @@ struct cluster {
     size_t copies, quorum; /* replicas per key; replies needed for a quorum */
     /* Managed topology: */
     struct henge_replica *replica; /* NULL without topology.store */
-    struct submitter submitter;
+    struct henge_shard *shard;
     struct storage storage;
     uint64_t stream_bytes_per_s; /* initially */
     struct store store;
@@ -347,8 +346,8 @@ void cluster_changed(struct cluster *cluster);
 /* Does all pending work, and returns the time at which to call it again. */
 uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
 /* Starts an operation, which any process accepts. See struct engine. */
-bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
-                     struct slice value, operation_done done, void *context);
+enum admission cluster_execute(struct cluster *cluster, struct submission *submission,
+                               struct slice key, struct slice value, struct time_limits limits);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
 bool cluster_may_serve(struct cluster *cluster, uint64_t now);
 /* Starts to hand off this member's keys. Returns false if there is nothing to wait for. */
@@ -374,11 +373,12 @@ void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request
                     size_t size, struct buffer *reply);
 
 /* --- quorum.c: quorum reads and writes in gossip mode --- */
-void quorum_begin(struct cluster *cluster, enum operation_kind kind, struct slice key,
-                  struct slice value, operation_done done, void *context);
+void quorum_begin(struct cluster *cluster, struct submission *submission, struct slice key,
+                  struct slice value, uint32_t timeout_ms);
 void quorum_retry(struct cluster *cluster); /* retries operations that missed their quorum */
-/* Passes all unfinished operations, in order, to the managed topology. */
-void quorum_convert(struct cluster *cluster);
+/* Passes unfinished operations, in order, to the managed topology, for as long as it admits them.
+ * Returns whether it has passed on any. */
+bool quorum_convert(struct cluster *cluster);
 /* Replica side: reads or writes the local copy. */
 void quorum_answer(struct cluster *cluster, const struct request *request, size_t size,
                    struct buffer *reply);

@@ -45,21 +45,21 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                              HENGE_REASON_BYTES) != HENGE_OK) {
         return false;
     }
-    cluster->submitter.shard = henge_replica_shard(cluster->replica, 0);
+    cluster->shard = henge_replica_shard(cluster->replica, 0);
     return placement_check(cluster, managed_status(cluster).replicas, reason);
 }
 
 uint64_t managed_turn(struct cluster *cluster, uint64_t now) {
     uint64_t next_ns;
     storage_poll(&cluster->storage);
-    const enum henge_status status = henge_shard_poll(cluster->submitter.shard, now, &next_ns);
+    const enum henge_status status = henge_shard_poll(cluster->shard, now, &next_ns);
     if (status != HENGE_OK && status != HENGE_STOPPED) {
         const char *reason = henge_replica_reason(cluster->replica);
         fprintf(stderr, "kv: %s%s\n", reason, routing_advice(reason));
         cluster->has_failed = true;
     }
     cluster->is_over |= status != HENGE_OK;
-    return submitter_retry(&cluster->submitter) ? now : next_ns;
+    return cluster->is_managed && quorum_convert(cluster) ? now : next_ns;
 }
 
 struct henge_topology_status managed_status(struct cluster *cluster) {

@@ -15,11 +15,11 @@ enum { CURRENT = 0, NEXT, RINGS_COUNT };
 /* An operation in flight. It is sent to the owners in rounds until one round reaches a quorum. The
  * struct is freed only after all of its requests have completed. */
 struct operation {
-    TAILQ_ENTRY(operation) link; /* in cluster->operations */
+    struct submission conversion; /* must be first: for the managed topology */
+    TAILQ_ENTRY(operation) link;  /* in cluster->operations, until it is converted */
     struct cluster *cluster;
     enum operation_kind kind;
-    operation_done done; /* NULL once it has been called */
-    void *context;
+    struct submission *submission; /* NULL once it is done */
     uint64_t hash, deadline_ns;
     struct buffer message; /* the READ or WRITE request and its record */
     struct buffer found;   /* READ: the newest record so far, encoded as a WRITE */
@@ -31,6 +31,7 @@ struct operation {
     size_t needed[RINGS_COUNT], answered[RINGS_COUNT], open[RINGS_COUNT];
     size_t read, agreed; /* READ: owners that replied; those with the newest version */
     uint64_t newer_time; /* WRITE: timestamp of a newer version found on an owner */
+    size_t unread_size;  /* READ: of a value for which there was no memory */
     bool is_full;
     bool is_in_doubt; /* across all rounds: an owner may have stored the write */
 };
@@ -52,12 +53,18 @@ static struct record *record_in(const struct buffer *message) {
     return buffer_size(message) == 0 ? NULL : (struct record *)(request_in(message) + 1);
 }
 
+static bool lacks_memory(size_t size, size_t copies) {
+    return size > REPLIES_MIN && copies * size > buffers_unused();
+}
+
 static void finish(struct operation *operation, const struct result *result) {
-    operation->done(operation->context, result);
-    operation->done = NULL;
+    operation->submission->done(operation->submission, result);
+    operation->submission = NULL;
     buffer_free(&operation->message);
     buffer_free(&operation->found);
-    TAILQ_REMOVE(&operation->cluster->operations, operation, link);
+    if (operation->conversion.done == NULL) {
+        TAILQ_REMOVE(&operation->cluster->operations, operation, link);
+    }
 }
 
 static void succeed(struct operation *operation, bool existed, const struct record *record) {
@@ -65,7 +72,7 @@ static void succeed(struct operation *operation, bool existed, const struct reco
 }
 
 static void release(struct operation *operation) {
-    if (operation->done == NULL && operation->open_count == 0 && !operation->is_asking) {
+    if (operation->submission == NULL && operation->open_count == 0 && !operation->is_asking) {
         free(operation);
     }
 }
@@ -105,6 +112,9 @@ static void round_failed(struct operation *operation) {
     if (operation->is_full) {
         finish(operation,
                &(struct result){.outcome = is_read(operation->kind) ? FULL : FULL_IN_DOUBT});
+    } else if (operation->kind == GET && operation->unread_size > 0) {
+        finish(operation,
+               &(struct result){.outcome = NO_MEMORY, .value.size = operation->unread_size});
     } else if (now_ns() < operation->deadline_ns) {
         operation->is_waiting = true;
         operation->cluster->waiting_count++;
@@ -146,14 +156,28 @@ static void take_version(struct operation *operation, const struct answer *answe
     }
 }
 
+/* Returns the size of the value in the reply to a READ if either member has no memory for it. */
+static size_t unread_size(const struct answer *answer, size_t size) {
+    if (answer->status == STORE_FULL) {
+        return answer->next;
+    }
+    return lacks_memory(size, 1)
+               ? record_value(record_read(answer + 1, size - sizeof(*answer))).size
+               : 0;
+}
+
 static void vote_ended(struct call *call, const struct answer *answer, size_t size, bool in_doubt) {
     const struct vote vote = *(struct vote *)call;
     struct operation *operation = vote.operation;
     free(call);
     operation->open_count--;
-    if (operation->done != NULL && vote.round == operation->round) {
+    /* After the conversion, the replies that are still due are ignored. */
+    if (operation->submission != NULL && vote.round == operation->round &&
+        !operation->cluster->is_managed) {
         const bool is_write = request_in(&operation->message)->kind == WRITE;
-        const bool is_done = answer != NULL && answer->status <= DONE_INCOMPLETE;
+        const size_t unread = answer == NULL || is_write ? 0 : unread_size(answer, size);
+        const bool is_done = answer != NULL && answer->status <= DONE_INCOMPLETE && unread == 0;
+        operation->unread_size = unread > 0 ? unread : operation->unread_size;
         /* An owner with incomplete data does not count toward a read quorum. */
         const bool counts = is_done && (is_write || answer->status == DONE);
         operation->answered[CURRENT] += vote.owns[CURRENT] && counts;
@@ -205,7 +229,7 @@ static void round_begin(struct operation *operation) {
     const bool is_majority = 2 * place.members_count > cluster->members_wanted;
     request_in(&operation->message)->rings = place.rings;
     buffer_free(&operation->found);
-    operation->read = operation->agreed = operation->newer_time = 0;
+    operation->read = operation->agreed = operation->newer_time = operation->unread_size = 0;
     operation->is_full = false;
     for (size_t i = 0; i < RINGS_COUNT; i++) {
         operation->answered[i] = operation->open[i] = 0;
@@ -228,17 +252,16 @@ static void round_begin(struct operation *operation) {
     round_check(operation);
 }
 
-void quorum_begin(struct cluster *cluster, enum operation_kind kind, struct slice key,
-                  struct slice value, operation_done done, void *context) {
+void quorum_begin(struct cluster *cluster, struct submission *submission, struct slice key,
+                  struct slice value, uint32_t timeout_ms) {
+    const enum operation_kind kind = submission->kind;
     const struct request request = {.kind = kind == SET ? WRITE : READ};
     struct operation *operation = allocate(sizeof(*operation));
-    *operation =
-        (struct operation){.cluster = cluster,
-                           .kind = kind,
-                           .done = done,
-                           .context = context,
-                           .hash = henge_ring_hash(key.bytes, key.size),
-                           .deadline_ns = now_ns() + cluster->timeout_ms * UINT64_C(1000000)};
+    *operation = (struct operation){.cluster = cluster,
+                                    .kind = kind,
+                                    .submission = submission,
+                                    .hash = henge_ring_hash(key.bytes, key.size),
+                                    .deadline_ns = now_ns() + timeout_ms * UINT64_C(1000000)};
     TAILQ_INSERT_TAIL(&cluster->operations, operation, link);
     buffer_reserve(&operation->message,
                    sizeof(request) + sizeof(struct record) + key.size + value.size + 7);
@@ -263,8 +286,8 @@ void quorum_retry(struct cluster *cluster) {
 }
 
 /* --- Conversion --- */
-static void converted(void *context, const struct result *result) {
-    struct operation *operation = context;
+static void converted(struct submission *conversion, const struct result *result) {
+    struct operation *operation = (struct operation *)conversion;
     struct result own = *result;
     /* A write that began in gossip mode may have reached an owner. For DEL, the key existed. */
     if (request_in(&operation->message)->kind == WRITE && !is_read(operation->kind)) {
@@ -277,19 +300,27 @@ static void converted(void *context, const struct result *result) {
     release(operation);
 }
 
-void quorum_convert(struct cluster *cluster) {
-    const uint64_t now = now_ns();
+bool quorum_convert(struct cluster *cluster) {
+    bool has_converted = false;
     cluster->waiting_count = 0;
-    for (struct operation *operation = TAILQ_FIRST(&cluster->operations), *next; operation != NULL;
-         operation = next) {
+    for (struct operation *operation; (operation = TAILQ_FIRST(&cluster->operations)) != NULL;) {
         const struct record *record = record_in(&operation->message);
+        const uint64_t now = now_ns();
         const uint64_t left_ns = operation->deadline_ns > now ? operation->deadline_ns - now : 0;
-        next = TAILQ_NEXT(operation, link);
-        operation->round++; /* ignore the replies that are still due */
-        submitter_execute(&cluster->submitter, operation->kind, record_key(record),
-                          record_value(operation->kind == SET ? record : NULL),
-                          (uint32_t)(left_ns / 1000000) + 1, converted, operation);
+        const struct time_limits limits = {.timeout_ms = (uint32_t)(left_ns / 1000000) + 1};
+        TAILQ_REMOVE(&cluster->operations, operation, link);
+        operation->conversion = (struct submission){.kind = operation->kind, .done = converted};
+        if (left_ns == 0) {
+            converted(&operation->conversion, &(struct result){.outcome = UNAVAILABLE});
+        } else if (replicated_execute(cluster->shard, &operation->conversion, record_key(record),
+                                      record_value(operation->kind == SET ? record : NULL),
+                                      limits) != STARTED) {
+            TAILQ_INSERT_HEAD(&cluster->operations, operation, link);
+            break;
+        }
+        has_converted = true;
     }
+    return has_converted;
 }
 
 /* --- Replica side --- */
@@ -305,6 +336,10 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
         if (request->kind == READ) {
             const bool has_key = henge_transfers_has(cluster->transfers, hash - 1, hash);
             answer.status = has_key ? DONE : DONE_INCOMPLETE;
+            if (lacks_memory(record_value(found).size, 2)) { /* in the reply, and in a queue */
+                answer = (struct answer){.status = STORE_FULL, .next = record_value(found).size};
+                found = NULL;
+            }
         } else {
             /* Versions from the same writer are already ordered. */
             const bool is_late =

@@ -6,11 +6,15 @@
 
 enum { REFRESH_NS = 50 * 1000000, STALE_NS = 1000 * 1000000 };
 
-static bool execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
-                    operation_done done, void *context) {
-    struct worker *worker = self;
-    return submitter_execute(&worker->submitter, kind, key, value, worker->member->timeout_ms, done,
-                             context);
+static enum admission execute(void *self, struct submission *submission, struct slice key,
+                              struct slice value, struct time_limits limits) {
+    const struct worker *worker = self;
+    return replicated_execute(worker->shard, submission, key, value, limits);
+}
+
+static void cancel(void *self, struct henge_ticket *ticket) {
+    const struct worker *worker = self;
+    henge_shard_cancel(worker->shard, ticket);
 }
 
 static struct storage_totals totals_of(const struct member *member) {
@@ -92,6 +96,7 @@ struct engine engine_of(struct worker *worker) {
     return (struct engine){.self = worker,
                            .version = henge_version_text(),
                            .execute = execute,
+                           .cancel = cancel,
                            .count_keys = count_keys,
                            .describe = describe,
                            .name_primary = name_primary,

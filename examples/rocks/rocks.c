@@ -43,7 +43,6 @@ static void limit_clients(struct member *member) {
 
 static bool configure(struct member *member, struct henge_config *config, char *reason) {
     member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
-    member->timeout_ms = server_timeout_ms();
     member->sigterm_drains = server_sigterm_drains();
     server_cluster_port(&member->ports);
     if (!pinning_configure(member, reason) || !server_configure(config, reason)) {
@@ -63,7 +62,7 @@ static bool create_workers(struct member *member, struct henge_config *config, c
     for (uint32_t i = 0; i < member->shards; i++) {
         struct worker *worker = member->workers[i] = allocate(sizeof(*worker));
         worker->member = member;
-        worker->clients.engine = engine_of(worker);
+        clients_open(&worker->clients, engine_of(worker), server_time_limits());
         worker->epoll = epoll_create1(EPOLL_CLOEXEC);
         worker->clients.routing = member->ports.has_cluster ? &worker->routing : NULL;
         if (!server_listen(config, &member->ports, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER,
@@ -141,11 +140,10 @@ static bool start_workers(struct member *member, char *reason) {
     member->info.name = henge_node_name(member->node);
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
         struct worker *worker = member->workers[i];
-        worker->submitter.shard = henge_replica_shard(member->replica, i);
+        worker->shard = henge_replica_shard(member->replica, i);
         is_ok = henge_reader_create(member->node, "rocks", &worker->reader) == HENGE_OK;
         worker->routing.reader = worker->reader;
-        is_ok = is_ok &&
-                server_watch(worker->epoll, henge_shard_fd(worker->submitter.shard), EPOLLIN) &&
+        is_ok = is_ok && server_watch(worker->epoll, henge_shard_fd(worker->shard), EPOLLIN) &&
                 (i == 0 || pthread_create(&worker->thread, NULL, run_thread, worker) == 0);
     }
     if (!is_ok) {

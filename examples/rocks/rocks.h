@@ -15,7 +15,7 @@
 struct worker {
     struct member *member;
     pthread_t thread;
-    struct submitter submitter;
+    struct henge_shard *shard;
     struct henge_reader *reader;
     int epoll;
     struct listeners listeners;
@@ -31,8 +31,7 @@ struct member {
     struct henge_storage storages[HENGE_SHARDS_MAX];
     struct worker *workers[HENGE_SHARDS_MAX];
     uint32_t shards;
-    uint32_t timeout_ms; /* of a command */
-    size_t clients_max;  /* of all workers together */
+    size_t clients_max; /* of all workers together */
     struct ports ports;
     cpu_set_t cpus; /* on which the process may run */
     bool pins_workers;

@@ -84,10 +84,9 @@ enum henge_status worker_run(struct worker *worker) {
         clients_turn(&worker->clients);
         const uint64_t now = now_ns();
         uint64_t next_ns;
-        status = henge_shard_poll(worker->submitter.shard, now, &next_ns);
-        if (submitter_retry(&worker->submitter) || worker->clients.ready != NULL) {
-            next_ns = now;
-        }
+        status = henge_shard_poll(worker->shard, now, &next_ns);
+        const uint64_t clients_ns = clients_due_ns(&worker->clients);
+        next_ns = clients_ns < next_ns ? clients_ns : next_ns;
         if (status != HENGE_OK) {
             break;
         }

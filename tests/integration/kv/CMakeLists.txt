@@ -62,6 +62,18 @@ if(HENGE_SANITIZE STREQUAL "")
 else()
     set(kv_store_damage_arguments 0)
 endif()
+henge_integration_test(kv_frontend SOURCES test_frontend.c frontend_rig.c ARGUMENTS --jobs=1
+    LINK example_frontend PkgConfig::CRITERION)
+target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
+foreach(scenario managed gossip)
+    henge_integration_test(kv_memory_${scenario} SCRIPT memory.py
+        ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+endforeach()
+# A sanitizer needs far more address space than the limit that this test sets.
+if(HENGE_SANITIZE STREQUAL "")
+    henge_integration_test(kv_memory_exhausted SCRIPT memory.py
+        ARGUMENTS $<TARGET_FILE:example_kv> exhausted)
+endif()
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 foreach(scenario protocol ring clients)
     henge_integration_test(kv_routing_${scenario} SCRIPT routing.py

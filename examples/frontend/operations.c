@@ -1,0 +1,350 @@
+/* operations.c - starts one client's operations, within its budget.
+ *
+ * The budget covers the client's writes in flight and its replies, including those that have yet to
+ * arrive. The size of a GET's result is not known in advance, and reserving the maximum would allow
+ * no pipelining. So each GET is charged the size of the client's recent results, and if a result
+ * does not fit after all, it is dropped and the GET is executed again once there is memory.
+ *
+ * Commands on one key must still take effect in order. A repeated GET may see a newer value, so the
+ * GETs that follow it are repeated too, and no new command starts before they have. A GET that is
+ * followed by another kind of operation on its key is *pinned*: it cannot be repeated, so its
+ * result may exceed the budget. */
+#include "examples/frontend/frontend.h"
+
+#include <string.h>
+
+enum {
+    WINDOW_BYTES = 2 * RESP_VALUE_MAX, /* no command starts while a client is charged this much */
+    HELD_BYTES_MAX = 2 * WINDOW_BYTES,
+    PENDING_MAX = 256, /* commands */
+    /* With delay_ms_max, the engine's admission limits the queue, so it has to see the load. */
+    SHEDDING_PENDING_MAX = 4096,
+    SMALL_RESULT_BYTES = WINDOW_BYTES / PENDING_MAX,
+    FIRST_RESULT_BYTES = WINDOW_BYTES / 16 /* expected from a new client */
+};
+
+static size_t clamp(size_t value, size_t least, size_t most) {
+    return value < least ? least : value > most ? most : value;
+}
+
+static bool has_window(const struct replies *replies) {
+    return replies_bytes(replies) + replies->in_flight <
+           clamp(buffers_share(), REPLIES_MIN, WINDOW_BYTES);
+}
+
+bool operations_have_capacity(const struct session *session) {
+    const struct replies *replies = &session->replies;
+    if (buffer_size(&replies->out) >= OUTPUT_MAX) {
+        return false;
+    }
+    if (session->is_late) { /* the command will be rejected */
+        return replies->held < clamp(buffers_share(), REPLIES_MIN, HELD_BYTES_MAX);
+    }
+    const bool sheds = session->clients->limits.delay_ms_max > 0;
+    return replies->count < (sheds ? SHEDDING_PENDING_MAX : PENDING_MAX) && has_window(replies);
+}
+
+/* --- Results that do not fit --- */
+static bool is_get(const struct reply *reply) {
+    return reply->keys == 1 && reply->parts[0].submission.done != NULL && reply->kind == VALUE;
+}
+
+/* A slice without bytes stands for unknown keys. */
+static bool may_overlap(struct slice a, struct slice b) {
+    return a.bytes == NULL || b.bytes == NULL ||
+           (a.size == b.size && memcmp(a.bytes, b.bytes, a.size) == 0);
+}
+
+static bool is_pinned(const struct reply *get) {
+    for (const struct reply *later = get->next; later != NULL; later = later->next) {
+        if (later->kind != VALUE && may_overlap(get->key, later->key)) {
+            return true;
+        }
+    }
+    return get->key.bytes == NULL;
+}
+
+static bool is_affordable(const struct reply *get, size_t size) {
+    const struct replies *replies = get->queue;
+    /* The first reply does not count the later ones, which cannot be sent before it. */
+    const size_t total =
+        size + (get == replies->first ? buffer_size(&replies->out) : replies_bytes(replies));
+    return size <= sizeof(*get) || total <= clamp(buffers_share(), REPLIES_MIN, HELD_BYTES_MAX);
+}
+
+/* Dropping the GETs of other keys too leaves a client that waits for memory with little of it. */
+static void drop_from(struct session *session, struct reply *first) {
+    for (struct reply *get = first; get != NULL; get = get->next) {
+        if (is_get(get) && get->state == WANTED && !is_pinned(get)) {
+            get->state = get->open > 0 ? STALE : DROPPED;
+            get->value_size = buffer_size(&get->text);
+            get->open = 1;
+            get->outcome = SUCCEEDED;
+            session->dropped++;
+            buffer_free(&get->text);
+            replies_recount(get);
+        }
+    }
+}
+
+static void get_completed(struct session *session, struct reply *get, const struct result *result) {
+    const size_t size = result->value.size;
+    const size_t decayed = session->expected_bytes - session->expected_bytes / 4;
+    bool fits = result->outcome != NO_MEMORY;
+    session->expected_bytes = size > decayed ? size : decayed;
+    if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
+        fits &= replies_bytes(get->queue) + size <= buffers_unused(); /* in case it is pinned */
+        drop_from(session, get);
+    }
+    if (get->state == STALE) {
+        get->state = DROPPED;
+        get->value_size = size;
+        session->replies.completed(&session->replies);
+    } else if (fits && reply_reserve(get, size)) {
+        reply_part(get, result);
+    } else {
+        reply_part(get, &(struct result){.outcome = NO_MEMORY});
+    }
+}
+
+static void part_completed(struct submission *submission, const struct result *result) {
+    struct reply *reply = ((struct part *)submission)->reply;
+    struct session *session = (struct session *)reply->queue;
+    reply->clients->has_completed = true;
+    if (session != NULL) {
+        session->replies.in_flight -= reply->charge;
+        reply->charge = 0;
+    }
+    if (session != NULL && submission->kind == GET) {
+        get_completed(session, reply, result);
+    } else {
+        reply_part(reply, result);
+    }
+}
+
+/* --- Starting --- */
+/* The operation may complete, and its reply be freed, before this returns STARTED. */
+static enum admission execute(struct reply *reply, size_t index, enum operation_kind operation,
+                              struct slice key, struct slice value, struct time_limits limits,
+                              size_t charge) {
+    const struct engine *engine = &reply->clients->engine;
+    struct part *part = &reply->parts[index];
+    *part = (struct part){{.kind = operation, .done = part_completed}, reply};
+    reply->charge += charge;
+    reply->queue->in_flight += charge;
+    const enum admission admission =
+        engine->execute(engine->self, &part->submission, key, value, limits);
+    if (admission != STARTED) {
+        reply->charge -= charge;
+        reply->queue->in_flight -= charge;
+    }
+    return admission;
+}
+
+/* Executes a dropped GET again, with memory reserved for its result, or fails it. Returns false if
+ * it has to wait. The deadline runs only once all earlier replies have been sent. */
+static bool repeat(struct session *session, struct reply *get) {
+    struct replies *replies = &session->replies;
+    const struct clients *clients = session->clients;
+    const struct time_limits limits = {.timeout_ms = clients->limits.timeout_ms};
+    const bool is_next = get == replies->first && buffer_size(&replies->out) == 0;
+    const bool has_memory = is_affordable(get, get->value_size);
+    const bool has_expired = get->deadline_ms != 0 && clients->now_ms >= get->deadline_ms;
+    if (is_next && get->deadline_ms == 0) {
+        get->deadline_ms = clients->now_ms + limits.timeout_ms;
+    }
+    if (has_expired || (has_memory && (is_next || has_window(replies)))) {
+        get->state = WANTED;
+        session->dropped--;
+        if (has_expired || !reply_reserve(get, get->value_size)) {
+            reply_part(get, &(struct result){.outcome = NO_MEMORY});
+            return true;
+        }
+        const size_t charge = get->text.room > 0 ? 0 : get->value_size;
+        if (execute(get, 0, GET, get->key, (struct slice){0}, limits, charge) == STARTED) {
+            return true;
+        }
+        get->state = DROPPED;
+        session->dropped++;
+        buffer_free(&get->text);
+        replies_recount(get);
+    }
+    if (is_next) {
+        session->wait = (struct wait){has_memory ? FOR_ENGINE : FOR_MEMORY, get->deadline_ms};
+    }
+    return false;
+}
+
+/* Returns true once no GET remains to be repeated. They start in order. */
+static bool repeat_dropped(struct session *session) {
+    /* The engine may drop a result again before it returns, so one pass is the limit. */
+    for (size_t left = session->dropped; left > 0; left--) {
+        struct reply *get = session->replies.first;
+        while (get != NULL && get->state == WANTED) {
+            get = get->next;
+        }
+        if (get == NULL || get->state == STALE || !repeat(session, get)) {
+            break;
+        }
+    }
+    return session->dropped == 0;
+}
+
+/* While results are large, an operation waits for the GETs that it would pin. */
+static bool would_pin(const struct session *session) {
+    const struct command_job *job = &session->job;
+    if (job->operation == GET || session->expected_bytes <= SMALL_RESULT_BYTES) {
+        return false;
+    }
+    const struct slice key = job->count == 1 ? job->keys[0] : (struct slice){0};
+    for (const struct reply *get = session->replies.first; get != NULL; get = get->next) {
+        if (get->open > 0 && is_get(get) && may_overlap(get->key, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_reply(struct session *session) {
+    struct command_job *job = &session->job;
+    job->reply = replies_add(&session->replies, job->kind, job->count, job->keys[0]);
+    job->reply->clients = session->clients;
+    job->reply->deletes = job->operation == DELETE;
+}
+
+static void fail_job(struct session *session) {
+    struct command_job *job = &session->job;
+    if (job->started == 0) {
+        add_reply(session);
+    }
+    for (; job->started < job->count; job->started++) {
+        reply_part(job->reply, &(struct result){.outcome = UNAVAILABLE});
+    }
+}
+
+static void reject_job(struct session *session) {
+    session->job.count = 0;
+    session->clients->rejected++;
+    replies_reject(&session->replies);
+}
+
+static enum admission start_part(struct session *session) {
+    struct command_job *job = &session->job;
+    struct reply *previous = session->replies.last;
+    const bool is_first = job->started == 0;
+    const struct slice key = job->keys[job->started];
+    /* A command is rejected as a whole or not at all. */
+    const struct time_limits limits = {(uint32_t)(job->deadline_ms - session->clients->now_ms),
+                                       is_first ? job->delay_ms_max : 0};
+    if (is_first) {
+        add_reply(session);
+    }
+    const enum admission admission =
+        execute(job->reply, job->started, job->operation, key, job->value, limits,
+                key.size + (job->operation == GET ? session->expected_bytes : job->value.size));
+    if (admission != STARTED && is_first) {
+        replies_retract(&session->replies, previous);
+    }
+    job->started += admission == STARTED;
+    return admission;
+}
+
+static void continue_job(struct session *session) {
+    struct command_job *job = &session->job;
+    const struct clients *clients = session->clients;
+    if (job->started == 0 && session->is_late) {
+        reject_job(session);
+        return;
+    }
+    if (job->started == 0 && would_pin(session)) {
+        return;
+    }
+    if (job->deadline_ms == 0) {
+        job->deadline_ms = clients->now_ms + clients->limits.timeout_ms;
+    }
+    enum admission admission = clients->now_ms < job->deadline_ms ? STARTED : MUST_WAIT;
+    while (admission == STARTED && operations_have_job(session)) {
+        admission = start_part(session);
+    }
+    if (admission == STARTED) {
+        return;
+    }
+    if (job->started == 0 && (admission == OVERLOADED || clients->limits.delay_ms_max > 0)) {
+        reject_job(session);
+    } else if (clients->now_ms < job->deadline_ms) {
+        session->wait = (struct wait){FOR_ENGINE, job->deadline_ms};
+    } else {
+        fail_job(session);
+    }
+}
+
+void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
+                      const struct slice *keys, size_t count, struct slice value) {
+    struct command_job *job = &session->job;
+    const struct time_limits *limits = &session->clients->limits;
+    if (session->is_late) {
+        reject_job(session);
+        return;
+    }
+    if (session->is_gone && is_read(operation)) {
+        return;
+    }
+    if (session->clients->is_out_of_memory && !is_read(operation) && operation != DELETE) {
+        resp_write_text(replies_now(&session->replies), OUT_OF_MEMORY);
+        return;
+    }
+    /* A pipeline may be a bulk load, which expects backpressure instead of errors. */
+    const bool is_alone = !session->is_pipelining && session->replies.count == 0;
+    *job = (struct command_job){.operation = operation,
+                                .kind = kind,
+                                .keys = keys,
+                                .count = count,
+                                .value = value,
+                                .delay_ms_max = limits->delay_ms_max > 0 ? limits->delay_ms_max
+                                                : is_alone ? (limits->timeout_ms + 1) / 2
+                                                           : 0,
+                                .saved_keys = job->saved_keys};
+    continue_job(session);
+    if (operations_have_job(session)) {
+        buffer_take(&job->saved_keys, buffer_size(&job->saved_keys));
+        buffer_append(&job->saved_keys, keys, count * sizeof(*keys));
+        job->keys = (const struct slice *)buffer_bytes(&job->saved_keys);
+    }
+}
+
+bool operations_resume(struct session *session) {
+    if (session->dropped > 0 && !repeat_dropped(session)) {
+        return false;
+    }
+    if (operations_have_job(session) && session->wait.cause == FOR_NOTHING) {
+        continue_job(session);
+    }
+    return !operations_have_job(session);
+}
+
+/* --- The connection --- */
+void operations_open(struct session *session) {
+    session->expected_bytes = FIRST_RESULT_BYTES;
+}
+
+void operations_cancel(struct session *session) {
+    const struct engine *engine = &session->clients->engine;
+    if (operations_have_job(session)) {
+        fail_job(session);
+    }
+    for (const struct reply *reply = session->replies.first; reply != NULL; reply = reply->next) {
+        for (size_t i = 0; i < reply->keys; i++) {
+            if (reply->parts[i].submission.ticket != NULL) {
+                engine->cancel(engine->self, reply->parts[i].submission.ticket);
+            }
+        }
+    }
+}
+
+void operations_close(struct session *session) {
+    if (operations_have_job(session)) {
+        fail_job(session);
+    }
+    buffer_free(&session->job.saved_keys);
+    replies_free(&session->replies);
+}

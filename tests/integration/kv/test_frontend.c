@@ -1,0 +1,288 @@
+/* tests/integration/kv/test_frontend.c - flow control in the Redis front end, on a mock engine. */
+#include "tests/integration/kv/frontend_rig.h"
+
+#include <criterion/criterion.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { MIB = 1024 * 1024, LIMIT_BYTES = 512 * MIB, IMPATIENCE_US = 200000 };
+static const struct value small = {TAG_BYTES, 1}, largest = {RESP_VALUE_MAX, 2};
+
+static void open_default(void) {
+    rig_open(0);
+}
+
+static void open_shedding(void) {
+    rig_open(50);
+}
+
+TestSuite(frontend, .init = open_default);
+TestSuite(shedding, .init = open_shedding);
+
+static void step(int count) {
+    for (int i = 0; i < count; i++) {
+        rig_step();
+    }
+}
+
+/* Small results open the client's window. */
+static struct peer *warm_peer(void) {
+    struct peer *peer = peer_open();
+    mock.values[0] = small;
+    for (int i = 0; i < 100; i++) {
+        peer_get(peer, 0, small);
+    }
+    RIG_UNTIL(peer_is_answered(peer));
+    return peer;
+}
+
+Test(frontend, small_results_open_the_window) {
+    struct peer *peer = warm_peer();
+    mock.hangs[0] = true;
+    for (int i = 0; i < 1000; i++) {
+        peer_get(peer, 0, small);
+    }
+    RIG_UNTIL(mock.pending == 256);
+    step(10);
+    cr_assert_eq(mock.pending, 256);
+    mock.hangs[0] = false;
+    RIG_UNTIL(peer_is_answered(peer));
+    cr_assert_eq(mock.executed, 1100);
+}
+
+/* Starts GETs of key 1 while the results are still small, and lets them complete. */
+static void surprise(struct peer *peer, size_t operations) {
+    peer->is_paused = mock.hangs[1] = true;
+    RIG_UNTIL(mock.pending == operations);
+    mock.hangs[1] = false;
+    RIG_UNTIL(mock.pending == 0);
+    step(100);
+    peer->is_paused = false;
+}
+
+/* The value changes while the client does not read. The GETs that were dropped see the new one,
+ * but not that of the SET that follows them. */
+Test(frontend, results_that_do_not_fit_are_read_again) {
+    struct peer *peer = warm_peer();
+    mock.values[1] = largest;
+    for (int i = 0; i < 200; i++) {
+        peer_get(peer, 1, largest);
+    }
+    surprise(peer, 200);
+    mock.values[1] = small;
+    for (size_t i = 100 + buffers_total() / largest.size; i < peer->sent; i++) {
+        peer_expect(peer, i, small);
+    }
+    peer_send(peer, "+OK", "set 1 8:4");
+    peer_get(peer, 1, (struct value){8, 4});
+    RIG_UNTIL(peer_is_answered(peer));
+    cr_assert_lt(mock.peak_bytes, 100 * MIB);
+}
+
+Test(frontend, a_result_is_kept_if_a_write_has_followed_its_get) {
+    struct peer *peer = warm_peer();
+    mock.values[1] = largest;
+    for (int i = 0; i < 6; i++) {
+        peer_get(peer, 1, largest);
+    }
+    peer_send(peer, ":1", "del 1");
+    peer_get(peer, 1, (struct value){0});
+    surprise(peer, 8);
+    RIG_UNTIL(peer_is_answered(peer));
+}
+
+/* With most of the memory taken, even moderate results are dropped. */
+Test(frontend, repeated_reads_keep_the_order_of_random_pipelines) {
+    static struct value values[KEYS];
+    struct peer *peer = peer_open();
+    buffers_count(SHARED_BYTES - 2 * MIB);
+    for (unsigned round = 0; round < 20; round++) {
+        for (unsigned i = 0; i < 100; i++) {
+            const unsigned key = rig_random(64), choice = rig_random(8);
+            if (choice == 0 || round < 4) {
+                values[key] = (struct value){key < 8 ? 100000 : TAG_BYTES, rig_random(1000000)};
+                peer_send(peer, "+OK", "set %u %zu:%u", key, values[key].size, values[key].tag);
+            } else {
+                const unsigned read = i < 70 ? 8 + key % 56 : key % 10;
+                peer_get(peer, read, values[read]);
+            }
+        }
+        RIG_UNTIL(peer_is_answered(peer));
+    }
+    cr_assert_gt(mock.executed, peer->sent, "no result was dropped");
+}
+
+static void send_random_command(struct peer *peer, struct value *values, unsigned first_key) {
+    const unsigned key = first_key + rig_random(8), other = first_key + (key + 1) % 8;
+    const unsigned choice = rig_random(16);
+    const unsigned size = rig_random(8) == 0 ? 70000 : TAG_BYTES + rig_random(3000);
+    if (choice < 10) {
+        peer_get(peer, key, values[key]);
+    } else if (choice < 13) {
+        values[key] = (struct value){size, rig_random(1000000)};
+        peer_send(peer, "+OK", "set %u \"%zu:%u\"", key, values[key].size, values[key].tag);
+    } else if (choice < 15) {
+        const char count[] = {':', (char)('0' + (values[key].size > 0) + (values[other].size > 0)),
+                              0};
+        peer_send(peer, count, "%s %u %u", choice == 13 ? "exists" : "del", key, other);
+        if (choice == 14) {
+            values[key] = values[other] = (struct value){0};
+        }
+    } else {
+        peer_send(peer, "+PONG", "ping");
+    }
+}
+
+/* Each client has its own keys, so its replies must be those of a sequential execution. */
+Test(frontend, pipelines_keep_their_order_while_the_engine_is_full) {
+    enum { PEERS = 4 };
+    static struct value values[KEYS];
+    struct peer *peers[PEERS];
+    mock.capacity = 50;
+    for (unsigned i = 0; i < PEERS; i++) {
+        peers[i] = peer_open();
+        for (int j = 0; j < 3000; j++) {
+            send_random_command(peers[i], values, 8 * i);
+        }
+    }
+    for (unsigned i = 0; i < PEERS; i++) {
+        RIG_UNTIL(peer_is_answered(peers[i]));
+    }
+    cr_assert_gt(mock.attempts, mock.executed, "no command had to wait");
+}
+
+Test(frontend, stalled_clients_are_evicted_only_once_another_needs_their_memory) {
+    enum { STALLED = 40 };
+    struct peer *light = warm_peer(), *heavy = peer_open();
+    mock.values[1] = largest;
+    for (int i = 0; i < STALLED; i++) {
+        struct peer *peer = peer_open();
+        peer->is_paused = true;
+        peer_get(peer, 1, largest);
+        RIG_UNTIL(mock.executed > 100 + (size_t)i);
+        step(10);
+        rig_advance_clock(i == 0 ? 60000 : 0);
+    }
+    cr_assert_gt(mock.peak_bytes, LIMIT_BYTES / 2);
+    peer_get(heavy, 1, largest);
+    peer_get(light, 0, small);
+    peer_send(light, "+OK", "set 2 8:8");
+    RIG_UNTIL(peer_is_answered(light));
+    step(100);
+    cr_assert_eq(clients.evicted, 1, "only the first one has stalled for long");
+    cr_assert_eq(heavy->received, 0);
+    RIG_UNTIL((rig_advance_clock(heavy->received == 0 ? 100 : 0), peer_is_answered(heavy)));
+    cr_assert_lt(clients.evicted, STALLED);
+    cr_assert_lt(mock.peak_bytes, LIMIT_BYTES);
+}
+
+Test(frontend, large_commands_wait_for_memory) {
+    enum { UPLOADS = 40 };
+    struct peer *peer = NULL;
+    for (int i = 0; i < UPLOADS; i++) {
+        peer = peer_open();
+        peer_send(peer, "-OOM", "*3\r\n$3\r\nset\r\n$1\r\n1\r\n$%d", RESP_VALUE_MAX);
+        step(10);
+        send(peer->fd, "8:1", 3, 0);
+        step(10);
+    }
+    cr_assert(mock.peak_bytes > LIMIT_BYTES / 2 && mock.peak_bytes < LIMIT_BYTES);
+    warm_peer();
+    cr_assert_eq(peer->received, 0);
+    rig_advance_clock(TIMEOUT_MS);
+    RIG_UNTIL(peer_is_answered(peer) && peer->is_closed);
+}
+
+Test(frontend, a_command_waits_with_its_own_client_until_its_deadline) {
+    struct peer *waiting = peer_open();
+    mock.admissions[1] = MUST_WAIT;
+    peer_send(waiting, "-NOREPLICAS", "set 1 8:1");
+    peer_send(waiting, "+OK", "set 2 8:2");
+    RIG_UNTIL(mock.attempts == 1);
+    rig_advance_clock(1000);
+    step(100);
+    cr_assert_eq(mock.attempts, 1, "nothing has completed");
+    struct peer *other = peer_open();
+    peer_get(other, 2, (struct value){0});
+    RIG_UNTIL(peer_is_answered(other) && mock.attempts == 3);
+    cr_assert_eq(mock.limits.timeout_ms, TIMEOUT_MS - 1000);
+    rig_advance_clock(TIMEOUT_MS - 1000);
+    RIG_UNTIL(peer_is_answered(waiting));
+}
+
+Test(frontend, only_a_command_that_is_alone_is_rejected) {
+    struct peer *peer = peer_open();
+    mock.admissions[1] = OVERLOADED;
+    peer_send(peer, "-OVERLOADED", "set 1 8:1");
+    RIG_UNTIL(peer_is_answered(peer));
+    cr_assert_eq(mock.limits.delay_ms_max, TIMEOUT_MS / 2);
+    peer_send(peer, "+OK", "set 1 8:1");
+    peer_send(peer, "+OK", "set 1 8:2");
+    RIG_UNTIL(mock.attempts == 2);
+    mock.admissions[1] = STARTED;
+    mock.capacity = 1;
+    warm_peer();
+    RIG_UNTIL(peer_is_answered(peer));
+    cr_assert_eq(clients.rejected, 1);
+}
+
+Test(frontend, a_client_that_waits_and_then_closes_has_its_commands_cancelled) {
+    struct peer *peer = peer_open();
+    mock.hangs[1] = true;
+    for (int i = 0; i < 300; i++) {
+        peer_send(peer, "", "set 1 8:1");
+    }
+    RIG_UNTIL(mock.pending == 256);
+    usleep(IMPATIENCE_US);
+    peer_close(peer);
+    RIG_UNTIL(clients.count == 0);
+    cr_assert(mock.cancelled == 256 && mock.attempts == 256 && mock.executed == 0);
+}
+
+/* The server sees the hangup late, and the first reply resets the connection. */
+Test(frontend, a_client_that_closes_immediately_has_its_commands_executed) {
+    struct peer *peer = peer_open();
+    mock.capacity = 1;
+    for (unsigned i = 1; i <= 50; i++) {
+        peer_send(peer, "", "get 1");
+        peer_send(peer, "", "set 1 8:%u", i);
+    }
+    /* Corked data leaves together with the FIN, however this process is scheduled. */
+    send(peer->fd, buffer_bytes(&peer->out), buffer_size(&peer->out), MSG_MORE);
+    peer_close(peer);
+    usleep(IMPATIENCE_US);
+    RIG_UNTIL(clients.count == 0 && mock.pending == 0);
+    cr_assert(mock.cancelled == 0 && mock.values[1].tag == 50);
+}
+
+Test(shedding, rejections_keep_their_place_and_take_no_memory) {
+    struct peer *peer = warm_peer();
+    mock.admissions[1] = OVERLOADED;
+    mock.admissions[2] = MUST_WAIT;
+    mock.hangs[0] = true;
+    peer_get(peer, 0, small);
+    for (int i = 0; i < 5000; i++) {
+        peer_send(peer, "-OVERLOADED", "set %d 8:1", 1 + i % 2);
+    }
+    peer_send(peer, "+PONG", "ping");
+    RIG_UNTIL(clients.rejected == 5000);
+    cr_assert_eq(mock.limits.delay_ms_max, 50);
+    cr_assert_lt(buffers_total(), 128 * 1024);
+    mock.hangs[0] = false;
+    RIG_UNTIL(peer_is_answered(peer));
+}
+
+Test(shedding, commands_that_have_waited_in_the_socket_are_rejected) {
+    struct peer *peer = peer_open();
+    mock.hangs[1] = true;
+    for (int i = 0; i < 8000; i++) {
+        peer_send(peer, i < 4096 ? "+OK" : "-OVERLOADED", "set 1 8:1");
+    }
+    RIG_UNTIL(mock.pending == 4096 && buffer_size(&peer->out) == 0);
+    rig_advance_clock(51);
+    mock.hangs[1] = false;
+    RIG_UNTIL(peer_is_answered(peer));
+    step(10);
+    peer_send(peer, "+OK", "set 1 8:2");
+    RIG_UNTIL(peer_is_answered(peer));
+}
