@@ -11,7 +11,7 @@ henge_room(replica
         member/member.c member/monitor.c member/orders.c member/stop.c
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
         plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
-        plumbing/tasks.c
+        plumbing/tasks.c plumbing/throttle.c
         requests/absence.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
         requests/round.c requests/serve.c requests/waiting.c

@@ -134,6 +134,13 @@ static enum henge_status replica_open(struct henge_replica *replica,
                       reason);
 }
 
+static void store_stream_rate(struct henge_replica *replica, uint64_t bytes_per_s) {
+    /* Below this, a single page would take minutes. */
+    const uint64_t minimum = (uint64_t)replica->options.shards * PAGE_BYTES_MIN / 4;
+    const uint64_t rate = time_later(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum);
+    counter_set(&replica->stream_bytes_per_s, time_earlier(rate, INT64_MAX));
+}
+
 static struct henge_replica *replica_allocate(struct henge_node *node,
                                               const struct henge_replica_options *options) {
     struct memory first;
@@ -147,7 +154,7 @@ static struct henge_replica *replica_allocate(struct henge_node *node,
         replica->options = *options;
         replica->options.storages = NULL;
         replica->options.topology = NULL;
-        henge_replica_set_stream_rate(replica, options->stream_bytes_per_s);
+        store_stream_rate(replica, options->stream_bytes_per_s);
         memory_init(&replica->memory, &first.allocator);
         pthread_mutex_init(&replica->lock, NULL);
         list_init(&replica->orders);
@@ -245,10 +252,8 @@ struct henge_shard *henge_replica_shard(struct henge_replica *replica, uint32_t 
 }
 
 void henge_replica_set_stream_rate(struct henge_replica *replica, uint64_t bytes_per_s) {
-    /* Below this, a single page would take minutes. */
-    const uint64_t minimum = (uint64_t)replica->options.shards * PAGE_BYTES_MIN / 4;
-    const uint64_t rate = time_later(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum);
-    counter_set(&replica->stream_bytes_per_s, time_earlier(rate, INT64_MAX));
+    store_stream_rate(replica, bytes_per_s);
+    replica_wake_all(replica); /* work may be waiting for the old rate */
 }
 
 void henge_replica_repair(struct henge_replica *replica) {

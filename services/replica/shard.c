@@ -51,6 +51,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
     lists_init(shard);
     queues_init(&shard->queues);
+    tasks_init(shard);
     repair_init(shard);
     sweep_init(shard);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
@@ -129,9 +130,6 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     const struct respondent respondent = {.id = event->id};
     const uint32_t sender =
         request.kind == REQUEST_RELAYED ? relay_unwrap(shard, &request) : event->slot;
-    if (request_serves_clients(request.kind)) {
-        shard->requested_ns = shard->now_ns;
-    }
     switch (request.kind) {
     case REQUEST_READ:
     case REQUEST_WRITE:
@@ -350,7 +348,6 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
     shard->polled_ns = runtime_now_ns(shard->replica->node->runtime);
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
     shard->next_ns = TIME_NEVER;
-    shard->requested_ns = shard->submitted_ns != 0 ? shard->now_ns : shard->requested_ns;
     shard->submitted_ns = 0;
     henge_watchdog_progress(shard->watchdog);
     work(shard, shard->polled_ns > previous_ns + PAUSE_NS);

@@ -15,6 +15,17 @@ enum {
 
 #define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
 
+/* A request can wait for a whole page, so pages shrink while the throttle is mostly closed. */
+static inline uint32_t page_scaled(const struct henge_shard *shard, uint32_t size) {
+    return (uint32_t)time_earlier((uint64_t)(4 * throttle_share(shard) * size), size);
+}
+
+/* Returns the size of a page of values at the present rate. */
+static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_t bytes_max) {
+    const uint64_t bytes = time_earlier(pacer_rate(shard) / 16, page_scaled(shard, PAGE_BYTES_MAX));
+    return (uint32_t)time_earlier(time_later(bytes, PAGE_BYTES_MIN), bytes_max);
+}
+
 /* --- source.c --- */
 
 /* Handles a COMPARE or COPY. */
@@ -56,6 +67,7 @@ struct purge {
     uint64_t cursor, last, drop_before, covered;
     uint64_t removed;
     uint64_t failures; /* the storage's failure count when the page started */
+    uint64_t began_ns; /* of the page; TIME_NEVER: it is empty */
     struct henge_storage_call *scan;
     struct call *commit;
     void (*ended)(struct henge_shard *shard, struct purge *purge);

@@ -37,7 +37,7 @@ struct copy {
     struct byte_buffer local;   /* a listing */
     struct byte_buffer lacking; /* records without values, of which `pulled` bytes are done */
     size_t pulled, pull_keys_bytes;
-    uint64_t charged, sent_ns;
+    uint64_t sent_ns;
     struct pull_window window;
     struct henge_storage_call *scan;
     struct call *call;
@@ -53,8 +53,8 @@ static void page_end(struct henge_shard *shard, struct copy *copy) {
     list_remove(&copy->window.link);
     byte_buffer_free(&shard->blocks, &copy->local);
     byte_buffer_free(&shard->blocks, &copy->lacking);
-    pacer_settle(shard, &shard->receiving, copy->charged, 0);
-    copy->charged = copy->pulled = 0;
+    pacer_release(&shard->receiving, &copy->task);
+    copy->pulled = 0;
 }
 
 static void end(struct henge_shard *shard, struct copy *copy, bool is_complete) {
@@ -64,9 +64,9 @@ static void end(struct henge_shard *shard, struct copy *copy, bool is_complete) 
 
 static void schedule(struct henge_shard *shard, struct copy *copy, uint64_t estimate,
                      void (*run)(struct henge_shard *shard, struct task *task)) {
-    copy->charged = estimate;
+    pacer_release(&shard->receiving, &copy->task);
     copy->task.run = run;
-    task_schedule(shard, &copy->task, pacer_charge(shard, &shard->receiving, estimate));
+    task_schedule_paced(shard, &copy->task, 0, &shard->receiving, estimate);
 }
 
 static struct lane own_lane(const struct henge_shard *shard) {
@@ -92,8 +92,7 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
 /* --- Requests --- */
 
 static uint32_t page_bytes(const struct henge_shard *shard) {
-    const uint64_t bytes = time_earlier(shard->page_bytes, pacer_rate(shard) / 16);
-    return (uint32_t)time_later(bytes, PAGE_BYTES_MIN);
+    return page_bytes_paced(shard, shard->page_bytes);
 }
 
 static bool put_page(struct henge_shard *shard, struct copy *copy, struct byte_buffer *body) {
@@ -132,8 +131,8 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
     const bool is_incomplete = answer->status == ANSWER_INCOMPLETE && copy->options.is_restore;
     copy->has_damaged_source |= is_incomplete;
     copy->call = NULL;
-    pacer_settle(shard, &shard->receiving, copy->charged, bytes);
-    copy->charged = 0;
+    pacer_settle(shard, &shard->receiving, &copy->task, bytes);
+    throttle_note_page(shard, copy->page.first, copy->options.is_restore);
     counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
     if (answer->status == ANSWER_DONE && copy->options.received_bytes != NULL) {
@@ -323,7 +322,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         return;
     }
     if (copy->options.is_repair) {
-        (void)pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+        pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
     }
     copy->page.last = call->covered;
     byte_buffer_move(&shard->blocks, &copy->local, &call->output);
@@ -350,9 +349,9 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
                                         own.last < other.last ? own.last : other.last},
                                .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
     /* A source with fewer shards has to examine more records for the same page. */
+    const uint32_t records = page_scaled(shard, PAGE_RECORDS);
     const struct scan scan = {copy->cursor, copy->options.last, copy->page.lane,
-                              shards < own_shards ? PAGE_RECORDS * shards / own_shards
-                                                  : PAGE_RECORDS};
+                              shards < own_shards ? records * shards / own_shards : records};
     copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
     if (copy->scan == NULL) {
         end(shard, copy, false);
@@ -378,8 +377,8 @@ void copy_run(struct henge_shard *shard, struct copy *copy) {
     schedule(shard, copy, 0, page_begin);
     if (copy->has_skipped && copy->source_shards == 0) {
         copy->has_skipped = false;
-        task_schedule(shard, &copy->task,
-                      time_later(copy->task.due_ns, shard->now_ns + SKIPPED_PAUSE_NS));
+        task_schedule_paced(shard, &copy->task, shard->now_ns + SKIPPED_PAUSE_NS, &shard->receiving,
+                            0);
     }
 }
 

@@ -6,6 +6,9 @@
  * started. */
 #include "services/replica/background/background.h"
 
+/* A purge transfers no bytes, so it is paced by the time that its pages take. */
+#define REST_NS_MAX NS_PER_S
+
 static void retry(struct henge_shard *shard, struct purge *purge) {
     task_schedule(shard, &purge->task, shard->now_ns + BACKGROUND_RETRY_NS);
 }
@@ -16,13 +19,18 @@ static void next_page(struct henge_shard *shard, struct purge *purge) {
         purge->ended(shard, purge);
     } else {
         purge->cursor = purge->covered + 1;
-        task_schedule(shard, &purge->task, 0);
+        task_schedule(shard, &purge->task, shard->purge_ns);
     }
 }
 
 static void removed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct purge *purge = owner;
     purge->commit = NULL;
+    if (purge->began_ns != TIME_NEVER) {
+        shard->purge_ns =
+            shard->now_ns + time_earlier(slice_rest_ns(shard, purge->began_ns), REST_NS_MAX);
+        shard->throttle.worked_ns = shard->now_ns;
+    }
     if (answer->status == ANSWER_DONE && purge->failures == shard->commit.failures) {
         next_page(shard, purge);
     } else {
@@ -38,6 +46,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     bool is_ok = call->status == HENGE_OK;
     purge->scan = NULL;
     purge->covered = call->covered;
+    purge->began_ns = call->examined > 0 ? purge->began_ns : TIME_NEVER;
     while (is_ok && listing_next(&listing, &record)) {
         if (version_epoch(record.version) < purge->drop_before || MUTANT(DROP_IGNORES_BOUND)) {
             batch = batch != NULL ? batch : commit_open(shard, BATCH_REMOVE, 0);
@@ -59,8 +68,10 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct purge *purge = (struct purge *)task;
-    const struct scan scan = {purge->cursor, purge->last, LANE_ALL, PAGE_RECORDS};
+    const struct scan scan = {purge->cursor, purge->last, LANE_ALL,
+                              page_scaled(shard, PAGE_RECORDS)};
     purge->failures = shard->commit.failures;
+    purge->began_ns = slice_begin(shard);
     purge->scan = storage_scan(shard, &scan, 0, scanned, purge);
     if (purge->scan == NULL) {
         retry(shard, purge);
@@ -69,7 +80,7 @@ static void scan_page(struct henge_shard *shard, struct task *task) {
 
 void purge_begin(struct henge_shard *shard, struct purge *purge) {
     task_init(&purge->task, scan_page);
-    task_schedule(shard, &purge->task, 0);
+    task_schedule(shard, &purge->task, shard->purge_ns);
 }
 
 void purge_cancel(struct purge *purge) {

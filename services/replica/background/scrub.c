@@ -12,14 +12,15 @@ static void step(struct henge_shard *shard, struct task *task);
 
 static void scrub_end(struct henge_shard *shard) {
     struct scrub *scrub = &shard->scrub;
-    scrub->rested_ns = scrub->began_ns + BUDGET_PARTS * scrub->bytes / pacer_rate(shard) * NS_PER_S;
+    scrub->last_began_ns = scrub->began_ns;
     scrub->served_request = scrub->request;
     scrub->began_ns = 0;
 }
 
 static void schedule(struct henge_shard *shard, uint64_t bytes) {
     shard->scrub.bytes += bytes;
-    task_schedule(shard, &shard->scrub.task, pacer_charge(shard, &shard->receiving, bytes));
+    pacer_charge(shard, &shard->receiving, bytes);
+    task_schedule_paced(shard, &shard->scrub.task, 0, &shard->receiving, 0);
 }
 
 static void got(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -43,7 +44,8 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void step(struct henge_shard *shard, struct task *task) {
     struct scrub *scrub = (struct scrub *)task;
-    const struct scan scan = {scrub->cursor, UINT64_MAX, LANE_ALL, PAGE_RECORDS};
+    const struct scan scan = {scrub->cursor, UINT64_MAX, LANE_ALL,
+                              page_scaled(shard, PAGE_RECORDS)};
     struct henge_record key;
     bool is_begun = false;
     if (!list_is_empty(&shard->jobs) ||
@@ -64,13 +66,19 @@ static void step(struct henge_shard *shard, struct task *task) {
     }
 }
 
+static bool has_rested(const struct henge_shard *shard) {
+    const struct scrub *scrub = &shard->scrub;
+    return (shard->now_ns - scrub->last_began_ns) / NS_PER_S >=
+           BUDGET_PARTS * scrub->bytes / pacer_ceiling(shard);
+}
+
 void scrub_step(struct henge_shard *shard, bool is_periodic) {
     struct scrub *scrub = &shard->scrub;
     const uint64_t request = counter_get(&shard->replica->repair_requests);
     if (shard->storage.engine.discard == NULL || MUTANT(VALUES_NOT_VERIFIED)) {
         scrub->served_request = request; /* such an engine cannot report damage */
-    } else if (scrub->began_ns == 0 && (request != scrub->served_request ||
-                                        (is_periodic && shard->now_ns >= scrub->rested_ns))) {
+    } else if (scrub->began_ns == 0 &&
+               (request != scrub->served_request || (is_periodic && has_rested(shard)))) {
         *scrub = (struct scrub){
             .began_ns = shard->now_ns, .request = request, .served_request = scrub->served_request};
         task_init(&scrub->task, step);

@@ -1,21 +1,22 @@
 /* source.c - serves pages of a range to a shard that is copying it (copy.c).
  *
- * Requests are queued until the bandwidth budget allows them, and are admitted only then. */
+ * Requests are queued until the budgets of bandwidth and memory allow them, and are admitted only
+ * then. One whose sender has stopped waiting is dropped without a read. */
 #include "services/replica/background/background.h"
 
-enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
+enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SEGMENT_BYTES = 16 };
 
 struct serving {
-    struct task task; /* must be first */
+    struct task task;   /* must be first */
+    struct task expiry; /* while it waits for the budgets */
     struct list_link link;
-    uint64_t id, epoch;
+    struct respondent respondent;
+    uint64_t epoch;
     bool wants_values, is_restore;
     bool is_incomplete; /* some of its reads were */
     uint32_t sender;    /* its slot */
-    uint32_t gets;
     struct page page;
-    uint64_t missed_since; /* older versions are left out */
-    uint64_t charged;
+    uint64_t missed_since;      /* older versions are left out */
     struct byte_buffer rest;    /* the rest of the request: segments or keys */
     struct bytes_reader unread; /* the keys that remain */
     struct byte_buffer body;    /* the body of the answer */
@@ -23,6 +24,9 @@ struct serving {
 
 static void serving_free(struct henge_shard *shard, struct serving *serving) {
     task_cancel(&serving->task);
+    task_cancel(&serving->expiry);
+    pacer_release(&shard->sending, &serving->task);
+    shard->servings_bytes -= sizeof(*serving) + serving->rest.size;
     list_remove(&serving->link);
     byte_buffer_free(&shard->blocks, &serving->rest);
     byte_buffer_free(&shard->blocks, &serving->body);
@@ -31,7 +35,8 @@ static void serving_free(struct henge_shard *shard, struct serving *serving) {
 
 static void finish(struct henge_shard *shard, struct serving *serving, enum answer_status status,
                    uint64_t next) {
-    struct answer answer = {.status = status, .next = next, .body = serving->body.bytes};
+    struct answer answer = {
+        .status = status, .next = next, .body = serving->body.bytes, .is_repeatable = true};
     /* Other copies take a page as proof that they now have all of this shard's writes. */
     if (status == ANSWER_DONE && serving->is_incomplete && !MUTANT(DAMAGED_COPY_SERVED)) {
         answer.status = serving->is_restore ? ANSWER_INCOMPLETE : ANSWER_REJECTED;
@@ -39,10 +44,17 @@ static void finish(struct henge_shard *shard, struct serving *serving, enum answ
     if (answer.status == ANSWER_DONE || answer.status == ANSWER_INCOMPLETE) {
         answer.body_bytes = serving->body.size;
     }
-    respond(shard, (struct respondent){.id = serving->id}, &answer);
-    pacer_settle(shard, &shard->sending, serving->charged, WIRE_HEADER_BYTES + answer.body_bytes);
+    respond(shard, serving->respondent, &answer);
+    pacer_settle(shard, &shard->sending, &serving->task, WIRE_HEADER_BYTES + answer.body_bytes);
     COUNT(shard, stream_bytes_sent, WIRE_HEADER_BYTES + answer.body_bytes);
     serving_free(shard, serving);
+}
+
+/* A sender that has timed out, or that is not reading its answers, has no use for a page. */
+static bool is_awaited(const struct henge_shard *shard, const struct serving *serving) {
+    return shard->now_ns < serving->respondent.deadline_ns &&
+           answers_admit(shard, sender_id(serving->respondent.id),
+                         time_later(shard->sending.largest_bytes, LARGE_BYTES));
 }
 
 /* A request for keys that another shard stores would get an incomplete answer. */
@@ -125,7 +137,7 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
                                    call->output.size)) {
         finish(shard, serving, ANSWER_REJECTED, 0);
-    } else if (++serving->gets % SLICE_GETS_MIN == 0 && must_yield(shard)) {
+    } else if (must_yield(shard)) {
         task_schedule(shard, &serving->task, 0);
     } else {
         const uint64_t began_ns = slice_begin(shard);
@@ -145,7 +157,8 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
         finish(shard, serving, ANSWER_DONE, taken);
     } else {
         key.hash = key_hash(shard, &key);
-        if (storage_get(shard, &key, shard->epoch, got, serving) == NULL) {
+        const struct get get = {.reserved_bytes = serving->task.reserved_bytes / 2};
+        if (storage_get_with(shard, &key, get, shard->epoch, got, serving) == NULL) {
             finish(shard, serving, ANSWER_REJECTED, 0);
         }
     }
@@ -176,8 +189,17 @@ static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
 static void run(struct henge_shard *shard, struct task *task) {
     struct serving *serving = (struct serving *)task;
     const struct page *page = &serving->page;
-    const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
-    if (serving->wants_values) {
+    /* The sender's records limit the page, unless it has next to none. */
+    const bool is_unlimited = !page->is_probe && serving->rest.size <= SEGMENT_BYTES;
+    const struct scan scan = {page->first, page->last, page->lane,
+                              is_unlimited && throttle_share(shard) < 1
+                                  ? page_scaled(shard, PAGE_RECORDS)
+                                  : SOURCE_RECORDS};
+    task_cancel(&serving->expiry);
+    throttle_note_page(shard, page->first, serving->is_restore);
+    if (!is_awaited(shard, serving)) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    } else if (serving->wants_values) {
         get_next(shard, serving);
     } else if (!is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
@@ -197,31 +219,39 @@ static void flushed(struct henge_shard *shard, void *owner, const struct answer 
 
 /* The sender may have acknowledged and lost a write that is still queued here. */
 static void flush_and_run(struct henge_shard *shard, struct task *task) {
+    task_cancel(&((struct serving *)task)->expiry);
     if (commit_call(shard, commit_open(shard, BATCH_WAIT, 0), flushed, task) == NULL) {
         finish(shard, (struct serving *)task, ANSWER_REJECTED, 0);
     }
 }
 
+static void expire(struct henge_shard *shard, struct task *task) {
+    finish(shard, LIST_ITEM(task, struct serving, expiry), ANSWER_REJECTED, 0);
+}
+
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
-    struct serving *serving = answers_admit(shard, sender_id(id), LARGE_BYTES)
-                                  ? blocks_alloc(&shard->blocks, sizeof(*serving))
-                                  : NULL;
+    const bool fits = shard->servings_bytes == 0 ||
+                      shard->servings_bytes + request->body_bytes <= background_bytes_max(shard);
+    struct serving *serving = fits ? blocks_alloc(&shard->blocks, sizeof(*serving)) : NULL;
     if (serving == NULL) {
         respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
         return;
     }
-    *serving = (struct serving){.id = id,
-                                .sender = sender,
-                                .epoch = request->token,
-                                .is_restore = (request->flags & REQUEST_RESTORES) != 0,
-                                .wants_values = request->kind == REQUEST_COPY,
-                                .missed_since = request->missed_since};
+    *serving =
+        (struct serving){.respondent = {.id = id, .deadline_ns = deadline_of(shard, request)},
+                         .sender = sender,
+                         .epoch = request->token,
+                         .is_restore = (request->flags & REQUEST_RESTORES) != 0,
+                         .wants_values = request->kind == REQUEST_COPY,
+                         .missed_since = request->missed_since};
     const bool flushes =
         serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);
     task_init(&serving->task, flushes ? flush_and_run : run);
+    task_init(&serving->expiry, expire);
     list_insert_last(&shard->servings, &serving->link);
+    shard->servings_bytes += sizeof(*serving);
     serving->page = wire_get_page(&reader);
     struct page *page = &serving->page;
     if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
@@ -231,9 +261,16 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
         return;
     }
     serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
-    serving->charged = serving->wants_values ? page->bytes_max : 0;
-    const uint64_t due_ns = pacer_charge(shard, &shard->sending, serving->charged);
-    task_schedule(shard, &serving->task, request->is_unpaced ? 0 : due_ns);
+    shard->servings_bytes += serving->rest.size;
+    if (request->is_unpaced) {
+        task_schedule(shard, &serving->task, 0);
+        return;
+    }
+    if (serving->wants_values) { /* a shorter listing would not shorten the scan */
+        page->bytes_max = page_bytes_paced(shard, page->bytes_max);
+    }
+    task_schedule_paced(shard, &serving->task, 0, &shard->sending, page->bytes_max);
+    task_schedule(shard, &serving->expiry, serving->respondent.deadline_ns);
 }
 
 void source_free(struct henge_shard *shard) {

@@ -34,9 +34,7 @@ static void schedule_next(struct henge_shard *shard) {
         /* Even a new sweep waits for the budget, since frequent sweeps would otherwise starve the
          * fetches. */
         const uint64_t pause_ns = sweep->is_running ? 0 : age_ns(shard) / SWEEPS_PER_AGE;
-        task_schedule(
-            shard, &sweep->task,
-            time_later(pacer_charge(shard, &shard->receiving, 0), shard->now_ns + pause_ns));
+        task_schedule_paced(shard, &sweep->task, shard->now_ns + pause_ns, &shard->receiving, 0);
     }
 }
 
@@ -193,7 +191,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
             examine(shard, &record);
         }
     }
-    (void)pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
     shard->commit.may_have_tombstones |= !is_ok;
     sweep->is_running = is_ok && call->covered != UINT64_MAX;
     sweep->cursor = is_ok ? call->covered + 1 : sweep->cursor;
@@ -202,7 +200,8 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct sweep *sweep = &shard->sweep;
-    const struct scan scan = {sweep->cursor, UINT64_MAX, LANE_ALL, PAGE_RECORDS};
+    const struct scan scan = {sweep->cursor, UINT64_MAX, LANE_ALL,
+                              page_scaled(shard, PAGE_RECORDS)};
     (void)task;
     const bool is_needed = sweep->cursor != 0 || shard->commit.may_have_tombstones;
     /* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */

@@ -6,11 +6,27 @@
 #include "services/replica/plumbing/legacy.h"
 #include "services/replica/plumbing/state.h"
 
+/* --- throttle.c --- */
+
+/* Call this for each operation that is done, whether it was submitted here or forwarded. */
+void throttle_note(struct henge_shard *shard, uint64_t latency_ns);
+/* Call this for each page that is copied. The floor is higher while such a page lacks a copy. */
+void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore);
+/* Returns the part of its budgets that background work may use, which is above 0 and at most 1. */
+double throttle_share(const struct henge_shard *shard);
+
 /* --- tasks.c --- */
 
+void tasks_init(struct henge_shard *shard);
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task));
-/* Schedules the task, replacing any previous time. It runs in a later call of tasks_run. */
-void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns);
+/* Schedules the task, replacing any previous time. It runs in a later call of tasks_run, once the
+ * pacer, if any, has no debt. A task that transfers a page is then charged its expected size, and
+ * reserves memory for it until pacer_release. */
+void task_schedule_paced(struct henge_shard *shard, struct task *task, uint64_t due_ns,
+                         struct pacer *pacer, uint64_t page_bytes);
+static inline void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns) {
+    task_schedule_paced(shard, task, due_ns, NULL, 0);
+}
 static inline void task_cancel(struct task *task) {
     list_remove(&task->link);
 }
@@ -26,17 +42,24 @@ uint64_t tasks_due_ns(const struct henge_shard *shard);
  * slice_end takes the result of slice_begin. */
 uint64_t slice_begin(const struct henge_shard *shard);
 void slice_end(struct henge_shard *shard, uint64_t began_ns);
-/* Returns true if background work has used up its share of the thread, and should continue as a
- * task. */
+/* For work that also occupies the disk: returns the pause that keeps it within its share. */
+uint64_t slice_rest_ns(const struct henge_shard *shard, uint64_t began_ns);
+/* Returns true if the poll has taken so long that background work should continue as a task. */
 bool must_yield(const struct henge_shard *shard);
 
-/* Returns this shard's share of stream_bytes_per_s. */
+/* The memory for the pages in each direction, and for the requests that are waiting for one. */
+static inline uint64_t background_bytes_max(const struct henge_shard *shard) {
+    return shard->blocks.bytes_max / 32;
+}
+/* These return this shard's part of stream_bytes_per_s, and what the throttle leaves of it. */
+uint64_t pacer_ceiling(const struct henge_shard *shard);
 uint64_t pacer_rate(const struct henge_shard *shard);
-/* Returns the time at which the budget allows these bytes. */
-uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes);
-/* Corrects an estimate that was charged earlier. */
-void pacer_settle(struct henge_shard *shard, struct pacer *pacer, uint64_t estimate,
+void pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes);
+/* Replaces what the task was charged by the actual size of its page. */
+void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *task,
                   uint64_t bytes);
+/* Ends the task's reservation, and refunds a page that was not settled. */
+void pacer_release(struct pacer *pacer, struct task *task);
 
 /* --- fence.c ---
  *

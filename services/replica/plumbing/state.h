@@ -5,6 +5,7 @@
  *
  *   plumbing/     blocks.c      memory
  *                 budgets.c     divides it among kinds of work and peers
+ *                 throttle.c    slows background work down while requests are slow
  *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 legacy.c      translates to and from older protocols
@@ -66,23 +67,12 @@
 #include "services/replica/plumbing/damage.h"
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/space_state.h"
+#include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
 #include "services/topology/member/extensions.h"
 
 enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 << 12 };
 enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
-
-/* A step of background work that is waiting for its time. Embedded in its owner. */
-struct task {
-    struct list_link link;
-    uint64_t due_ns;
-    void (*run)(struct henge_shard *shard, struct task *task);
-};
-
-/* A rate limiter. It stores the time at which the bytes charged so far will have been paid for. */
-struct pacer {
-    uint64_t spent_ns;
-};
 
 struct fence {
     /* shard->view stays pinned. So does this view, until its holds have been released. */
@@ -230,7 +220,7 @@ struct restore {
 struct scrub {
     struct task task;                 /* must be first */
     uint64_t began_ns;                /* 0: none is running */
-    uint64_t rested_ns;               /* when a periodic one may begin */
+    uint64_t last_began_ns;           /* of the last one that has ended */
     uint64_t request, served_request; /* as in struct repair */
     uint64_t cursor;
     uint64_t bytes; /* that it has charged to the budget */
@@ -276,8 +266,8 @@ struct henge_shard {
 
     struct list_link tasks; /* by due time */
     struct pacer receiving, sending;
-    uint64_t requested_ns; /* when it last got a request that is not background work */
-    uint64_t yielded_ns;   /* background work is paused until then */
+    struct throttle throttle;
+    uint64_t yielded_ns; /* background work is paused until then */
     struct fence fence;
     struct peers peers;
     struct relaying relaying;
@@ -298,8 +288,10 @@ struct henge_shard {
     uint64_t last_doubt;      /* the highest `last` in `doubts` */
 
     struct list_link servings; /* source.c */
+    uint64_t servings_bytes;   /* of their requests */
     struct list_link pulls;    /* struct pull_window */
     uint32_t page_bytes;       /* copy.c adapts it to the network */
+    uint64_t purge_ns;         /* when the next page may be purged */
     counter pages_done;        /* shows that copies and purges make progress */
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */

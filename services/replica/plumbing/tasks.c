@@ -1,57 +1,143 @@
 /* services/replica/plumbing/tasks.c - timers and budgets of background work.
  *
- * There are two budgets. The byte budget always applies. The time budget applies while the shard is
- * also serving requests: a byte budget that the disk or the CPU cannot sustain would otherwise let
- * background work take the whole thread. It measures elapsed time, so it includes waiting for a
- * disk or a CPU, and an overloaded machine streams more slowly. */
+ *     scheduled --(due)--> waiting for its pacer, if it has one --(no debt, enough memory)--> run
+ *
+ * There is a budget of bytes for each direction, and one of the thread's time, because a disk or a
+ * CPU may not sustain even a small part of the bytes. throttle.c scales all three. Debts are kept
+ * in bytes and no task is promised a time, so a new rate applies to the work that is waiting. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing/plumbing.h"
 
-enum { TASKS_PER_POLL = 2 };
+enum { TASKS_PER_POLL = 2, SENT_PAGES_MAX = 8 };
 /* Unused budget accumulates for up to this long, which absorbs late polls. */
 #define BURST_NS (50 * NS_PER_MS)
+/* The throttle leaves a member this much, unless stream_bytes_per_s is lower. */
+enum { THROTTLED_BYTES_PER_S_MIN = 1 << 20 };
 
-/* While the shard is serving requests, background work gets 1 / TIME_SHARES of the thread's
- * time. */
-enum { TIME_SHARES = 5 };
 /* Background work runs for about this long at a time. */
-#define SLICE_NS (NS_PER_MS / 2)
-/* The time budget no longer applies once the shard has had no request for this long. */
-#define IDLE_NS NS_PER_S
-/* Background work never yields for longer than this, so that a starved member still completes its
- * transfers. */
-#define YIELD_NS_MAX (20 * NS_PER_MS)
+#define SLICE_NS (NS_PER_MS / 4)
+/* It never yields for longer than this, so that a starved member still completes its transfers. */
+#define YIELD_NS_MAX (50 * NS_PER_MS)
 
 /* --- Sharing the thread --- */
 
 uint64_t slice_begin(const struct henge_shard *shard) {
-    const bool is_idle = shard->requested_ns == 0 || shard->now_ns - shard->requested_ns >= IDLE_NS;
-    return is_idle ? TIME_NEVER : runtime_now_ns(shard->replica->node->runtime);
+    return runtime_now_ns(shard->replica->node->runtime);
+}
+
+uint64_t slice_rest_ns(const struct henge_shard *shard, uint64_t began_ns) {
+    const uint64_t elapsed_ns = runtime_now_ns(shard->replica->node->runtime) - began_ns;
+    return (uint64_t)((double)elapsed_ns * (1 / throttle_share(shard) - 1));
 }
 
 void slice_end(struct henge_shard *shard, uint64_t began_ns) {
-    if (began_ns != TIME_NEVER) {
-        const uint64_t elapsed_ns = runtime_now_ns(shard->replica->node->runtime) - began_ns;
+    const uint64_t rest_ns = began_ns != TIME_NEVER ? slice_rest_ns(shard, began_ns) : 0;
+    if (rest_ns > 0) {
+        /* A poll's `now_ns` stays the same while its slices run. */
+        const uint64_t end_ns = shard->now_ns + (slice_begin(shard) - shard->polled_ns);
         shard->yielded_ns =
-            time_earlier(time_later(shard->yielded_ns, shard->now_ns) + TIME_SHARES * elapsed_ns,
-                         shard->now_ns + YIELD_NS_MAX);
+            time_earlier(time_later(shard->yielded_ns, end_ns) + rest_ns, end_ns + YIELD_NS_MAX);
     }
 }
 
 bool must_yield(const struct henge_shard *shard) {
-    return shard->yielded_ns > shard->now_ns + TIME_SHARES * SLICE_NS;
+    return slice_begin(shard) - shard->polled_ns >= SLICE_NS;
+}
+
+/* --- Bandwidth and memory --- */
+
+uint64_t pacer_ceiling(const struct henge_shard *shard) {
+    const struct henge_replica *replica = shard->replica;
+    return counter_get(&replica->stream_bytes_per_s) / replica->options.shards + 1;
+}
+
+uint64_t pacer_rate(const struct henge_shard *shard) {
+    const uint64_t ceiling = pacer_ceiling(shard);
+    const uint64_t floor = THROTTLED_BYTES_PER_S_MIN / shard->replica->options.shards;
+    return time_earlier(time_later((uint64_t)((double)ceiling * throttle_share(shard)), floor),
+                        ceiling);
+}
+
+static void pay(const struct henge_shard *shard, struct pacer *pacer) {
+    const double left =
+        pacer->debt_bytes - pacer->bytes_per_ns * (double)(shard->now_ns - pacer->paid_ns);
+    pacer->bytes_per_ns = (double)pacer_rate(shard) / NS_PER_S;
+    pacer->paid_ns = shard->now_ns;
+    const double lowest = MUTANT(BUDGET_IGNORED) ? 0 : -pacer->bytes_per_ns * BURST_NS;
+    pacer->debt_bytes = left < lowest || MUTANT(BUDGET_IGNORED) ? lowest : left;
+}
+
+void pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes) {
+    pay(shard, pacer);
+    pacer->debt_bytes += (double)bytes;
+    shard->throttle.worked_ns = shard->now_ns;
+}
+
+void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *task,
+                  uint64_t bytes) {
+    pacer_charge(shard, pacer, bytes);
+    pacer->debt_bytes -= (double)task->charged_bytes;
+    task->charged_bytes = 0;
+    pacer->largest_bytes = time_later(bytes, pacer->largest_bytes - pacer->largest_bytes / 16);
+}
+
+void pacer_release(struct pacer *pacer, struct task *task) {
+    pacer->debt_bytes -= (double)task->charged_bytes;
+    pacer->reserved_bytes -= task->reserved_bytes;
+    task->charged_bytes = task->reserved_bytes = 0;
+}
+
+/* A page exceeds its limit by up to one value, and exists twice while it is being copied. Nothing
+ * else limits how many a source is asked for, and their values may be larger than expected. */
+static uint64_t reservation_of(const struct henge_shard *shard, const struct task *task) {
+    const uint64_t bytes = 2 * time_later(task->page_bytes, task->pacer->largest_bytes);
+    const uint64_t least =
+        task->pacer == &shard->sending ? background_bytes_max(shard) / SENT_PAGES_MAX : 0;
+    return task->page_bytes == 0 ? 0 : time_later(bytes, least);
+}
+
+static struct task *first_of(const struct list_link *tasks) {
+    return LIST_ITEM(tasks->next, struct task, link);
+}
+
+/* Returns when the pacer's first task may run. One page is allowed whatever its size. */
+static uint64_t pacer_due_ns(const struct henge_shard *shard, const struct pacer *pacer) {
+    if (list_is_empty(&pacer->waiting)) {
+        return TIME_NEVER;
+    }
+    const uint64_t bytes = reservation_of(shard, first_of(&pacer->waiting));
+    if (bytes > 0 && pacer->reserved_bytes > 0 &&
+        pacer->reserved_bytes + bytes > background_bytes_max(shard)) {
+        return TIME_NEVER;
+    }
+    if (pacer->debt_bytes <= 0) {
+        return first_of(&pacer->waiting)->due_ns;
+    }
+    /* The throttle opens without an event when the requests stop. */
+    const double wait_ns = pacer->debt_bytes / pacer->bytes_per_ns;
+    return pacer->paid_ns + (wait_ns < NS_PER_S ? (uint64_t)wait_ns + 1 : NS_PER_S);
 }
 
 /* --- Tasks --- */
 
-void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task)) {
-    list_init(&task->link);
-    task->run = run;
+void tasks_init(struct henge_shard *shard) {
+    list_init(&shard->receiving.waiting);
+    list_init(&shard->sending.waiting);
+    shard->sending.largest_bytes = shard->replica->options.value_bytes_max;
+    shard->throttle.baseline = -1;
 }
 
-void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns) {
+void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task)) {
+    *task = (struct task){.run = run};
+    list_init(&task->link);
+}
+
+void task_schedule_paced(struct henge_shard *shard, struct task *task, uint64_t due_ns,
+                         struct pacer *pacer, uint64_t page_bytes) {
     list_remove(&task->link);
     task->due_ns = time_later(due_ns, shard->now_ns);
+    task->pacer = pacer;
+    task->page_bytes = page_bytes;
     struct list_link *place = shard->tasks.previous;
     while (place != &shard->tasks && LIST_ITEM(place, struct task, link)->due_ns > task->due_ns) {
         place = place->previous;
@@ -59,46 +145,61 @@ void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns
     list_insert_after(place, &task->link);
 }
 
+/* Returns the list whose first task may run first. */
+static const struct list_link *next_list(const struct henge_shard *shard, uint64_t *due_ns_out) {
+    const struct pacer *pacers[] = {&shard->sending, &shard->receiving};
+    const struct list_link *list = &shard->tasks;
+    uint64_t due_ns = list_is_empty(list) ? TIME_NEVER : first_of(list)->due_ns;
+    for (size_t i = 0; i < 2; i++) {
+        const uint64_t pacer_ns = pacer_due_ns(shard, pacers[i]);
+        list = pacer_ns < due_ns ? &pacers[i]->waiting : list;
+        due_ns = time_earlier(due_ns, pacer_ns);
+    }
+    *due_ns_out = time_later(due_ns, shard->yielded_ns);
+    return list;
+}
+
 uint64_t tasks_due_ns(const struct henge_shard *shard) {
-    return list_is_empty(&shard->tasks)
-               ? TIME_NEVER
-               : time_later(LIST_ITEM(shard->tasks.next, struct task, link)->due_ns,
-                            shard->yielded_ns);
+    uint64_t due_ns;
+    (void)next_list(shard, &due_ns);
+    return due_ns;
+}
+
+static void run(struct henge_shard *shard, struct task *task) {
+    const uint64_t began_ns = slice_begin(shard);
+    if (task->page_bytes > 0) {
+        pacer_release(task->pacer, task);
+        pacer_charge(shard, task->pacer, task->page_bytes);
+        task->charged_bytes = task->page_bytes;
+        task->reserved_bytes = reservation_of(shard, task);
+        task->pacer->reserved_bytes += task->reserved_bytes;
+    }
+    task->run(shard, task);
+    slice_end(shard, began_ns);
 }
 
 void tasks_run(struct henge_shard *shard) {
-    for (uint32_t i = 0; i < TASKS_PER_POLL && tasks_due_ns(shard) <= shard->now_ns; i++) {
-        struct task *task = LIST_ITEM(shard->tasks.next, struct task, link);
-        const uint64_t began_ns = slice_begin(shard);
-        list_remove(&task->link);
-        task->run(shard, task);
-        slice_end(shard, began_ns);
+    struct pacer *pacers[] = {&shard->sending, &shard->receiving};
+    for (size_t i = 0; i < 2; i++) {
+        if (!list_is_empty(&pacers[i]->waiting) || pacers[i]->reserved_bytes > 0) {
+            pay(shard, pacers[i]);
+            shard->throttle.worked_ns = shard->now_ns;
+        }
     }
-}
-
-/* --- Bandwidth --- */
-
-uint64_t pacer_rate(const struct henge_shard *shard) {
-    const struct henge_replica *replica = shard->replica;
-    return counter_get(&replica->stream_bytes_per_s) / replica->options.shards + 1;
-}
-
-static uint64_t duration_ns(const struct henge_shard *shard, uint64_t bytes) {
-    return MUTANT(BUDGET_IGNORED) ? 0 : bytes * NS_PER_S / pacer_rate(shard);
-}
-
-uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes) {
-    const uint64_t unused_ns = shard->now_ns - time_earlier(shard->now_ns, BURST_NS);
-    const uint64_t start_ns = time_later(pacer->spent_ns, unused_ns);
-    pacer->spent_ns = start_ns + duration_ns(shard, bytes);
-    return start_ns;
-}
-
-void pacer_settle(struct henge_shard *shard, struct pacer *pacer, uint64_t estimate,
-                  uint64_t bytes) {
-    if (bytes >= estimate) {
-        (void)pacer_charge(shard, pacer, bytes - estimate);
-    } else {
-        pacer->spent_ns -= time_earlier(pacer->spent_ns, duration_ns(shard, estimate - bytes));
+    for (uint32_t count = 0; count < TASKS_PER_POLL;) {
+        uint64_t due_ns;
+        const struct list_link *list = next_list(shard, &due_ns);
+        if (due_ns > shard->now_ns) {
+            return;
+        }
+        struct task *task = first_of(list);
+        list_remove(&task->link);
+        if (list == &shard->tasks && task->pacer != NULL) {
+            pay(shard, task->pacer);
+            list_insert_last(&task->pacer->waiting, &task->link);
+        } else {
+            run(shard, task);
+            count++;
+        }
     }
 }

@@ -121,6 +121,7 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
                                     .command = given->command,
                                     .cutoff_ns = cutoff_ns,
                                     .deadline_ns = cutoff_ns,
+                                    .arrived_ns = time_later(shard->now_ns, shard->submitted_ns),
                                     .done = given->done,
                                     .context = given->context,
                                     .argument_bytes = given->value_bytes};
@@ -154,6 +155,9 @@ static void report(struct henge_shard *shard, struct operation *operation,
                     1);
     }
     budget_release(&shard->budgets, &operation->charge);
+    if (result->outcome == HENGE_DONE) {
+        throttle_note(shard, shard->now_ns - time_earlier(operation->arrived_ns, shard->now_ns));
+    }
     operation->done(operation->context, result);
 }
 

@@ -133,6 +133,7 @@ struct operation {
     uint64_t cutoff_ns, deadline_ns;
     uint64_t submitted_ns; /* 0 unless the application has submitted it */
     struct charge charge;
+    uint64_t arrived_ns;
     void (*done)(void *context, const struct henge_result *result);
     void *context;
     struct henge_result result;      /* the result, if that write commits */

@@ -1,4 +1,5 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
+#include "services/replica/plumbing/state.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <inttypes.h>
@@ -176,30 +177,202 @@ Test(streaming, a_source_follows_its_budget) {
     expect_identical(KEYS);
 }
 
+enum { LARGE_VALUE_BYTES = 512 << 10 };
+
+static void store_large(uint32_t member, uint32_t keys, size_t value_bytes) {
+    static const uint8_t value[LARGE_VALUE_BYTES];
+    for (uint32_t key = 0; key < keys; key++) {
+        replicas_store(member, (struct henge_record){.version = {1, 1},
+                                                     .key = &key,
+                                                     .key_bytes = sizeof(key),
+                                                     .value = value,
+                                                     .value_bytes = value_bytes});
+    }
+}
+
+Test(streaming, waiting_work_follows_a_new_rate_immediately) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t i = 0; i < 3; i++) {
+        store_large(i, 40, LARGE_VALUE_BYTES);
+    }
+    replicas.options.stream_bytes_per_s = 1; /* each value then takes 8 minutes */
+    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
+    for (uint32_t i = 0; i < 3; i++) {
+        henge_replica_set_stream_rate(replicas.members[i].replica, 1);
+    }
+    REPLICAS_AWAIT(replicas_stats(3).records_fetched > 0);
+    replicas_run(30000);
+    cr_assert(replicas_stats(3).records_fetched <= 3);
+    for (uint32_t i = 0; i < 4; i++) {
+        henge_replica_set_stream_rate(replicas.members[i].replica, 0);
+    }
+    replicas_run(2000);
+    cr_expect(replicas_are_settled());
+}
+
+/* Each of member 0's shards is about to ask member 1's only shard for large values. */
+static void ask_from_many_shards(void) {
+    replicas.copies = 2;
+    replicas_form(2, (uint32_t[]){32, 1});
+    store_large(1, 128, LARGE_VALUE_BYTES);
+    henge_replica_repair(replicas.members[0].replica);
+}
+
+Test(streaming, pages_take_a_small_part_of_the_memory_however_many_are_requested) {
+    enum { MEMORY_BYTES = 32 << 20 };
+    replicas.options.memory_bytes_max = MEMORY_BYTES;
+    replicas.options.stream_bytes_per_s = UINT64_MAX;
+    ask_from_many_shards();
+    replicas.members[1].tables[0].load_ms = 30;
+    const struct henge_shard *source = henge_replica_shard(replicas.members[1].replica, 0);
+    uint64_t most = 0;
+    REPLICAS_AWAIT(
+        (most = time_later(most, blocks_held(&source->blocks)), replicas_count(0) == 128));
+    cr_expect(most < MEMORY_BYTES / 8, "%" PRIu64 " bytes", most);
+    cr_expect_eq(replicas_stats(0).repair_failures, 0);
+}
+
+Test(streaming, a_request_that_has_timed_out_is_not_served) {
+    ask_from_many_shards();
+    REPLICAS_AWAIT(replicas_stats(0).records_repaired > 0);
+    henge_replica_set_stream_rate(replicas.members[1].replica, 1);
+    replicas_run(1000);
+    const struct henge_shard *source = henge_replica_shard(replicas.members[1].replica, 0);
+    const uint64_t sent = replicas_stats(1).stream_bytes_sent;
+    cr_assert(source->servings_bytes > 0);
+    replicas.members[0].is_blocked = true;
+    replicas_run(11000);
+    cr_expect_eq(source->servings_bytes, 0);
+    henge_replica_set_stream_rate(replicas.members[1].replica, 0);
+    replicas_run(1000);
+    cr_expect(replicas_stats(1).stream_bytes_sent - sent < LARGE_VALUE_BYTES);
+}
+
+/* --- Pacing by latency --- */
+
+enum { PACED_BUDGET = 16 << 20, PACED_VALUE_BYTES = 256 << 10, PACED_KEYS = 64, STEP_MS = 10 };
+
+/* The disks sync at a fixed interval, and at a longer one while the pages exceed some rate. */
+struct disks {
+    uint64_t sync_ms, busy_sync_ms, bytes_per_s;
+};
+
 static void ignore_result(void *context, const struct henge_result *result) {
     (void)context;
     (void)result;
 }
 
+static void form_for_pacing(uint32_t count) {
+    replicas.options.stream_bytes_per_s = PACED_BUDGET;
+    replicas.copies = count;
+    replicas_form(count, (uint32_t[]){1, 1, 1});
+    store_large(1, PACED_KEYS, PACED_VALUE_BYTES);
+}
+
+/* Keeps member 0 busy copying from member 1. */
+static void keep_repairing(void) {
+    if (replicas_stats(0).repairs_pending == 0) {
+        replicas_lose_all(0);
+        henge_replica_repair(replicas.members[0].replica);
+    }
+}
+
+/* Submits puts to the source, unless `disks` is NULL. Returns the bytes per second that it sent. */
+static uint64_t run_paced(uint64_t seconds, bool repairs, const struct disks *disks) {
+    const uint64_t before = replicas_stats(1).stream_bytes_sent;
+    uint64_t recent_bytes = 0;
+    for (uint64_t ms = 0; ms < seconds * 1000; ms += STEP_MS) {
+        const uint64_t sent = replicas_stats(1).stream_bytes_sent;
+        if (repairs) {
+            keep_repairing();
+        }
+        for (uint8_t i = 0; disks != NULL && i < 2; i++) {
+            const uint8_t key[] = {i, (uint8_t)(ms / STEP_MS % 50)};
+            submit_to(1, (struct henge_operation){.kind = HENGE_OP_PUT,
+                                                  .key = key,
+                                                  .key_bytes = sizeof(key),
+                                                  .done = ignore_result});
+            const bool is_busy = 4 * recent_bytes > disks->bytes_per_s;
+            replicas.members[1].tables[0].holds_syncs =
+                ms % (is_busy ? disks->busy_sync_ms : disks->sync_ms) != 0;
+        }
+        replicas_run(STEP_MS);
+        /* About a quarter of a second's worth. */
+        recent_bytes += replicas_stats(1).stream_bytes_sent - sent - recent_bytes / 25;
+    }
+    replicas.members[1].tables[0].holds_syncs = false;
+    return (replicas_stats(1).stream_bytes_sent - before) / seconds;
+}
+
+static void expect_rate(uint64_t rate, uint64_t low, uint64_t high) {
+    cr_expect(rate >= low && rate <= high, "%" PRIu64 " bytes/s", rate);
+}
+
+Test(streaming, pages_that_do_not_delay_requests_get_the_whole_budget) {
+    const struct disks disks = {20, 20, 0};
+    form_for_pacing(2);
+    (void)run_paced(2, false, &disks);
+    (void)run_paced(4, true, &disks);
+    expect_rate(run_paced(2, true, &disks), PACED_BUDGET / 10 * 8, PACED_BUDGET / 10 * 11);
+}
+
+Test(streaming, a_source_finds_the_rate_that_requests_tolerate) {
+    const struct disks disks = {20, 100, PACED_BUDGET / 4};
+    form_for_pacing(2);
+    (void)run_paced(2, false, &disks);
+    (void)run_paced(2, true, &disks);
+    expect_rate(run_paced(8, true, &disks), PACED_BUDGET / 8, PACED_BUDGET / 4);
+    (void)run_paced(1, true, NULL);
+    expect_rate(run_paced(1, true, NULL), PACED_BUDGET / 10 * 8, PACED_BUDGET / 10 * 11);
+}
+
+Test(streaming, a_lasting_overload_holds_pages_at_the_floor_only_for_a_while) {
+    const struct disks overloaded = {200, 200, 0};
+    form_for_pacing(2);
+    (void)run_paced(2, false, &(struct disks){10, 10, 0});
+    expect_rate(run_paced(3, true, &overloaded), PACED_BUDGET / 20, PACED_BUDGET / 12);
+    (void)run_paced(30, true, &overloaded);
+    expect_rate(run_paced(2, true, &overloaded), PACED_BUDGET / 2, PACED_BUDGET / 10 * 11);
+}
+
+Test(streaming, the_floor_is_higher_while_a_copy_is_missing) {
+    form_for_pacing(3);
+    replicas_close(&replicas.members[2]);
+    REPLICAS_AWAIT(status_of(1).down == 1);
+    (void)run_paced(3, false, &(struct disks){10, 10, 0});
+    expect_rate(run_paced(3, true, &(struct disks){200, 200, 0}), PACED_BUDGET / 5,
+                PACED_BUDGET / 3);
+}
+
+static uint64_t slowest_ms;
+
+static void note_latency(void *submitted_ms, const struct henge_result *result) {
+    const uint64_t ms = replicas.now_ms - *(const uint64_t *)submitted_ms;
+    cr_assert_eq(result->outcome, HENGE_DONE);
+    slowest_ms = ms > slowest_ms ? ms : slowest_ms;
+}
+
 /* Returns the records that member 0 has repaired in a second. */
 static uint64_t repair_for_a_second(bool has_requests) {
-    const struct henge_operation put = {.size_bytes = sizeof(put),
-                                        .kind = HENGE_OP_PUT,
-                                        .key = "busy",
-                                        .key_bytes = sizeof("busy"),
-                                        .done = ignore_result};
-    struct henge_shard *source = henge_replica_shard(replicas.members[1].replica, 0);
+    static uint64_t submitted_ms;
     const uint64_t before = replicas_stats(0).records_repaired;
     for (const uint64_t end_ms = replicas.now_ms + 1000; replicas.now_ms < end_ms;) {
-        cr_assert(!has_requests || henge_shard_submit(source, &put) == HENGE_OK);
+        submitted_ms = replicas.now_ms;
+        if (has_requests) {
+            submit_to(1, (struct henge_operation){.kind = HENGE_OP_PUT,
+                                                  .key = "busy",
+                                                  .key_bytes = sizeof("busy"),
+                                                  .done = note_latency,
+                                                  .context = &submitted_ms});
+        }
         replicas_run(100);
     }
     return replicas_stats(0).records_repaired - before;
 }
 
 /* The source's disk can read 1,000 records a second, which is far below the budget. */
-Test(streaming, a_slow_source_leaves_most_of_its_time_to_requests) {
-    enum { KEYS = 6000 };
+Test(streaming, a_slow_source_serves_requests_between_its_reads) {
+    enum { KEYS = 12000 };
     replicas.copies = 2;
     replicas_form(2, (uint32_t[]){1, 1});
     for (uint32_t key = 0; key < KEYS; key++) {
@@ -207,18 +380,23 @@ Test(streaming, a_slow_source_leaves_most_of_its_time_to_requests) {
     }
     replicas.members[1].tables[0].get_ms = 1;
     henge_replica_repair(replicas.members[0].replica);
-    (void)repair_for_a_second(true);
+    for (uint32_t i = 0; i < 7; i++) { /* so few requests open the throttle slowly */
+        (void)repair_for_a_second(true);
+    }
     uint64_t busy = 0;
     for (uint32_t i = 0; i < 5; i++) {
         busy += repair_for_a_second(true);
     }
-    cr_expect(busy >= 500 && busy <= 2000, "%" PRIu64 " records in 5 s", busy);
+    cr_expect(busy >= 500, "%" PRIu64 " records in 5 s", busy);
+    cr_expect(slowest_ms <= 2 * STEP_MS, "a put took %" PRIu64 " ms", slowest_ms);
     (void)repair_for_a_second(false);
     const uint64_t idle = repair_for_a_second(false);
     cr_expect(idle >= 500, "%" PRIu64 " records in 1 s", idle);
     REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
     expect_identical(KEYS);
 }
+
+/* --- Progress --- */
 
 static void join_slowly(void) {
     replicas.options.stream_bytes_per_s = 256 << 10;

@@ -1,0 +1,117 @@
+/* throttle.c - sets the share of its budgets that background work may use, from the latency of the
+ * shard's operations.
+ *
+ * The latency covers every resource that a request can wait for, on this member or another. So a
+ * source also slows down when the pages that it sends delay a receiver's votes, and the receiver
+ * needs no requests of its own.
+ *
+ * Each window's 99th percentile is compared with a baseline, which is learned while there is no
+ * background work. The share falls quickly if it is more than twice as high, and otherwise rises
+ * slowly. What remains of the latency at the floor is not caused by background work, so the
+ * baseline also follows it there, and a lasting overload does not keep the share down. */
+#include "services/replica/plumbing/plumbing.h"
+
+#define WINDOW_NS (100 * NS_PER_MS)
+enum { WINDOW_SAMPLES_MIN = 16 };
+/* Requests, background work and urgency are each considered over after this long. */
+#define IDLE_NS NS_PER_S
+
+/* Latencies are kept as levels on a logarithmic scale. Level 0 has all up to 2^19 ns, or 0.5 ms. */
+enum { LEVEL_0_BITS = 19, LEVELS_PER_DOUBLING = 4 };
+
+#define SHARE_MIN (1.0 / 16)
+#define URGENT_SHARE_MIN (1.0 / 4)
+/* These balance when one window in seven is slow. */
+#define DECREASE 0.625
+#define INCREASE_PER_WINDOW 0.08
+/* The weight of a window in the baseline, without background work and at the floor. */
+#define QUIET_WEIGHT (1.0 / 10)
+#define FLOOR_WEIGHT (1.0 / 40)
+/* Slow windows count this many times, so that ordinary jitter does not look like interference. */
+enum { SLOW_WINDOW_WEIGHT = 3 };
+
+static bool is_recent(const struct henge_shard *shard, uint64_t ns) {
+    return ns != 0 && shard->now_ns - ns < IDLE_NS;
+}
+
+static double share_min(const struct henge_shard *shard) {
+    return is_recent(shard, shard->throttle.urgent_ns) ? URGENT_SHARE_MIN : SHARE_MIN;
+}
+
+static double clamp(double value, double low, double high) {
+    return value < low ? low : value > high ? high : value;
+}
+
+double throttle_share(const struct henge_shard *shard) {
+    return is_recent(shard, shard->throttle.sampled_ns)
+               ? clamp(shard->throttle.share, share_min(shard), 1)
+               : 1;
+}
+
+void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore) {
+    const struct henge_route route = current_owners(shard->view, hash);
+    bool lacks_copy = is_restore;
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        lacks_copy |= !roster_is_up(shard->view, route.owners[i].slot);
+    }
+    if (lacks_copy) {
+        shard->throttle.urgent_ns = shard->now_ns;
+    }
+}
+
+static uint32_t level_of(uint64_t latency_ns) {
+    const uint64_t ns = time_later(latency_ns, UINT64_C(1) << LEVEL_0_BITS);
+    const uint32_t bits = 63 - (uint32_t)__builtin_clzll(ns);
+    const uint64_t fraction = (ns >> (bits - 2)) % LEVELS_PER_DOUBLING;
+    return (uint32_t)time_earlier((uint64_t)(bits - LEVEL_0_BITS) * LEVELS_PER_DOUBLING + fraction,
+                                  LATENCY_LEVELS - 1);
+}
+
+static uint32_t tail_level(const struct throttle *throttle) {
+    uint32_t level = LATENCY_LEVELS - 1;
+    for (uint32_t slower = throttle->counts[level]; slower <= throttle->samples / 100;) {
+        slower += throttle->counts[--level];
+    }
+    return level;
+}
+
+static void adjust(struct henge_shard *shard) {
+    struct throttle *throttle = &shard->throttle;
+    const double tail = tail_level(throttle);
+    const double share = throttle_share(shard);
+    throttle->baseline = throttle->baseline < 0 ? tail : throttle->baseline;
+    const double excess = tail - throttle->baseline;
+    const double error =
+        excess > 0 ? SLOW_WINDOW_WEIGHT * clamp(excess, 0, LEVELS_PER_DOUBLING) : excess;
+    /* A tail far below the baseline shows that the load has fallen since it was learned. */
+    if (throttle->worked_ns < throttle->began_ns || excess < -2 * LEVELS_PER_DOUBLING) {
+        throttle->baseline += QUIET_WEIGHT * error;
+    } else if (share <= share_min(shard)) {
+        throttle->baseline += FLOOR_WEIGHT * error;
+    }
+    if (!is_recent(shard, throttle->worked_ns)) {
+        throttle->share = SHARE_MIN; /* new work starts slowly */
+    } else if (excess > LEVELS_PER_DOUBLING) {
+        throttle->share = share * DECREASE;
+    } else {
+        const double windows = (double)(shard->now_ns - throttle->began_ns) / WINDOW_NS;
+        throttle->share = share * clamp(1 + INCREASE_PER_WINDOW * windows, 1, 2);
+    }
+}
+
+static void window_begin(struct throttle *throttle, uint64_t now_ns) {
+    memset(throttle->counts, 0, sizeof(throttle->counts));
+    throttle->samples = 0;
+    throttle->began_ns = now_ns;
+}
+
+void throttle_note(struct henge_shard *shard, uint64_t latency_ns) {
+    struct throttle *throttle = &shard->throttle;
+    throttle->sampled_ns = shard->now_ns;
+    throttle->counts[level_of(latency_ns)]++;
+    if (++throttle->samples >= WINDOW_SAMPLES_MIN &&
+        shard->now_ns - throttle->began_ns >= WINDOW_NS) {
+        adjust(shard);
+        window_begin(throttle, shard->now_ns);
+    }
+}
