@@ -124,8 +124,8 @@ struct henge_replica_options {
     uint64_t memory_bytes_max;
 
     /* What this member may receive, and separately send, for moving ranges, catching up and repair
-     * (32 MiB, and at least 1 KiB per shard). Raise it to rebalance faster, at the cost of the
-     * requests' latency. */
+     * (32 MiB, and at least 1 KiB per shard). It uses as little as a sixteenth while that work
+     * slows requests down. Raise it to rebalance faster, at the cost of the requests' latency. */
     uint64_t stream_bytes_per_s;
     /* The pause between two repair passes, each of which reads all of this member's keys (3600),
      * and also its values if the storage can report damage.
