@@ -43,6 +43,7 @@ static void finish(struct henge_shard *shard, struct serving *serving, enum answ
     }
     if (answer.status == ANSWER_DONE || answer.status == ANSWER_INCOMPLETE) {
         answer.body_bytes = serving->body.size;
+        answer.shared = byte_buffer_shared(&serving->body);
     }
     respond(shard, serving->respondent, &answer);
     pacer_settle(shard, &shard->sending, &serving->task, WIRE_HEADER_BYTES + answer.body_bytes);
