@@ -313,7 +313,8 @@ Test(streaming, pages_that_do_not_delay_requests_get_the_whole_budget) {
     form_for_pacing(2);
     (void)run_paced(2, false, &disks);
     (void)run_paced(4, true, &disks);
-    expect_rate(run_paced(2, true, &disks), PACED_BUDGET / 10 * 8, PACED_BUDGET / 10 * 11);
+    expect_rate(run_paced(2, true, &disks), PACED_BUDGET - PACED_BUDGET / 5,
+                PACED_BUDGET + PACED_BUDGET / 10);
 }
 
 Test(streaming, a_source_finds_the_rate_that_requests_tolerate) {
@@ -323,7 +324,8 @@ Test(streaming, a_source_finds_the_rate_that_requests_tolerate) {
     (void)run_paced(2, true, &disks);
     expect_rate(run_paced(8, true, &disks), PACED_BUDGET / 8, PACED_BUDGET / 4);
     (void)run_paced(1, true, NULL);
-    expect_rate(run_paced(1, true, NULL), PACED_BUDGET / 10 * 8, PACED_BUDGET / 10 * 11);
+    expect_rate(run_paced(1, true, NULL), PACED_BUDGET - PACED_BUDGET / 5,
+                PACED_BUDGET + PACED_BUDGET / 10);
 }
 
 Test(streaming, a_lasting_overload_holds_pages_at_the_floor_only_for_a_while) {
@@ -332,7 +334,8 @@ Test(streaming, a_lasting_overload_holds_pages_at_the_floor_only_for_a_while) {
     (void)run_paced(2, false, &(struct disks){10, 10, 0});
     expect_rate(run_paced(3, true, &overloaded), PACED_BUDGET / 20, PACED_BUDGET / 12);
     (void)run_paced(30, true, &overloaded);
-    expect_rate(run_paced(2, true, &overloaded), PACED_BUDGET / 2, PACED_BUDGET / 10 * 11);
+    expect_rate(run_paced(2, true, &overloaded), PACED_BUDGET / 2,
+                PACED_BUDGET + PACED_BUDGET / 10);
 }
 
 Test(streaming, the_floor_is_higher_while_a_copy_is_missing) {
@@ -388,7 +391,7 @@ Test(streaming, a_slow_source_serves_requests_between_its_reads) {
         busy += repair_for_a_second(true);
     }
     cr_expect(busy >= 500, "%" PRIu64 " records in 5 s", busy);
-    cr_expect(slowest_ms <= 2 * STEP_MS, "a put took %" PRIu64 " ms", slowest_ms);
+    cr_expect(slowest_ms <= UINT64_C(2) * STEP_MS, "a put took %" PRIu64 " ms", slowest_ms);
     (void)repair_for_a_second(false);
     const uint64_t idle = repair_for_a_second(false);
     cr_expect(idle >= 500, "%" PRIu64 " records in 1 s", idle);
