@@ -198,11 +198,10 @@ static void run(struct henge_shard *shard, struct task *task) {
                                   : SOURCE_RECORDS};
     task_cancel(&serving->expiry);
     throttle_note_page(shard, page->first, serving->is_restore);
-    if (!is_awaited(shard, serving)) {
-        finish(shard, serving, ANSWER_REJECTED, 0);
-    } else if (serving->wants_values) {
+    const bool is_wanted = is_awaited(shard, serving);
+    if (is_wanted && serving->wants_values) {
         get_next(shard, serving);
-    } else if (!is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
+    } else if (!is_wanted || !is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
         finish(shard, serving, ANSWER_REJECTED, 0);
     }
