@@ -165,13 +165,17 @@ bool server_accept(int epoll, const struct listeners *listeners, int listener,
     if (listener != listeners->plain && listener != listeners->cluster) {
         return false;
     }
-    const int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd >= 0 && clients_total() < clients_max &&
-        server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
-        client_open(clients, fd, listener == listeners->cluster);
-    } else if (fd >= 0) {
-        (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
-        close(fd);
+    /* A loop iteration can be long under load, so one connection for each would be too few. */
+    for (int i = 0, fd;
+         i < BACKLOG && (fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;
+         i++) {
+        if (clients_total() < clients_max &&
+            server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
+            client_open(clients, fd, listener == listeners->cluster);
+        } else {
+            (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
+            close(fd);
+        }
     }
     return true;
 }

@@ -237,7 +237,7 @@ void rig_open(uint32_t delay_ms_max) {
                                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     mock.capacity = OPERATIONS_MAX;
     epoll = epoll_create1(EPOLL_CLOEXEC);
-    listeners.plain = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    listeners.plain = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     cr_assert_eq(bind(listeners.plain, (const struct sockaddr *)&address, sizeof(address)), 0);
     cr_assert_eq(listen(listeners.plain, PEERS_MAX), 0);
     cr_assert(server_watch_listeners(epoll, &listeners));
