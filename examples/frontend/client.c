@@ -16,12 +16,13 @@ enum {
     HEAVY_BYTES = 64 * 1024, /* a client that holds no more is never evicted */
     STALLED_MS = 2000,       /* nor is one whose socket has moved data this recently */
     EVICTION_MS = 250,       /* between searches for one, while a client waits for memory */
-    GAVE_UP_MS = 100         /* see has_given_up */
+    TURN_MS = 4,     /* then the engine is polled, because an operation needs several polls */
+    GAVE_UP_MS = 100 /* see has_given_up */
 };
 
 struct client {
     struct session session;      /* must be first */
-    struct client *next_ready;   /* in clients->ready */
+    STAILQ_ENTRY(client) ready;  /* in clients->ready */
     TAILQ_ENTRY(client) waiting; /* in clients->waiting, while session.wait has a cause */
     int fd;
     struct buffer in;
@@ -56,8 +57,8 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
 static void touch(struct client *client) {
     if (!client->is_ready) {
         client->is_ready = true;
-        client->next_ready = client->session.clients->ready;
-        client->session.clients->ready = client;
+        STAILQ_INSERT_TAIL(&client->session.clients->ready, client, ready);
+        client->session.clients->ready_count++;
     }
 }
 
@@ -342,10 +343,14 @@ static void retry_waiting(struct clients *clients) {
     }
 }
 
-void clients_turn(struct clients *clients) {
+static uint64_t monotonic_ms(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    clients->now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static void take_turns(struct clients *clients, uint64_t limit_ms) {
+    clients->now_ms = monotonic_ms();
     clients->is_out_of_memory = !buffers_restore_reserve();
     if (clients->routing != NULL) {
         routing_turn(clients->routing);
@@ -355,18 +360,28 @@ void clients_turn(struct clients *clients) {
     if (retries) {
         retry_waiting(clients);
     }
-    struct client *client = clients->ready;
-    clients->ready = NULL;
-    while (client != NULL) {
-        struct client *next = client->next_ready;
+    for (size_t left = clients->ready_count; left > 0; left--) {
+        struct client *client = STAILQ_FIRST(&clients->ready);
+        STAILQ_REMOVE_HEAD(&clients->ready, ready);
+        clients->ready_count--;
         client->is_ready = false;
         client_turn(client);
-        client = next;
+        if (left > 1 && monotonic_ms() - clients->now_ms >= limit_ms) {
+            break;
+        }
     }
 }
 
+void clients_turn(struct clients *clients) {
+    take_turns(clients, TURN_MS);
+}
+
+void clients_finish(struct clients *clients) {
+    take_turns(clients, UINT64_MAX);
+}
+
 uint64_t clients_due_ns(const struct clients *clients) {
-    if (clients->ready != NULL || (!TAILQ_EMPTY(&clients->waiting) && should_retry(clients))) {
+    if (clients->ready_count > 0 || (!TAILQ_EMPTY(&clients->waiting) && should_retry(clients))) {
         return 0;
     }
     return TAILQ_EMPTY(&clients->waiting) ? UINT64_MAX : clients->retry_ms * 1000000;
@@ -418,5 +433,6 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
     clients->engine = engine;
     clients->limits = limits;
+    STAILQ_INIT(&clients->ready);
     TAILQ_INIT(&clients->waiting);
 }

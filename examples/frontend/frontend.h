@@ -227,10 +227,11 @@ struct clients {
     struct client *by_fd[DESCRIPTORS_MAX];
     size_t count;
     size_t last_id;
-    size_t rejected, evicted; /* commands; clients */
-    uint64_t now_ms;          /* when this turn began */
-    bool is_out_of_memory;    /* the system is, whatever the budget says */
-    struct client *ready;     /* clients with work for clients_turn */
+    size_t rejected, evicted;    /* commands; clients */
+    uint64_t now_ms;             /* when this turn began */
+    bool is_out_of_memory;       /* the system is, whatever the budget says */
+    STAILQ_HEAD(, client) ready; /* clients with work for clients_turn */
+    size_t ready_count;
     /* Clients that wait for the engine or for memory, oldest first. They try again when an
      * operation has completed, when more than unused_bytes are unused, and at retry_ms. */
     TAILQ_HEAD(client_list, client) waiting;
@@ -261,6 +262,7 @@ struct session {
     struct command_job job;
     char digits[24];       /* the job's value, for INCR_BY */
     size_t expected_bytes; /* of a GET's result, judging by the recent ones */
+    size_t gets;           /* in flight */
     size_t dropped;        /* replies that are STALE or DROPPED */
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
@@ -304,6 +306,7 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port);
 void client_ready(struct client *client, bool has_hung_up);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);
+void clients_finish(struct clients *clients); /* a last turn, for all clients */
 /* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
 uint64_t clients_due_ns(const struct clients *clients);
 size_t clients_total(void); /* in the whole process; any thread */

@@ -91,6 +91,7 @@ static void get_completed(struct session *session, struct reply *get, const stru
     const size_t size = result->value.size;
     const size_t decayed = session->expected_bytes - session->expected_bytes / 4;
     bool fits = result->outcome != NO_MEMORY;
+    session->gets--;
     session->expected_bytes = size > decayed ? size : decayed;
     if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
         fits &= replies_bytes(get->queue) + size <= buffers_unused(); /* in case it is pinned */
@@ -128,15 +129,18 @@ static enum admission execute(struct reply *reply, size_t index, enum operation_
                               struct slice key, struct slice value, struct time_limits limits,
                               size_t charge) {
     const struct engine *engine = &reply->clients->engine;
+    struct session *session = (struct session *)reply->queue;
     struct part *part = &reply->parts[index];
     *part = (struct part){{.kind = operation, .done = part_completed}, reply};
     reply->charge += charge;
-    reply->queue->in_flight += charge;
+    session->replies.in_flight += charge;
+    session->gets += operation == GET;
     const enum admission admission =
         engine->execute(engine->self, &part->submission, key, value, limits);
     if (admission != STARTED) {
         reply->charge -= charge;
-        reply->queue->in_flight -= charge;
+        session->replies.in_flight -= charge;
+        session->gets -= operation == GET;
     }
     return admission;
 }
@@ -193,7 +197,8 @@ static bool repeat_dropped(struct session *session) {
 /* While results are large, an operation waits for the GETs that it would pin. */
 static bool would_pin(const struct session *session) {
     const struct command_job *job = &session->job;
-    if (job->operation == GET || session->expected_bytes <= SMALL_RESULT_BYTES) {
+    if (job->operation == GET || session->gets == 0 ||
+        session->expected_bytes <= SMALL_RESULT_BYTES) {
         return false;
     }
     const struct slice key = job->count == 1 ? job->keys[0] : (struct slice){0};

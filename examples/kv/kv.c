@@ -92,7 +92,7 @@ static void run(struct server *server) {
         }
     }
     if (cluster->is_managed) {
-        clients_turn(&server->clients); /* sends the last replies */
+        clients_finish(&server->clients); /* sends the last replies */
     }
 }
 

@@ -105,6 +105,6 @@ enum henge_status worker_run(struct worker *worker) {
             break;
         }
     }
-    clients_turn(&worker->clients); /* sends the last replies */
+    clients_finish(&worker->clients); /* sends the last replies */
     return status;
 }
