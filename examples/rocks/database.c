@@ -102,7 +102,7 @@ static void choose_sizes(struct database *database) {
 }
 
 static rocksdb_options_t *create_options(const struct database *database, char **error) {
-    char text[1024];
+    char text[2048];
     snprintf(text, sizeof(text),
              "create_if_missing=true; keep_log_file_num=4; allow_fallocate=false;"
              /* RocksDB 7.8 aborts if it logs to a full disk. Errors still reach the callers. */
@@ -115,6 +115,8 @@ static rocksdb_options_t *create_options(const struct database *database, char *
              /* A sync covers only the new WAL, so recovery must rewrite what it finds in the old
               * ones, which may be only in the page cache. */
              "avoid_flush_during_recovery=false;"
+             /* Otherwise a lookup that misses the cache would search the memtables twice. */
+             "memtable_whole_key_filtering=true; memtable_prefix_bloom_size_ratio=0.02;"
              /* Otherwise the last read of an obsolete memtable also frees it. */
              "avoid_unnecessary_blocking_io=true;"
              /* Each part of a sharded table cache would round its share of max_open_files up. */

@@ -12,10 +12,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { UNCACHED_FILES = 18 }; /* the tables of compactions, scans and readers */
-enum { EXTENTS_MAX = 1024 };  /* that one discard heals */
-/* A record takes at least as long as copying this much, and adds less to the WAL and memtable. */
-enum { RECORD_COST_BYTES = 1024 };
+enum { UNCACHED_FILES = 18 };     /* the tables of compactions, scans and readers */
+enum { EXTENTS_MAX = 1024 };      /* that one discard heals */
+enum { RECORD_COST_BYTES = 256 }; /* bounds the overhead of a record in the WAL and the memtable */
 
 struct storage;
 /* `key` is that of the index, and `old` its current header, or NULL. */
