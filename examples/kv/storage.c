@@ -20,9 +20,12 @@ static struct slice key_of(const struct henge_record *record) {
 }
 
 static struct slice value_of(const struct henge_record *record) {
-    return record->is_deleted
-               ? (struct slice){0}
-               : (struct slice){record->value != NULL ? record->value : "", record->value_bytes};
+    struct slice value = {0}; /* a tombstone */
+    if (!record->is_deleted) {
+        value.bytes = record->value != NULL ? record->value : "";
+        value.size = record->value_bytes;
+    }
+    return value;
 }
 
 static struct henge_record header_of(uint64_t hash, const struct record *record) {

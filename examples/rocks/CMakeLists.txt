@@ -6,7 +6,7 @@ if(NOT ROCKSDB_FOUND)
 endif()
 
 add_executable(example_rocks damage.c database.c engine.c helper.c logs.c pinning.c reads.c rocks.c
-    space.c storage.c worker.c ../frontend/allocator.c)
+    space.c storage.c worker.c)
 set_target_properties(example_rocks PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_link_libraries(example_rocks PRIVATE example_frontend PkgConfig::ROCKSDB Threads::Threads)
