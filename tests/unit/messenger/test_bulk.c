@@ -123,7 +123,7 @@ Test(bulk, a_large_request_advances_while_small_ones_fill_the_link) {
         while (request(UNORDERED, 2, EACH_BYTES, NULL) == HENGE_OK) {
         }
         small_bytes += EACH_BYTES;
-        cr_assert_lt(small_bytes, 2 * LARGE_BYTES);
+        cr_assert_lt(small_bytes, UINT64_C(2) * LARGE_BYTES);
     } while (next_tag(SERVER) != 1);
     cr_assert_gt(small_bytes, EACH_BYTES);
 }

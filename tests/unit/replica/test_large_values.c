@@ -105,6 +105,6 @@ Test(large_values, that_arrive_late_do_not_outlive_a_deletion) {
     REPLICAS_AWAIT(large.has_ended);
     cr_assert_eq(large.outcome, HENGE_IN_DOUBT);
     cr_assert_lt(execute(HENGE_OP_DELETE, key), TRANSFER_MS / 3);
-    replicas_run(2 * TRANSFER_MS);
+    replicas_run(UINT64_C(2) * TRANSFER_MS);
     REPLICAS_AWAIT(replicas_count(0) + replicas_count(1) + replicas_count(2) == 0);
 }
