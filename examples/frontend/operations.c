@@ -94,8 +94,11 @@ static void get_completed(struct session *session, struct reply *get, const stru
     session->gets--;
     session->expected_bytes = size > decayed ? size : decayed;
     if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
-        fits &= replies_bytes(get->queue) + size <= buffers_unused(); /* in case it is pinned */
-        drop_from(session, get);
+        if (is_pinned(get)) {
+            fits &= replies_bytes(get->queue) + size <= buffers_unused();
+        } else {
+            drop_from(session, get);
+        }
     }
     if (get->state == STALE) {
         get->state = DROPPED;

@@ -252,8 +252,26 @@ static void round_begin(struct operation *operation) {
     round_check(operation);
 }
 
+/* If the local copy of a value does not fit, the other owners need not send theirs. */
+static bool fail_for_memory(struct cluster *cluster, struct submission *submission,
+                            struct slice key) {
+    if (submission->kind != GET || !lacks_memory(RESP_VALUE_MAX, 2)) {
+        return false;
+    }
+    const uint64_t hash = henge_ring_hash(key.bytes, key.size);
+    const size_t size = record_value(store_find(&cluster->store, hash, key)).size;
+    if (!lacks_memory(size, 2)) {
+        return false;
+    }
+    submission->done(submission, &(struct result){.outcome = NO_MEMORY, .value.size = size});
+    return true;
+}
+
 void quorum_begin(struct cluster *cluster, struct submission *submission, struct slice key,
                   struct slice value, uint32_t timeout_ms) {
+    if (fail_for_memory(cluster, submission, key)) {
+        return;
+    }
     const enum operation_kind kind = submission->kind;
     const struct request request = {.kind = kind == SET ? WRITE : READ};
     struct operation *operation = allocate(sizeof(*operation));

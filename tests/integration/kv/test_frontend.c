@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MIB = 1024 * 1024, LIMIT_BYTES = 512 * MIB, IMPATIENCE_US = 200000 };
+enum { MIB = 1024 * 1024, IMPATIENCE_US = 200000 };
 static const struct value small = {TAG_BYTES, 1}, largest = {RESP_VALUE_MAX, 2};
 
 static void open_default(void) {
@@ -152,9 +152,10 @@ Test(frontend, pipelines_keep_their_order_while_the_engine_is_full) {
 }
 
 Test(frontend, stalled_clients_are_evicted_only_once_another_needs_their_memory) {
-    enum { STALLED = 40 };
+    enum { STALLED = 8 };
     struct peer *light = warm_peer(), *heavy = peer_open();
     mock.values[1] = largest;
+    buffers_count(SHARED_BYTES - 120 * MIB); /* leaves space for four of them */
     for (int i = 0; i < STALLED; i++) {
         struct peer *peer = peer_open();
         peer->is_paused = true;
@@ -163,7 +164,6 @@ Test(frontend, stalled_clients_are_evicted_only_once_another_needs_their_memory)
         step(10);
         rig_advance_clock(i == 0 ? 60000 : 0);
     }
-    cr_assert_gt(mock.peak_bytes, LIMIT_BYTES / 2);
     peer_get(heavy, 1, largest);
     peer_get(light, 0, small);
     peer_send(light, "+OK", "set 2 8:8");
@@ -173,12 +173,13 @@ Test(frontend, stalled_clients_are_evicted_only_once_another_needs_their_memory)
     cr_assert_eq(heavy->received, 0);
     RIG_UNTIL((rig_advance_clock(heavy->received == 0 ? 100 : 0), peer_is_answered(heavy)));
     cr_assert_lt(clients.evicted, STALLED);
-    cr_assert_lt(mock.peak_bytes, LIMIT_BYTES);
+    cr_assert_lt(mock.peak_bytes, SHARED_BYTES);
 }
 
 Test(frontend, large_commands_wait_for_memory) {
-    enum { UPLOADS = 40 };
+    enum { UPLOADS = 8 };
     struct peer *peer = NULL;
+    buffers_count(SHARED_BYTES - 120 * MIB);
     for (int i = 0; i < UPLOADS; i++) {
         peer = peer_open();
         peer_send(peer, "-OOM", "*3\r\n$3\r\nset\r\n$1\r\n1\r\n$%d", RESP_VALUE_MAX);
@@ -186,7 +187,7 @@ Test(frontend, large_commands_wait_for_memory) {
         send(peer->fd, "8:1", 3, 0);
         step(10);
     }
-    cr_assert(mock.peak_bytes > LIMIT_BYTES / 2 && mock.peak_bytes < LIMIT_BYTES);
+    cr_assert(mock.peak_bytes > SHARED_BYTES - 100 * MIB && mock.peak_bytes < SHARED_BYTES);
     warm_peer();
     cr_assert_eq(peer->received, 0);
     rig_advance_clock(TIMEOUT_MS);
