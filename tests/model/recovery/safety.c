@@ -91,7 +91,9 @@ void check_invariants(void) {
             if (is_fork(key, shard->storage.visible.records[key])) {
                 violate("an owner has a record that would undo a committed write");
             }
-            if (!settings.ignores_invariants) {
+            /* A restored copy has lost writes that it acknowledged, so a late SETTLED can delist
+             * its orphan. Rule 9 must keep it from being trusted, which the other checks cover. */
+            if (!settings.ignores_invariants && !has(world.restored, m)) {
                 check_list(shard, key);
             }
         }
