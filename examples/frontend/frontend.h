@@ -227,10 +227,10 @@ struct clients {
     struct client *by_fd[DESCRIPTORS_MAX];
     size_t count;
     size_t last_id;
-    size_t rejected, evicted;    /* commands; clients */
-    uint64_t now_ms;             /* when this turn began */
-    bool is_out_of_memory;       /* the system is, whatever the budget says */
-    STAILQ_HEAD(, client) ready; /* clients with work for clients_turn */
+    size_t rejected, evicted;              /* commands; clients */
+    uint64_t now_ms;                       /* when this turn began */
+    bool is_out_of_memory;                 /* the system is, whatever the budget says */
+    STAILQ_HEAD(ready_list, client) ready; /* clients with work for clients_turn */
     size_t ready_count;
     /* Clients that wait for the engine or for memory, oldest first. They try again when an
      * operation has completed, when more than unused_bytes are unused, and at retry_ms. */

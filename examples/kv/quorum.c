@@ -321,11 +321,13 @@ static void converted(struct submission *conversion, const struct result *result
 bool quorum_convert(struct cluster *cluster) {
     bool has_converted = false;
     cluster->waiting_count = 0;
-    for (struct operation *operation; (operation = TAILQ_FIRST(&cluster->operations)) != NULL;) {
+    for (struct operation *operation = TAILQ_FIRST(&cluster->operations), *next; operation != NULL;
+         operation = next) {
         const struct record *record = record_in(&operation->message);
         const uint64_t now = now_ns();
         const uint64_t left_ns = operation->deadline_ns > now ? operation->deadline_ns - now : 0;
         const struct time_limits limits = {.timeout_ms = (uint32_t)(left_ns / 1000000) + 1};
+        next = TAILQ_NEXT(operation, link);
         TAILQ_REMOVE(&cluster->operations, operation, link);
         operation->conversion = (struct submission){.kind = operation->kind, .done = converted};
         if (left_ns == 0) {

@@ -76,7 +76,7 @@ Test(frontend, results_that_do_not_fit_are_read_again) {
     peer_send(peer, "+OK", "set 1 8:4");
     peer_get(peer, 1, (struct value){8, 4});
     RIG_UNTIL(peer_is_answered(peer));
-    cr_assert_lt(mock.peak_bytes, 100 * MIB);
+    cr_assert_lt(mock.peak_bytes, (size_t)100 * MIB);
 }
 
 Test(frontend, a_result_is_kept_if_a_write_has_followed_its_get) {
@@ -268,7 +268,7 @@ Test(shedding, rejections_keep_their_place_and_take_no_memory) {
     peer_send(peer, "+PONG", "ping");
     RIG_UNTIL(clients.rejected == 5000);
     cr_assert_eq(mock.limits.delay_ms_max, 50);
-    cr_assert_lt(buffers_total(), 128 * 1024);
+    cr_assert_lt(buffers_total(), MIB / 8);
     mock.hangs[0] = false;
     RIG_UNTIL(peer_is_answered(peer));
 }
