@@ -25,8 +25,7 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     const struct charge charge =
         flow_charge(shard, hash, operation_traits(given->kind).may_write,
                     operations_bytes(1, given->key_bytes + given->value_bytes));
-    const enum henge_status status =
-        flow_check(shard, charge, time_earlier(delay_ns, latency_limit_ns(timeout_ns)));
+    const enum henge_status status = flow_check(shard, charge, timeout_ns, delay_ns);
     if (status != HENGE_OK) {
         return given->delay_ms_max != 0 ? status : HENGE_FULL;
     }

@@ -17,6 +17,7 @@ enum budget_kind {
     BUDGET_ATTEMPTS = 0, /* what a primary has loaded and is writing, by the key's owners */
     BUDGET_FORWARDING,   /* what other primaries hold for this shard, by link */
     BUDGET_SERVED,       /* the requests of rounds, until they are answered, by sender */
+    BUDGET_LOADS,        /* a primary's gets in the engine, counted in calls: see storage.c */
     BUDGETS_AWAITED,
     /* These reject what they do not admit. */
     BUDGET_SUBMITTED = BUDGETS_AWAITED, /* the application's operations, by flow */
@@ -29,6 +30,7 @@ enum budget_kind {
 /* Each ID has separate users for these, so that small work never waits for large work. */
 enum work_class { WORK_SMALL = 0, WORK_LARGE, WORK_READ, WORK_CLASSES = 4 };
 enum { BUDGET_IDS = 64, BUDGET_USERS = BUDGET_IDS * WORK_CLASSES, LARGE_BYTES = 64 << 10 };
+enum { LOADS_MIN = 4 };
 
 struct budget {
     uint64_t used, shared, max;
@@ -58,6 +60,10 @@ static inline struct charge charge_of_class(enum budget_kind budget, uint32_t id
 
 static inline struct charge charge_of(enum budget_kind budget, uint32_t id, size_t bytes) {
     return charge_of_class(budget, id, bytes < LARGE_BYTES ? WORK_SMALL : WORK_LARGE, bytes);
+}
+
+static inline struct charge load_charge(void) {
+    return charge_of(BUDGET_LOADS, 0, 1);
 }
 
 /* Returns what the charge's user holds at present. */

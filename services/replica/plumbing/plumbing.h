@@ -250,6 +250,7 @@ struct scan {
 struct get {
     size_t reserved_bytes; /* for the result, which may be larger if there is memory to spare */
     bool wants_newer_only; /* the value is left out unless it is newer than the key's version */
+    struct charge charge;  /* a load's, which the call takes and holds until it completes */
 };
 
 struct henge_storage_call {

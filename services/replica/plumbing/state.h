@@ -108,7 +108,9 @@ struct storage {
     _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
     _Atomic uint64_t unreserved_bytes; /* relaxed: results of gets that no budget covers yet */
     uint64_t calls_begun, watched_call;
-    struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
+    uint64_t gets_running;
+    uint64_t load_period, gets_done[2]; /* in this period, and in the one before it */
+    struct henge_watchdog *watchdog;    /* times the oldest call other than a sync */
     struct log_pace error_log, damage_log;
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
@@ -170,6 +172,8 @@ struct flow {
     uint64_t latency_ns;    /* of the previous interval */
     uint64_t work, busy_ns; /* decaying sums, whose ratio is the flow's rate */
     uint64_t patience_ns, patience_until_ns;
+    uint64_t shed_limit_ns,
+        shed_until_ns; /* the highest limit that has caused a rejection lately */
     uint32_t futile_intervals;
 };
 

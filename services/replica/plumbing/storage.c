@@ -15,6 +15,7 @@ enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash *
 /* The size of a get's result is unknown in advance. One that exceeds its reservation draws on this
  * fraction of the memory until the call's owner has seen it, and otherwise fails. */
 enum { UNRESERVED_DIVISOR = 16, SMALL_RESULT_BYTES = 512 };
+#define LOAD_PERIOD_NS (100 * NS_PER_MS)
 #define PROBE_NS (2 * NS_PER_S)
 
 /* --- Beginning a call --- */
@@ -97,6 +98,8 @@ struct henge_storage_call *storage_get_with(struct henge_shard *shard,
         call->key.hash = key->hash;
         call->key.version = key->version;
         call->get = get;
+        (void)budget_take(&shard->budgets, get.charge);
+        shard->storage.gets_running++;
         call->hold = fence_hold(shard, epoch);
         storage_issue(shard, call);
     }
@@ -294,6 +297,30 @@ static void call_free(struct henge_shard *shard, struct henge_storage_call *call
     blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
 }
 
+/* A queue inside the engine cannot drop what has expired, delays the syncs and pins the view, so an
+ * overloaded member would look hung. A primary therefore starts a load only while the engine has
+ * little more than it has completed in the last period or two. If it keeps up, each completion
+ * admits two loads, as in TCP's slow start.
+ *
+ * Other gets never wait, because they mostly finish work that has begun. They take the place of
+ * loads, except for one. */
+static void adjust_loads(struct henge_shard *shard, struct henge_storage_call *ended) {
+    struct storage *storage = &shard->storage;
+    struct budget *loads = &shard->budgets.of[BUDGET_LOADS];
+    const uint64_t period = shard->now_ns / LOAD_PERIOD_NS;
+    if (period != storage->load_period) {
+        storage->gets_done[1] = period == storage->load_period + 1 ? storage->gets_done[0] : 0;
+        storage->gets_done[0] = 0;
+        storage->load_period = period;
+    }
+    storage->gets_done[0]++;
+    storage->gets_running--;
+    budget_release(&shard->budgets, &ended->get.charge);
+    const uint64_t window = LOADS_MIN + storage->gets_done[0] + storage->gets_done[1];
+    loads->user_max = window - time_earlier(storage->gets_running - loads->used, window - 1);
+    shard->budgets.has_released = true;
+}
+
 static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
         report_error(shard, call);
@@ -303,6 +330,9 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
     }
     if (call->kind == STORAGE_SCAN && !call->is_stopped) {
         call->covered = call->scan.last;
+    }
+    if (call->kind == STORAGE_GET) {
+        adjust_loads(shard, call);
     }
     if (call->owner != NULL) {
         call->ended(shard, call);

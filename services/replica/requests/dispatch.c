@@ -133,7 +133,9 @@ static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t unti
     for (struct operation *operation = queue->first; operation != NULL;
          operation = operation->next) {
         const bool is_in_flight =
-            is_in_batch && (queue->state == QUEUE_FORWARDING || queue->is_in_doubt);
+            is_in_batch &&
+            (queue->state == QUEUE_FORWARDING ||
+             (queue->is_in_doubt && (operation->changes || !operation->is_cancelled)));
         const uint64_t due_ns = is_in_flight              ? operation->deadline_ns
                                 : operation->is_cancelled ? 0
                                                           : operation->cutoff_ns;

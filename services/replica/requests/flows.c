@@ -36,27 +36,49 @@ static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
     return now_ns - time_earlier(now_ns, then_ns);
 }
 
-static bool is_overloaded(const struct henge_shard *shard, const struct flow *flow,
-                          uint64_t outstanding, uint64_t limit_ns) {
-    const uint64_t spare = SPARE_OPERATIONS * unit_bytes(shard);
-    if (shard->submitted_ns < flow->patience_until_ns && !MUTANT(CANCELLATIONS_IGNORED)) {
-        limit_ns = time_earlier(limit_ns, latency_limit_ns(flow->patience_ns));
-    }
-    return flow->latency_ns > limit_ns / 4 && outstanding > spare &&
-           (double)(outstanding - spare) * (double)flow->busy_ns >
-               (double)limit_ns * (double)flow->work;
+/* A flow that completes nothing may be waiting for one long sync, behind which any amount of work
+ * could pile up. It may also be waiting for a failover, so that counts only toward the timeout. */
+static bool has_standing_queue(const struct henge_shard *shard, const struct flow *flow,
+                               uint64_t limit_ns, bool is_timeout) {
+    return flow->latency_ns > limit_ns / 4 ||
+           (shard->submitted_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns) ||
+           (is_timeout && since(shard->submitted_ns, flow->interval.began_ns) > limit_ns / 4);
 }
 
-enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t limit_ns) {
+/* One fast sync does not end an overload. Admitting everything after it would make the next one
+ * outlast the timeout, so a flow that has rejected an operation keeps its limit for a while. */
+static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t outstanding,
+                  uint64_t limit_ns, bool is_timeout) {
+    const uint64_t spare = SPARE_OPERATIONS * unit_bytes(shard);
+    if (outstanding <= spare || !has_standing_queue(shard, flow, limit_ns, is_timeout) ||
+        (double)(outstanding - spare) * (double)flow->busy_ns <=
+            (double)limit_ns * (double)flow->work) {
+        return false;
+    }
+    if (shard->submitted_ns >= flow->shed_until_ns || limit_ns >= flow->shed_limit_ns) {
+        flow->shed_limit_ns = limit_ns;
+        flow->shed_until_ns = shard->submitted_ns + limit_ns;
+    }
+    return true;
+}
+
+enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
+                             uint64_t delay_ns) {
     struct flow *flow = &shard->flows[charge.user];
     const uint64_t outstanding = budget_held(&shard->budgets, charge);
     if (outstanding == 0) { /* idle time says nothing about the rate */
         flow->interval = (struct interval){.began_ns = shard->submitted_ns};
         flow->latency_ns = 0;
     }
-    return is_overloaded(shard, flow, outstanding, limit_ns) ? HENGE_BUSY
-           : budget_admits(&shard->budgets, charge)          ? HENGE_OK
-                                                             : HENGE_FULL;
+    if (shard->submitted_ns < flow->patience_until_ns && !MUTANT(CANCELLATIONS_IGNORED)) {
+        timeout_ns = time_earlier(timeout_ns, flow->patience_ns);
+    }
+    const uint64_t limit_ns = latency_limit_ns(timeout_ns);
+    if ((delay_ns < limit_ns && sheds(shard, flow, outstanding, delay_ns, false)) ||
+        sheds(shard, flow, outstanding, limit_ns, true)) {
+        return HENGE_BUSY;
+    }
+    return budget_admits(&shard->budgets, charge) ? HENGE_OK : HENGE_FULL;
 }
 
 /* --- Measuring --- */
@@ -75,11 +97,12 @@ static void interval_end(struct flow *flow, uint64_t now_ns) {
         flow->patience_ns = time_later(interval->waited_ns / interval->cancelled, PATIENCE_NS_MIN);
         flow->patience_until_ns = now_ns + PATIENCE_VALID_NS;
     }
-    /* An interval in which nothing was done may be an outage, which operations should wait out. */
+    /* The intervals between two syncs complete nothing, but their time went into the next one. */
     if (interval->work > 0) {
         flow->work += interval->work - flow->work / DECAY;
-        flow->busy_ns += since(now_ns, interval->began_ns) - flow->busy_ns / DECAY;
+        flow->busy_ns -= flow->busy_ns / DECAY;
     }
+    flow->busy_ns += since(now_ns, interval->began_ns);
     flow->interval = (struct interval){.began_ns = now_ns};
 }
 

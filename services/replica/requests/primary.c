@@ -579,11 +579,10 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
     } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
                check_limits(shard, queue, first) == HENGE_OK) {
         execute_on_own_copy(shard, queue);
-    } else {
+    } else if (queue_admit(shard, queue, load_charge())) {
+        const struct get get = {.reserved_bytes = queue->charge.bytes, .charge = load_charge()};
         queue->state = QUEUE_LOADING;
-        queue->load =
-            storage_get_with(shard, &key, (struct get){.reserved_bytes = queue->charge.bytes},
-                             shard->epoch, loaded, queue);
+        queue->load = storage_get_with(shard, &key, get, shard->epoch, loaded, queue);
         if (queue->load == NULL) {
             queue_retry(shard, queue);
         }
