@@ -1,0 +1,161 @@
+/* Flow control under a sustained load: batching, admission, and recovery from a fault. */
+#include "tests/unit/replica/members.h"
+#include "tests/unit/replica/traffic.h"
+
+TestSuite(flow, .init = replicas_begin, .fini = traffic_end);
+
+/* Every member stores every value, so the disks limit a cluster of three to 300 puts a second. */
+enum { VALUE_BYTES = 16000, DISK_BYTES_PER_MS = 4800, CAPACITY_PER_S = 300 };
+
+static void expect_no_failure(struct counts counts) {
+    cr_expect(counts_failed(&counts) == 0 && counts.done >= counts.offered * 95 / 100, "%s",
+              counts_text(&counts));
+}
+
+/* --- One busy key --- */
+
+static void add_clients_of_one_key(struct client client) {
+    client.keys = 1;
+    client.kind = HENGE_OP_GET;
+    (void)traffic_add(client);
+    client.kind = HENGE_OP_PUT;
+    client.value_bytes = 8;
+    (void)traffic_add(client);
+}
+
+Test(flow, operations_with_different_timeouts_share_batches) {
+    traffic_form(3);
+    traffic_set_disks(20, 0);
+    for (uint32_t member = 0; member < 2; member++) {
+        add_clients_of_one_key((struct client){
+            .member = member, .per_s = 300, .timeouts_ms = {10000, 300, 3000, 1000}});
+    }
+    const struct counts counts = traffic_measure(4000);
+    expect_no_failure(counts);
+    cr_expect(counts_p99_ms(&counts) <= 150, "%s", counts_text(&counts));
+    cr_expect_leq(replicas_stats(0).write_rounds, counts.done / 10);
+}
+
+/* The primary's thread blocks for long enough to be replaced, and then it returns. */
+static void expect_recovery_from_a_failover(void) {
+    traffic_set_disks(10, 0);
+    expect_no_failure(traffic_measure(1000));
+    const uint64_t epoch = status_of(1).epoch;
+    replicas.members[0].is_blocked = true;
+    TRAFFIC_AWAIT(status_of(1).epoch > epoch);
+    traffic_run(1000);
+    replicas.members[0].is_blocked = false;
+    TRAFFIC_AWAIT(status_of(0).epoch > epoch && replicas_are_settled());
+    traffic_run(1000);
+    expect_no_failure(traffic_measure(2000));
+}
+
+Test(flow, a_busy_key_recovers_from_a_failover) {
+    traffic_form(4); /* members 0 and 3 share a zone, so they share no key */
+    add_clients_of_one_key((struct client){.member = 3, .per_s = 300, .timeouts_ms = {300}});
+    expect_recovery_from_a_failover();
+}
+
+Test(flow, a_busy_key_with_several_senders_recovers_from_a_failover) {
+    traffic_form(4);
+    for (uint32_t member = 1; member < 4; member++) {
+        add_clients_of_one_key(
+            (struct client){.member = member, .per_s = 100, .timeouts_ms = {200 + 100 * member}});
+    }
+    expect_recovery_from_a_failover();
+}
+
+Test(flow, patient_operations_wait_out_an_outage_in_which_others_time_out) {
+    traffic_form(3);
+    traffic_set_disks(10, 0);
+    struct client client = {.member = 1, .kind = HENGE_OP_PUT, .value_bytes = 8, .per_s = 200};
+    const struct client *patient = traffic_add(client);
+    client.timeouts_ms[0] = 300;
+    const struct client *impatient = traffic_add(client);
+    traffic_run(1000);
+    replicas.members[0].is_blocked = true;
+    traffic_run(1500);
+    replicas.members[0].is_blocked = false;
+    traffic_run(1000);
+    cr_expect_gt(counts_failed(&impatient->counts), 0);
+    expect_no_failure(patient->counts);
+}
+
+/* --- Overload --- */
+
+/* Each member submits puts for each primary. */
+static void add_writers(uint32_t per_s, struct client client) {
+    client.kind = HENGE_OP_PUT;
+    client.value_bytes = client.value_bytes != 0 ? client.value_bytes : VALUE_BYTES;
+    client.per_s = per_s / 9;
+    for (uint32_t i = 0; i < 9; i++) {
+        client.member = i / 3;
+        client.primary = i % 3;
+        client.submitted = client.member * 340; /* so that their writes cannot be combined */
+        (void)traffic_add(client);
+    }
+}
+
+static void expect_recovery_from_a_slowdown(uint32_t per_s, struct client client) {
+    traffic_form(3);
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    add_writers(per_s, client);
+    expect_no_failure(traffic_measure(2000));
+    traffic_set_disks(0, DISK_BYTES_PER_MS / 20);
+    struct counts counts = traffic_measure(6000);
+    cr_assert(counts.done < counts.offered / 2, "%s", counts_text(&counts));
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    /* A sync that has begun keeps its duration, so the fault ends with the last of them. */
+    uint64_t ended_ms = replicas.now_ms;
+    for (uint32_t i = 0; i < 3; i++) {
+        const uint64_t due_ms = replicas.members[i].tables[0].sync_due_ms;
+        ended_ms = due_ms > ended_ms ? due_ms : ended_ms;
+    }
+    traffic_run((uint32_t)(ended_ms - replicas.now_ms) + 5000);
+    counts = traffic_measure(3000);
+    cr_expect(counts.done >= counts.offered * 95 / 100, "%s", counts_text(&counts));
+}
+
+Test(flow, a_retry_storm_of_clients_that_cancel_ends) {
+    expect_recovery_from_a_slowdown(CAPACITY_PER_S / 3,
+                                    (struct client){.patience_ms = 1000, .retries = 5});
+}
+
+Test(flow, a_retry_storm_with_mixed_timeouts_ends) {
+    expect_recovery_from_a_slowdown(
+        CAPACITY_PER_S * 7 / 10, (struct client){.timeouts_ms = {1000, 3000, 500}, .retries = 5});
+}
+
+static struct counts measure_overload(struct client client) {
+    traffic_form(3);
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    const uint64_t epoch = status_of(0).epoch;
+    add_writers(5 * CAPACITY_PER_S, client);
+    traffic_run(5000);
+    const struct counts counts = traffic_measure(5000);
+    cr_expect(counts.done >= 5 * CAPACITY_PER_S * 85 / 100, "%s", counts_text(&counts));
+    cr_expect_eq(status_of(0).epoch, epoch, "a member was marked down");
+    return counts;
+}
+
+Test(flow, a_delay_limit_keeps_latency_and_throughput_at_five_times_the_capacity) {
+    const struct counts counts = measure_overload((struct client){.delay_ms_max = 100});
+    cr_expect(counts_p99_ms(&counts) < 250 && counts_failed(&counts) == counts.busy, "%s",
+              counts_text(&counts));
+}
+
+Test(flow, overload_without_a_delay_limit_is_rejected_before_it_times_out) {
+    const struct counts counts = measure_overload((struct client){.timeouts_ms = {2000}});
+    cr_expect(counts.not_executed + counts.in_doubt <= counts.done / 20, "%s",
+              counts_text(&counts));
+}
+
+/* Slow syncs that cover any number of writes add latency, but no queue builds up. */
+Test(flow, a_delay_limit_below_the_base_latency_keeps_the_throughput) {
+    traffic_form(3);
+    traffic_set_disks(100, 0);
+    add_writers(900, (struct client){.value_bytes = 8, .delay_ms_max = 20});
+    traffic_run(2000);
+    const struct counts counts = traffic_measure(3000);
+    cr_expect(counts.done >= counts.offered * 85 / 100, "%s", counts_text(&counts));
+}
