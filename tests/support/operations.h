@@ -31,6 +31,7 @@ struct client_operation {
     uint32_t member, shard; /* a shard's operations on a key take effect in order */
     uint64_t begun, ended;  /* positions among all events; `ended` is 0 while in flight */
     uint64_t begun_ms, deadline_ns;
+    struct henge_ticket *ticket;
     bool must_succeed;
     enum henge_outcome outcome; /* HENGE_IN_DOUBT while in flight */
     uint32_t seen;              /* the value before it, as far as its result tells */

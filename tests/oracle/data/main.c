@@ -10,7 +10,6 @@
 #include "tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
-#include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/tally.h"
@@ -35,8 +34,6 @@ static const char usage[] =
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
-    "  --check-overload\n"
-    "                 expect recovery while a high load continues, which is known to fail\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
@@ -91,15 +88,21 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {
-    {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'n'},
-    {"stop", no_argument, NULL, 'x'},           {"verbose", no_argument, NULL, 'v'},
-    {"key", required_argument, NULL, 'k'},      {"debug", no_argument, NULL, 'd'},
-    {"mutant", required_argument, NULL, 'm'},   {"managed", no_argument, NULL, 't'},
-    {"replica", no_argument, NULL, 'r'},        {"directed", required_argument, NULL, 'e'},
-    {"only", required_argument, NULL, 'o'},     {"partitions", no_argument, NULL, 'p'},
-    {"leases", no_argument, NULL, 'l'},         {"damage", no_argument, NULL, 'g'},
-    {"check-overload", no_argument, NULL, 'c'}, {NULL, 0, NULL, 0}};
+static const struct option known[] = {{"seed", required_argument, NULL, 's'},
+                                      {"seeds", required_argument, NULL, 'n'},
+                                      {"stop", no_argument, NULL, 'x'},
+                                      {"verbose", no_argument, NULL, 'v'},
+                                      {"key", required_argument, NULL, 'k'},
+                                      {"debug", no_argument, NULL, 'd'},
+                                      {"mutant", required_argument, NULL, 'm'},
+                                      {"managed", no_argument, NULL, 't'},
+                                      {"replica", no_argument, NULL, 'r'},
+                                      {"directed", required_argument, NULL, 'e'},
+                                      {"only", required_argument, NULL, 'o'},
+                                      {"partitions", no_argument, NULL, 'p'},
+                                      {"leases", no_argument, NULL, 'l'},
+                                      {"damage", no_argument, NULL, 'g'},
+                                      {NULL, 0, NULL, 0}};
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
@@ -122,9 +125,6 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, option == 'l' ? " --leases" : " --damage");
             (option == 'l' ? replica_scenario_use_leases : replica_scenario_use_damage)();
-        } else if (option == 'c') {
-            load_checks_overload = true;
-            text_append(&options->mode, " --check-overload");
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);

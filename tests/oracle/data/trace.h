@@ -23,6 +23,7 @@ enum failure {
     FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
     FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
     FAILURE_THROUGHPUT,    /* replica: it does not return after a fault */
+    FAILURE_MEMORY,        /* replica: it exceeds the limit, or is not released */
     FAILURE_PRECONDITION,  /* a directed scenario has missed the situation that it tests */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT

@@ -99,7 +99,7 @@ void managed_check_service(void) {
     check_service(true);
 }
 
-bool managed_converge(void) {
+void managed_settle(void) {
     const uint64_t start_ms = world.now_ms;
     for (is_overdue = false; failures == 0 && !is_converged();) {
         world_run(CHECK_MS);
@@ -109,6 +109,10 @@ bool managed_converge(void) {
         }
     }
     trace(NULL, "SETTLED in epoch %" PRIu64, epochs_latest());
+}
+
+bool managed_converge(void) {
+    managed_settle();
     managed_check_service();
     if (model.workload->check_throughput != NULL) {
         model.workload->check_throughput();

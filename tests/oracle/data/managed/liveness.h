@@ -10,6 +10,8 @@
 
 /* Runs until all of that holds. Returns false if any check has failed so far. */
 bool managed_converge(void);
+/* The same, without reading and writing the keys. */
+void managed_settle(void);
 /* Runs until every key has been read and written, and fails if that takes too long. */
 void managed_check_service(void);
 

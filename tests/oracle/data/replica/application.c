@@ -92,6 +92,8 @@ static bool open_replica(struct member *member) {
         .topology = &topology,
         .context = member,
         .update = clients_update,
+        .value_bytes_max = VALUE_BYTES_MAX,
+        .memory_bytes_max = shape.memory_bytes_max,
         .stream_bytes_per_s = replica_settings.stream_bytes_per_s,
         .repair_interval_s = replica_settings.repair_interval_s,
         .tombstone_age_s = replica_settings.tombstone_age_s,
@@ -215,6 +217,9 @@ static void run(struct member *member) {
                     "henge_runtime_poll");
             polls_all = member->runtime_due_ns <= now_ns;
         }
+    }
+    if (process_stats(member).memory_bytes > process_shards(member) * shape.memory_bytes_max) {
+        fail(FAILURE_MEMORY, "%s exceeds memory_bytes_max", member->name);
     }
     member->copy_due_ms = storage_due_ms(member);
     (void)managed_observe(member);

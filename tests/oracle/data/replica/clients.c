@@ -3,7 +3,6 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/records.h"
-#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
@@ -20,7 +19,7 @@ static struct {
     uint32_t all, writes;
     uint16_t on[STORES_MAX];
 } in_flight[KEYS_MAX];
-static uint32_t in_flight_count;
+static uint32_t in_flight_count, in_flight_on[STORES_MAX][SHARDS_MAX];
 static uint32_t first_in_flight; /* all operations with lower IDs have ended */
 static uint64_t succeeded_ms[STORES_MAX][MANAGED_KEYS][2];
 
@@ -85,6 +84,7 @@ static void end(struct client_operation *operation, enum henge_outcome outcome, 
     in_flight[operation->key].all--;
     in_flight[operation->key].writes -= operation->action > ACTION_EXISTS;
     in_flight[operation->key].on[operation->member]--;
+    in_flight_on[operation->member][operation->shard]--;
     in_flight_count--;
     operations_end(operation, outcome, seen);
 }
@@ -179,8 +179,24 @@ struct copy clients_preload(uint32_t key) {
 
 /* --- Submitting --- */
 
-const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
-                                              enum action action, uint32_t timeout_ms) {
+/* Returns whether the status is a rejection that the documentation allows here. */
+static bool is_backpressure(const struct client_operation *operation, struct client_limits limits,
+                            enum henge_status status) {
+    if (status == HENGE_FULL && in_flight_on[operation->member][operation->shard] == 0) {
+        fail(FAILURE_API, "m%u returns HENGE_FULL with no operation to wait for",
+             operation->member);
+    }
+    if (status == HENGE_FULL || status == HENGE_BUSY) {
+        tally("flow control", status == HENGE_FULL ? "full" : "busy");
+    }
+    /* Even a light load builds a queue during a long outage. */
+    return (status == HENGE_FULL && !operation->must_succeed) ||
+           (status == HENGE_BUSY && limits.delay_ms_max != 0);
+}
+
+static const struct client_operation *submit(struct member *member, uint32_t shard, uint32_t key,
+                                             enum action action, struct client_limits limits) {
+    const uint32_t timeout_ms = limits.timeout_ms;
     struct client_operation *operation = operations_begin(key, action);
     const struct key_bytes key_bytes = {world.seed, key};
     const bool is_put = action == ACTION_PUT;
@@ -195,7 +211,9 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
         .value_bytes = is_put ? value_size(value) : sizeof(operation->id),
         .timeout_ms = timeout_ms,
         .done = done,
-        .context = operation};
+        .context = operation,
+        .delay_ms_max = limits.delay_ms_max,
+        .ticket_out = &operation->ticket};
     operation->member = member->index;
     operation->shard = shard;
     operation->must_succeed = clients_expect_success && timeout_ms == 0;
@@ -205,10 +223,9 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
         world_now_ns() +
         (lead_ms + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS)) * UINT64_C(1000000);
     const enum henge_status status = henge_shard_submit(process_enter(member, shard), &given);
-    /* Nothing but a high load can fill a shard's memory. */
-    if (status == HENGE_STOPPED || (status == HENGE_FULL && shape.load_percent > 0)) {
+    if (status == HENGE_STOPPED || is_backpressure(operation, limits, status)) {
         operations_end(operation, HENGE_NOT_EXECUTED, SEEN_ANYTHING);
-        return status == HENGE_FULL ? operation : NULL;
+        return status != HENGE_STOPPED ? operation : NULL;
     }
     require(status, "henge_shard_submit");
     if (key == tracing.key) {
@@ -218,8 +235,28 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
     in_flight[key].all++;
     in_flight[key].writes += action > ACTION_EXISTS;
     in_flight[key].on[member->index]++;
+    in_flight_on[member->index][shard]++;
     in_flight_count++;
     return operation;
+}
+
+const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
+                                              enum action action, uint32_t timeout_ms) {
+    return submit(member, shard, key, action, (struct client_limits){.timeout_ms = timeout_ms});
+}
+
+void clients_cancel(uint32_t id) {
+    struct client_operation *operation = operations_at(id);
+    struct member *member = &world.members[operation->member];
+    if (operation->ticket != NULL && !operation->must_succeed &&
+        process_is_polling(member, operation->shard)) {
+        tally("flow control", "cancelled");
+        henge_shard_cancel(process_enter(member, operation->shard), operation->ticket);
+        operation->ticket = NULL;
+        if (operation->action <= ACTION_EXISTS) { /* a write in flight runs on */
+            operation->deadline_ns = world_now_ns();
+        }
+    }
 }
 
 bool clients_have_few(const struct member *member, uint32_t key) {
@@ -236,9 +273,9 @@ static enum action choose_action(bool is_write) {
 
 const struct client_operation *clients_submit_random(struct member *member, uint32_t shard,
                                                      uint32_t key, bool is_write,
-                                                     uint32_t timeout_ms) {
+                                                     struct client_limits limits) {
     is_write &= in_flight[key].writes < WRITES_PER_KEY_MAX;
-    return clients_submit(member, shard, key, choose_action(is_write), timeout_ms);
+    return submit(member, shard, key, choose_action(is_write), limits);
 }
 
 void clients_read_as_primary(struct member *member, uint32_t key) {
@@ -267,6 +304,6 @@ void clients_submit_anywhere(uint32_t key, bool is_write) {
     }
     if ((!is_waiting || (key < HOT_KEYS && model.gateway == NULL)) &&
         process_is_polling(member, shard) && clients_have_few(member, key)) {
-        (void)clients_submit_random(member, shard, key, is_write, 0);
+        (void)clients_submit_random(member, shard, key, is_write, (struct client_limits){0});
     }
 }

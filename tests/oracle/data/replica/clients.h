@@ -6,6 +6,11 @@
 
 enum { HOT_KEYS = 3 };
 
+/* As in struct henge_operation. */
+struct client_limits {
+    uint32_t timeout_ms, delay_ms_max;
+};
+
 extern bool clients_expect_success; /* of the operations that begin now */
 
 /* Submits an operation to a shard of a serving member. 0 is the default timeout. Returns NULL if
@@ -15,7 +20,9 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
 /* The same for a random read or write. It reads if the key has very many writes in flight. */
 const struct client_operation *clients_submit_random(struct member *member, uint32_t shard,
                                                      uint32_t key, bool is_write,
-                                                     uint32_t timeout_ms);
+                                                     struct client_limits limits);
+/* Cancels an operation in flight, unless it has to succeed or its shard's thread is not running. */
+void clients_cancel(uint32_t id);
 /* Whether the key has few operations in flight, both in all and on this member. */
 bool clients_have_few(const struct member *member, uint32_t key);
 /* Reads the key on the shard that stores it, if the member considers itself its primary. */

@@ -46,11 +46,18 @@ void replica_scenario_use_damage(void) {
     has_damage = true;
 }
 
+static enum shape_load choose_load(void) {
+    const uint32_t kind = roll(16);
+    return only_selects("overload", kind == 0) ? SHAPE_OVERLOADED
+           : only_selects("load", kind < 4)    ? SHAPE_LOADED
+                                               : SHAPE_LIGHT;
+}
+
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
-    const bool has_load = directed == NULL && only_selects("load", roll(4) == 0);
-    shape_choose(directed != NULL || (only_is_set() && !has_load), has_load);
+    const enum shape_load load = directed != NULL ? SHAPE_LIGHT : choose_load();
+    shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
     has_damage |= directed == NULL && !only_is_set() && roll(3) == 0;
@@ -105,10 +112,14 @@ static bool are_all_running(void) {
     return !is_any_stopping();
 }
 
-static bool converges(void) {
+static void await_graceful_stops(void) {
     if (!await(are_all_running, PATIENCE_MS)) {
         fail(FAILURE_STUCK, "a graceful stop does not end");
     }
+}
+
+static bool converges(void) {
+    await_graceful_stops();
     return managed_converge();
 }
 
@@ -157,14 +168,16 @@ static bool survives_faults_under_load(void) {
         kinds[0] = kinds[1] = UINT32_MAX;
     }
     load_raise();
-    for (uint32_t rounds = 1 + roll(2); rounds > 0 && failures == 0; rounds--) {
+    const bool is_repeated = roll(shape.load_percent > 100 ? 8 : 2) == 0;
+    for (uint32_t rounds = 1 + is_repeated; rounds > 0 && failures == 0; rounds--) {
         run_faults(kinds, 1 + roll(2));
-        if (load_checks_overload) {
-            (void)converges();
-        }
+        await_graceful_stops();
+        managed_settle();
+        load_check_throughput();
     }
-    load_lower();
-    return converges() && heals();
+    /* Any single operation may be rejected under load, so the keys are checked afterwards. */
+    load_stop();
+    return failures == 0 && converges() && heals();
 }
 
 /* --- Planned work in a healthy cluster --- */
@@ -273,9 +286,23 @@ static bool has_no_tombstones(void) {
     return key_with_tombstone() == model.keys;
 }
 
+/* A shard keeps some blocks and batches for reuse. */
+static bool is_memory_released(void) {
+    bool is_released = true;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        is_released &= !member->is_open || process_stats(member).memory_bytes <=
+                                               process_shards(member) * shape.memory_bytes_max / 4;
+    }
+    return is_released;
+}
+
 static void check_quiescence(void) {
     world.takes_writes = false;
     (void)await(is_idle, PATIENCE_MS);
+    if (!await(is_memory_released, PATIENCE_MS) && failures == 0) {
+        fail(FAILURE_MEMORY, "an idle member keeps its memory");
+    }
     world_run_ticks(4); /* for the owners outside the last quorums */
     repair_all();
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {

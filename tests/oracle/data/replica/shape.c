@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 enum { DATA_BYTES_MAX = 4 << 20, RECORD_BYTES = 2500 /* of disk space, besides the value */ };
+enum { LEAST_MEMORY_BYTES = 16 << 20, DEFAULT_MEMORY_BYTES = 256 << 20 };
 
 struct shape shape;
 
@@ -26,8 +27,8 @@ uint64_t shape_data_bytes(void) {
     return (uint64_t)model.keys * mean_value_bytes();
 }
 
-static void choose_data(void) {
-    if (chance(25)) {
+static void choose_data(bool has_large_values) {
+    if (has_large_values) {
         tally("shapes", "large values");
         shape.value_bytes = magnitude(16, 4096);
         shape.large_value_bytes = magnitude(4096, VALUE_BYTES_MAX);
@@ -50,13 +51,33 @@ static void choose_timeouts(uint32_t shortest_ms) {
     }
 }
 
+/* Most operations must be able to succeed. */
+static void choose_light_load(void) {
+    if (chance(30)) {
+        choose_timeouts(250);
+        shape.timeouts_ms[0] = shape.timeouts_ms[1] = 0;
+    }
+    if (chance(30)) {
+        shape.cancel_percent = 10;
+        shape.patience_ms = magnitude(TICK_MS / 2, 1600);
+    }
+}
+
 /* The limits are low, so that a few hundred operations a second saturate the cluster. Even so, the
  * largest value takes at most half a second on a link or a disk. */
-static void choose_load(void) {
+static void choose_load(bool is_overload) {
     const uint32_t slowest = 20000 + 2 * shape.large_value_bytes + 100 * mean_value_bytes();
-    shape.load_percent =
-        chance(50) ? draw_between(DICE_SCHEDULE, 10, 70) : draw_between(DICE_SCHEDULE, 70, 200);
+    shape.load_percent = is_overload  ? magnitude(125, 500)
+                         : chance(50) ? draw_between(DICE_SCHEDULE, 10, 70)
+                                      : draw_between(DICE_SCHEDULE, 70, 200);
     shape.has_retries = chance(50);
+    shape.cancel_percent = chance(60) ? 0 : chance(70) ? 100 : draw(DICE_SCHEDULE, 100);
+    shape.patience_ms = magnitude(2000, 8000);
+    shape.limited_percent = chance(50) ? 0 : chance(70) ? 100 : draw(DICE_SCHEDULE, 100);
+    shape.delay_percent = magnitude(50, 400);
+    if (is_overload || chance(50)) {
+        shape.memory_bytes_max = LEAST_MEMORY_BYTES;
+    }
     shape.disk_calls_per_s = magnitude(50, 400);
     shape.disk_bytes_per_s = (uint64_t)slowest * magnitude(1, 16);
     shape.link_bytes_per_s = (uint64_t)slowest * magnitude(1, 16);
@@ -66,26 +87,26 @@ static void choose_load(void) {
           shape.disk_bytes_per_s, shape.link_bytes_per_s);
 }
 
-void shape_choose(bool is_smallest, bool has_load) {
+void shape_choose(bool is_smallest, enum shape_load load) {
     uint32_t shards_max = chance(33) ? 4 : 2;
     shape = (struct shape){.hot_percent = 50,
                            .value_bytes = 4,
                            .large_value_bytes = 3000,
                            .large_value_period = 61,
-                           .timeouts_ms = {0, 0, 1500, 300}};
+                           .timeouts_ms = {0, 0, 1500, 300},
+                           .memory_bytes_max = DEFAULT_MEMORY_BYTES};
     if (!is_smallest) {
-        choose_data();
+        choose_data(chance(25) || load == SHAPE_OVERLOADED);
         shape.hot_percent = chance(70) ? 50 : draw(DICE_SCHEDULE, 91);
         if (chance(6)) {
             tally("shapes", "many shards");
             shards_max = magnitude(4, SHARDS_MAX);
         }
     }
-    if (has_load) {
-        choose_load();
-    } else if (!is_smallest && chance(30)) {
-        choose_timeouts(250);
-        shape.timeouts_ms[0] = shape.timeouts_ms[1] = 0; /* so that most operations can succeed */
+    if (load != SHAPE_LIGHT) {
+        choose_load(load == SHAPE_OVERLOADED);
+    } else if (!is_smallest) {
+        choose_light_load();
     }
     for (uint32_t i = 0; i < STORES_MAX; i++) {
         shape.shards[i] = 1 + draw(DICE_SCHEDULE, shards_max);
@@ -96,6 +117,7 @@ void shape_choose(bool is_smallest, bool has_load) {
     trace(NULL, "%u keys (%u%% hot), values of %u B and one in %u of %u B, up to %u shards",
           model.keys, shape.hot_percent, shape.value_bytes, shape.large_value_period,
           shape.large_value_bytes, shards_max);
-    trace(NULL, "timeouts of %u, %u, %u and %u ms", shape.timeouts_ms[0], shape.timeouts_ms[1],
-          shape.timeouts_ms[2], shape.timeouts_ms[3]);
+    trace(NULL, "timeouts of %u, %u, %u and %u ms, %u%% cancelled after %u ms",
+          shape.timeouts_ms[0], shape.timeouts_ms[1], shape.timeouts_ms[2], shape.timeouts_ms[3],
+          shape.cancel_percent, shape.patience_ms);
 }

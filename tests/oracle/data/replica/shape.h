@@ -10,17 +10,23 @@
 
 enum { TIMEOUT_CHOICES = 4, VALUE_BYTES_MAX = 256 << 10 };
 
+/* Overload always has large values and the least memory. */
+enum shape_load { SHAPE_LIGHT, SHAPE_LOADED, SHAPE_OVERLOADED };
+
 struct shape {
     uint32_t hot_percent; /* of the operations go to a few keys; model.keys counts all of them */
     uint32_t value_bytes; /* of most values, roughly */
     uint32_t large_value_bytes, large_value_period; /* of every so many values */
     uint32_t timeouts_ms[TIMEOUT_CHOICES];          /* each operation takes one; 0: the default */
+    uint32_t cancel_percent, patience_ms; /* so many are cancelled after about this long */
     uint32_t shards[STORES_MAX];
-    uint64_t disk_bytes;
+    uint64_t disk_bytes, memory_bytes_max;
 
     /* The rest applies while load.h runs the cluster under load. */
     uint32_t load_percent; /* of the measured capacity; 0: this seed has no such phase */
     bool has_retries;
+    /* So many operations set delay_ms_max, to this share of the latency at full capacity. */
+    uint32_t limited_percent, delay_percent;
     uint32_t disk_calls_per_s; /* of each member */
     uint64_t disk_bytes_per_s, link_bytes_per_s;
 };
@@ -28,7 +34,7 @@ struct shape {
 extern struct shape shape;
 
 /* Sets `shape`, model.keys and the keys' hashes. */
-void shape_choose(bool is_smallest, bool has_load);
+void shape_choose(bool is_smallest, enum shape_load load);
 /* Returns about how many bytes all keys hold together. */
 uint64_t shape_data_bytes(void);
 

@@ -1,5 +1,6 @@
 /* tests/oracle/data/replica/storage.c - see storage.h. */
 #include "tests/oracle/data/replica/storage.h"
+#include "base/clock.h"
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/tally.h"
@@ -356,16 +357,12 @@ static void begin(struct pending pending) {
     device->calls[device->count++] = pending;
 }
 
-static uint64_t due_ms_of(const struct pending *pending) {
-    return pending->due_ms > hung_until_ms(pending) ? pending->due_ms : hung_until_ms(pending);
-}
-
 bool storage_run(const struct member *member) {
     struct device *device = &devices[member->index];
     bool has_completed = false;
     for (uint32_t i = 0; i < device->count;) {
         struct pending *pending = &device->calls[i];
-        if (due_ms_of(pending) > world.now_ms) {
+        if (pending->due_ms > world.now_ms || hung_until_ms(pending) > world.now_ms) {
             i++;
         } else if (pending->has_effect) {
             take_effect(pending);
@@ -383,7 +380,10 @@ uint64_t storage_due_ms(const struct member *member) {
     const struct device *device = &devices[member->index];
     uint64_t due_ms = NEVER;
     for (uint32_t i = 0; i < device->count; i++) {
-        due_ms = due_ms_of(&device->calls[i]) < due_ms ? due_ms_of(&device->calls[i]) : due_ms;
+        const struct pending *pending = &device->calls[i];
+        if (pending->due_ms < due_ms) {
+            due_ms = time_earlier(due_ms, time_later(pending->due_ms, hung_until_ms(pending)));
+        }
     }
     return due_ms;
 }
