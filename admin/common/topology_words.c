@@ -164,7 +164,7 @@ static const struct phrase {
     {"stalled", "% stalled and {was|were} marked down", FAILED_OVER},
     {"disk hung", "% {was|were} marked down for a hung disk", FAILED_OVER},
     {"view pinned", "% {was|were} marked down for pinning an old view", FAILED_OVER},
-    {"lagging", "% {was|were} marked down for lagging behind the writes", FAILED_OVER},
+    {"lagging", "% {was|were} marked down for answering too slowly", FAILED_OVER},
     {"unreachable", "% {was|were} marked down for failing links", FAILED_OVER},
     {"started", "% started", ""},
     {"restarted", "% restarted and began catching up", ""},

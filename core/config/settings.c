@@ -272,8 +272,9 @@ static const struct setting settings[] = {
            "degraded; one always may. Raise it if the healthy members can absorb more load."),
     TIME("health.slow_ms", health_slow_ms, 1, 0, 60000, PRESET(100, 1000, 100),
          "Probe latency above which this node considers a member slow; a member that many "
-         "consider slow is reported. Raise it above the longest normal round trip; milder "
-         "slowdowns then go unnoticed. 0 disables it."),
+         "consider slow is reported. A replica keeps its primaries while its delay is below this. "
+         "Raise it above the longest normal round trip; milder "
+         "slowdowns then go unnoticed. 0 disables the report."),
 
     /* ---- managed topology ---- */
     SETTING(

@@ -87,13 +87,14 @@ static void scan_failures(const struct henge_node *node, const struct observed_l
 
 static void scan_lag(const struct henge_node *node, const struct observed_link *link,
                      struct link_scan *scan) {
-    const uint64_t span_ns = link->status.symptoms[SYMPTOM_BACKLOG].span_ns;
+    const uint64_t span_ns = link->status.symptoms[SYMPTOM_LAG].span_ns;
     if (scan->lagging.peers_count < FAULT_PEERS_MAX &&
         (fault_report_names(&node->faults.lagging, link->id) ||
          (span_ns >= suppression_ns(node, link->peer, FAULT_SAMPLE_NS) &&
           !has_enough_reporters(node, link->peer, fault_report_names)))) {
         scan->lagging.peers[scan->lagging.peers_count++] = link->id;
-        scan->lagging.flags = FAULT_LAGGING;
+        /* Requests still get through, with or without a relay, so no key is unavailable. */
+        scan->lagging.flags = FAULT_LAGGING | FAULT_RELAYED;
     }
 }
 
@@ -107,7 +108,7 @@ static void scan_loss(struct henge_node *node, const struct observed_link *link,
         topology_record_find(&node->gossip->topology->record, link->peer->name);
     scan->lossy++;
     if (symptoms[SYMPTOM_LOSSY].span_ns >= 2 * node->evidence.stall_ns &&
-        !symptoms[SYMPTOM_BACKLOG].is_open && (member == NULL || member->status != TOPOLOGY_DOWN) &&
+        !symptoms[SYMPTOM_LAG].is_open && (member == NULL || member->status != TOPOLOGY_DOWN) &&
         detector->lossy_count < FAULT_PEERS_MAX) {
         detector->lossy_peers[detector->lossy_count++] = link->id;
     }

@@ -272,9 +272,15 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
         }
     }
     if (has_lagging && !has_unanswered) {
-        CONDITION_CAUSE(out, "links cannot keep up with the replicated writes: %s", list.text);
-        CONDITION_REMEDY(out, "check the bandwidth and the load of those hosts, or write less; "
-                              "members that are marked down because of it return by themselves");
+        CONDITION_CAUSE(out, "requests are answered much later than by other members: %s",
+                        list.text);
+        CONDITION_REMEDY(out,
+                         "check the %s of the slow members, which return by themselves if they "
+                         "are marked down; if the latency is due to distance, raise "
+                         "health.slow_ms on every node",
+                         (node->conditions.inputs.fault_flags & FAULT_DISK_SLOW) != 0
+                             ? "disks"
+                             : "network and CPU");
         return;
     }
     CONDITION_CAUSE(out, "requests between live members get no answer%s%s",

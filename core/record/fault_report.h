@@ -23,15 +23,15 @@ enum fault_flag {
     FAULT_MANY_LINKS = 1 << 5, /* several links failed recently; the fault may be local */
     FAULT_STORAGE_FULL = 1 << 6,
     FAULT_STORAGE_ERROR = 1 << 7,
-    FAULT_BLACK_HOLE = 1 << 8,   /* a link to `peers` drops large packets, and so large replies */
-    FAULT_LOSSY_LINKS = 1 << 9,  /* connections keep stalling; `peers` does not list those */
-    FAULT_NO_CONNECTS = 1 << 10, /* new connections fail, to other members as well as `peers` */
-    FAULT_RELAYED = 1 << 11,     /* every request that needed those links has found a relay */
-    FAULT_LAGGING = 1 << 12,     /* `peers` answer, but have fallen behind the reporter's writes */
-    FAULT_NO_DATA_DIR = 1 << 13, /* the reporter owns keys in a durable cluster without one */
-    FAULT_OPERATIONS = 1 << 14,  /* the operations of its replica keep failing, for any reason */
-    FAULT_DAMAGED = 1 << 15,     /* its storage has damaged ranges that are not restored yet */
-    FAULT_WAS_DAMAGED = 1 << 16, /* its storage has recently reported damage */
+    FAULT_BLACK_HOLE = 1 << 8,     /* a link to `peers` drops large packets, and so large replies */
+    FAULT_LOSSY_LINKS = 1 << 9,    /* connections keep stalling; `peers` does not list those */
+    FAULT_NO_CONNECTS = 1 << 10,   /* new connections fail, to other members as well as `peers` */
+    FAULT_RELAYED = 1 << 11,       /* every request that needed those links has got through */
+    FAULT_LAGGING = 1 << 12,       /* `peers` answer, but much later than other owners */
+    FAULT_NO_DATA_DIR = 1 << 13,   /* the reporter owns keys in a durable cluster without one */
+    FAULT_OPERATIONS = 1 << 14,    /* the operations of its replica keep failing, for any reason */
+    FAULT_DAMAGED = 1 << 15,       /* its storage has damaged ranges that are not restored yet */
+    FAULT_WAS_DAMAGED = 1 << 16,   /* its storage has recently reported damage */
     FAULT_UNRECOVERABLE = 1 << 17, /* no owner has an intact copy of some of those ranges */
     /* The levels of services/replica/space/space.h. Each implies those before it. */
     FAULT_SPACE_LOW = 1 << 18,

@@ -56,4 +56,9 @@ struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct m
 /* The first of the application's watchdogs, including destroyed ones, which are idle. */
 struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);
 
+/* Reports the disk as slow, as a series of slow syncs would. The watchdog's thread. */
+static inline void watchdog_note_slow_disk(struct henge_watchdog *watchdog) {
+    counter_set(&watchdog->slow_ns, runtime_clock_now(watchdog->evidence->clock));
+}
+
 #endif

@@ -107,14 +107,14 @@ struct link_status link_read(struct link_table *table, uint32_t slot) {
     const uint64_t now_ms = runtime_clock_now(table->clock) / NS_PER_MS;
     for (uint32_t i = 0; i < SYMPTOMS; i++) {
         link.symptoms[i] = series_read(&entries_of(table, slot)[i], now_ms);
-        if (i < SYMPTOM_BACKLOG &&
+        if (i < SYMPTOM_LAG &&
             (!link.failures.is_open || link.symptoms[i].span_ns > link.failures.span_ns)) {
             link.failures = link.symptoms[i];
         }
     }
     if (link.failures.is_open && link.failures.span_ns >= table->failing_ns) {
         link.state = LINK_FAILING;
-    } else if (link.symptoms[SYMPTOM_BACKLOG].is_open) {
+    } else if (link.symptoms[SYMPTOM_LAG].is_open) {
         link.state = LINK_LAGGING;
     } else if (link.failures.is_open) {
         link.state = LINK_PROBING;

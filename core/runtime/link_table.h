@@ -20,8 +20,8 @@ enum link_symptom {
     SYMPTOM_NO_CONNECT, /* even if established connections work */
     SYMPTOM_NO_REPLIES, /* TCP acknowledges pings, but no input arrives */
     /* With these, requests still get answers. */
-    SYMPTOM_BACKLOG, /* of committed writes (services/replica/requests/lag.c) */
-    SYMPTOM_LOSSY,   /* connections stall and recover; this does not affect the state */
+    SYMPTOM_LAG,   /* they come much later than from others (services/replica/requests/lag.c) */
+    SYMPTOM_LOSSY, /* connections stall and recover; this does not affect the state */
     SYMPTOMS
 };
 

@@ -31,8 +31,8 @@
  *                    order, except that one in doubt may take effect at any later time.
  *   Availability     A key is available while a majority of its owners are healthy and connected,
  *                    directly or through a relay (docs/replication.md), and include its primary.
- *                    A primary that is only slow is reported, and replaced only if it also lags
- *                    behind the writes of others. Replacing one needs the topology store and half
+ *                    A primary that is much slower than its co-owners is replaced too, unless its
+ *                    own load is the cause. Replacing one needs the topology store and half
  *                    of all owners. If all owners of some range are faulty, or more than 12 members
  *                    are, a faulty one may have to remain a primary. So may one with a pinned view
  *                    while another owner is down or faulty. The condition keys_unavailable then

@@ -52,17 +52,6 @@ bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_
  * does not answer pings has a failing link (links.c). */
 void messenger_watch_silence(struct henge_messenger *messenger);
 
-struct backlog {
-    uint64_t wait_ns;     /* of a recent ping */
-    uint64_t input_bytes; /* of the replies that have arrived since it was sent */
-    bool is_empty;        /* no request is old enough to need a ping */
-};
-
-/* Measures the queue to that service of the member. The wait is 0 if it is short, or if the
- * connection is retransmitting. Needs messenger_watch_silence. */
-struct backlog messenger_backlog(const struct henge_messenger *messenger, uint32_t slot,
-                                 uint16_t service);
-
 /* Makes the descriptor readable. Whatever the caller has stored before is visible after the next
  * henge_messenger_poll. Any thread, and async-signal-safe, unless the runtime has `threads = 0`. */
 void messenger_wake(struct henge_messenger *messenger);

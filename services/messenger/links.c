@@ -127,34 +127,13 @@ static void check_backlog(struct henge_messenger *messenger, struct connection *
     }
     monitor->id_at_check = messenger->last_id;
     if (connection->ping_block == 0 || connection->ping_block != monitor->timed_ping) {
-        monitor->previous_backlog =
-            connection->ping_block != 0 ? monitor->backlog : (struct backlog){0};
         monitor->timed_ping = connection->ping_block;
         monitor->timed_ping_ns = now_ns;
-        monitor->backlog.input_bytes = 0;
     }
-    monitor->backlog.wait_ns = now_ns - monitor->timed_ping_ns;
-    if (monitor->backlog.wait_ns >= messenger->node->evidence.stall_ns &&
+    if (now_ns - monitor->timed_ping_ns >= messenger->node->evidence.stall_ns &&
         link_state_of(links_of(messenger), connection->slot) != LINK_FAILING) {
         link_symptom_seen(links_of(messenger), connection->slot, SYMPTOM_LOSSY);
     }
-}
-
-struct backlog messenger_backlog(const struct henge_messenger *messenger, uint32_t slot,
-                                 uint16_t service) {
-    const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
-    const struct connection *connection =
-        stream != NULL ? connection_find(messenger, *stream) : NULL;
-    if (connection == NULL) {
-        return (struct backlog){.is_empty = true};
-    }
-    const struct connection_monitor *monitor = &connection->monitor;
-    if (monitor->timed_ping == 0 || monitor->flow == FLOW_STALLED) {
-        return (struct backlog){.is_empty = monitor->flow != FLOW_STALLED};
-    }
-    return monitor->backlog.wait_ns >= monitor->previous_backlog.wait_ns
-               ? monitor->backlog
-               : monitor->previous_backlog;
 }
 
 void links_check(struct henge_messenger *messenger, const struct henge_view *view,

@@ -70,11 +70,10 @@ static bool awaits_replies(const struct connection *connection) {
     return !list_is_empty(&connection->requests) || connection->monitor.has_timed_out;
 }
 
-static void note_input(struct connection *connection, const struct walk *walk, uint64_t bytes) {
+static void note_input(struct connection *connection, const struct walk *walk) {
     struct connection_monitor *monitor = &connection->monitor;
     monitor->has_input = true;
     monitor->has_timed_out = monitor->needs_silence_check = false;
-    monitor->backlog.input_bytes += bytes;
     monitor->waited_ns = 0;
     monitor->is_waiting =
         awaits_replies(connection) ||
@@ -107,7 +106,7 @@ static void sample(struct henge_messenger *messenger, struct connection *connect
     monitor->sampled_bytes = connection->received_bytes;
     monitor->input_history = (uint8_t)(monitor->input_history << 1 | (bytes != 0));
     if (bytes != 0) {
-        note_input(connection, walk, bytes);
+        note_input(connection, walk);
     } else {
         note_no_input(messenger, connection, walk);
     }

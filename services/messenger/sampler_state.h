@@ -14,7 +14,6 @@
 #define SERVICES_MESSENGER_SAMPLER_STATE_H
 
 #include "base/clock.h"
-#include "services/messenger/extensions.h"
 
 #define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
 #define IDLE_CHECK_NS NS_PER_S          /* their interval otherwise, and the longest sleep */
@@ -52,9 +51,8 @@ struct connection_monitor {
     uint32_t failing_checks; /* since its last input, at which its link was failing */
 
     /* The wait of a ping, which measures the queue. */
-    uint64_t id_at_check;                     /* messenger.last_id */
-    uint64_t timed_ping, timed_ping_ns;       /* ping_block, and when a check first saw it */
-    struct backlog backlog, previous_backlog; /* by that ping, and the one just before it */
+    uint64_t id_at_check;               /* messenger.last_id */
+    uint64_t timed_ping, timed_ping_ns; /* ping_block, and when a check first saw it */
 };
 
 #endif

@@ -145,7 +145,11 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         source_receive(shard, event->slot, &request, event->id);
         break;
     case REQUEST_BARRIER:
-        respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});
+        if (request_is_probe(&request)) {
+            lag_receive(shard, sender, &request, event->id);
+        } else {
+            respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});
+        }
         break;
     case REQUEST_HANDOVER:
         handover_receive(shard, &request, event->id);

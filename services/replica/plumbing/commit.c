@@ -26,6 +26,7 @@ struct batch {
     struct list_link link;
     enum batch_kind kind;
     uint64_t hold;
+    uint64_t opened_ns;   /* by the runtime's clock */
     uint64_t deadline_ns; /* the latest of its respondents' */
     size_t large_bytes;   /* not 0: it has a single large write */
     bool may_overtake;    /* it has only small writes, and nobody waits in it for earlier batches */
@@ -60,6 +61,7 @@ static struct batch *batch_create(struct henge_shard *shard, struct list_link *l
         return NULL;
     }
     batch->kind = BATCH_WAIT;
+    batch->opened_ns = shard->polled_ns;
     batch->status = HENGE_OK;
     batch->deadline_ns = 0;
     batch->large_bytes = 0;
@@ -155,7 +157,18 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
 
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
                       const struct henge_storage_state *state) {
+    shard->storage.engine.state = *state;
     return byte_buffer_append(&shard->blocks, &batch->bytes, state, sizeof(*state));
+}
+
+void commit_save_again(struct henge_shard *shard) {
+    const struct commit *commit = &shard->commit;
+    if (commit->applying == NULL && !commit->is_syncing && !commit_is_due(shard)) {
+        struct batch *batch = commit_open(shard, BATCH_SAVE, 0);
+        if (batch != NULL) {
+            (void)commit_add_state(shard, batch, &shard->storage.engine.state);
+        }
+    }
 }
 
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
@@ -418,7 +431,13 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
     commit->is_syncing = false;
     henge_watchdog_sync_end(shard->watchdog);
     COUNT(shard, syncs, 1);
-    COUNT(shard, sync_ns, runtime_now_ns(shard->replica->node->runtime) - commit->sync_began_ns);
+    const uint64_t ended_ns = runtime_now_ns(shard->replica->node->runtime);
+    COUNT(shard, sync_ns, ended_ns - commit->sync_began_ns);
+    if (!list_is_empty(&commit->syncing)) {
+        counter_set(&shard->lag.commit_ns,
+                    ended_ns - LIST_ITEM(commit->syncing.next, struct batch, link)->opened_ns);
+        counter_set(&shard->lag.committed_ns, shard->now_ns);
+    }
     if (call->status != HENGE_OK) {
         fail_unsynced(shard, call->status);
         return;

@@ -220,6 +220,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     call->next_hop = hop->slot;
     call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
     call->sent_ns = shard->now_ns;
+    call->timed_kind = lag_times_request(request) ? request->kind : 0;
     if (request->kind == REQUEST_WRITE) {
         list_remove(&call->link);
         list_insert_last(&target->writes, &call->link);
@@ -238,8 +239,9 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
         budget_release(&shard->budgets, &charge);
         link_unblock(shard, ended.target);
         ended.target->calls--;
-        if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
-            ended.target->lag.expired_bytes[ended.is_outrun] += ended.bytes;
+        if (ended.timed_kind != 0) {
+            lag_note_answer(&ended.target->times, ended.timed_kind, answer, ended.sent_ns,
+                            shard->now_ns);
         }
         if (ended.regions != 0 && answer->status != ANSWER_DONE) {
             ended.target->missed |= ended.regions;

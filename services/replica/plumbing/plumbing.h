@@ -104,15 +104,6 @@ struct detour {
     bool has_given_up;   /* the last search found none in that time */
 };
 
-/* lag.c: whether a link keeps up with the writes. */
-struct lag {
-    uint64_t outrun_ns; /* when a write last committed before this owner had answered */
-    uint64_t since_ns;  /* when its backlog began; 0: it has none */
-    uint64_t until_ns;  /* until when it counts as lagging; 0: it does not */
-    /* The bytes of the requests that have timed out in that backlog, by call.is_outrun. */
-    uint64_t expired_bytes[2];
-};
-
 /* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
@@ -130,7 +121,7 @@ struct peer_link {
     struct list_link blocked[WORK_LARGE + 1];
     struct list_link unblocked; /* in peers.unblocked */
     struct detour detour;
-    struct lag lag;
+    struct link_times times;
     struct lease lease;
 };
 
@@ -143,8 +134,8 @@ struct call {
     uint32_t next_hop; /* the slot of the target, or of a relay */
     uint32_t bytes;    /* of the request */
     uint64_t sent_ns;
-    uint64_t regions; /* marked as missed unless the target answers DONE */
-    bool is_outrun;   /* a write that has committed without this answer */
+    uint64_t regions;             /* marked as missed unless the target answers DONE */
+    enum request_kind timed_kind; /* the request's kind if lag_times_request, and otherwise 0 */
 };
 
 enum { CALL_BYTES = 128 }; /* what the pool allocates for one */
@@ -366,6 +357,8 @@ struct call *commit_call(struct henge_shard *shard, struct batch *batch,
  * longer queued, or the call is NULL. */
 bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
                      struct henge_record_version version);
+/* Saves the last state again, unless other writes are in flight. This tests the disk. */
+void commit_save_again(struct henge_shard *shard);
 bool commit_is_due(const struct henge_shard *shard);
 /* Starts the next write and the next sync, unless one is already in flight. */
 void commit_step(struct henge_shard *shard);

@@ -200,8 +200,12 @@ static bool find_relay(struct henge_shard *shard, struct peer_link *target) {
 }
 
 bool relay_has_better_path(struct henge_shard *shard, const struct call *call) {
-    return call != NULL && may_use_relay(shard, call->target) && find_relay(shard, call->target) &&
-           call->target->detour.relay != call->next_hop;
+    struct link_table *links = &shard->replica->node->evidence.links;
+    /* A link that only lags still answers, which is better than leaving a write in doubt. */
+    return call != NULL && may_use_relay(shard, call->target) &&
+           (link_state_of(links, call->target->slot) != LINK_LAGGING ||
+            peer_at(shard, call->target->slot)->loses_replies) &&
+           find_relay(shard, call->target) && call->target->detour.relay != call->next_hop;
 }
 
 struct call *relay_send(struct henge_shard *shard, struct peer_link *target,

@@ -17,7 +17,7 @@
  *   space/        space*.c      disk space
  *   requests/     serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
- *                 lag.c         notices an owner that falls behind the rounds
+ *                 lag.c         notices an owner that is much slower than the others
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
  *                 absence.c     extends that to absent keys
@@ -65,6 +65,7 @@
 #include "services/messenger/extensions.h"
 #include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
+#include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/space_state.h"
 #include "services/replica/plumbing/task_state.h"
@@ -91,7 +92,6 @@ struct peers {
     struct list_link unblocked; /* the links on which blocked ballots should be tried again */
     struct list_link unsent;    /* answers that await HENGE_MESSAGE_WRITABLE */
     uint64_t unsent_expiry_ns;  /* a lower bound on their deadlines */
-    uint64_t lag_tick_ns;
     bool has_unflushed;
     bool has_missed; /* some link has `missed` regions */
 };
@@ -282,6 +282,7 @@ struct henge_shard {
     struct list_link reads;                /* serve.c */
     struct list_link rounds, ended_rounds; /* round.c; oldest first */
     struct list_link barrier_links;        /* those with a barrier to send */
+    struct lag lag;
     struct handover handover;
     struct leases leases;
     struct list_link origins; /* forward.c */

@@ -39,7 +39,8 @@ static inline bool request_is_known(uint32_t kind) {
 }
 
 enum request_flag {
-    REQUEST_RESTORES = 1 << 0 /* COMPARE and COPY: see restore.c */
+    REQUEST_RESTORES = 1 << 0, /* COMPARE and COPY: see restore.c */
+    REQUEST_PROBES = 1 << 1    /* BARRIER: see lag.c */
 };
 
 static inline bool request_serves_clients(uint32_t kind) {

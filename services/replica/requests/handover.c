@@ -6,7 +6,7 @@
  * has recently served has seen the new epoch and has no such write in flight.
  *
  * This only delays the moment at which the member adopts the epoch, so safety does not depend on
- * it. An epoch that merely marks members down is not delayed.
+ * it. An epoch that merely marks members down is not delayed, unless they are only slow.
  *
  * A member that is marked down may only be paused. When it resumes, it may read the waiting
  * requests before gossip delivers the epoch, and the writes that it started would end in doubt. So
@@ -39,7 +39,13 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     shard->handover.awaited--;
 }
 
+static bool was_recently_served(const struct henge_shard *shard, const struct peer_link *link) {
+    return link->served_ns != 0 && shard->now_ns < link->served_ns + RECENT_NS;
+}
+
+/* A member that is set aside for lagging still answers, so it gets to finish its writes. */
 static void notify_down_members(struct henge_shard *shard, const struct henge_view *view) {
+    struct handover *handover = &shard->handover;
     const struct request request = {.kind = REQUEST_HANDOVER,
                                     .token = henge_view_epoch(view),
                                     .body = "",
@@ -51,7 +57,12 @@ static void notify_down_members(struct henge_shard *shard, const struct henge_vi
         if (member != NULL && member->status == TOPOLOGY_DOWN &&
             member->status_epoch > shard->epoch &&
             (link->calls > 0 || shard->now_ns < link->served_ns + RECENT_NS)) {
-            (void)call_send(shard, link, &request, NULL, NULL);
+            const bool waits = handover->hold == 0 && was_recently_served(shard, link) &&
+                               henge_view_is_up(view, link->slot) &&
+                               lag_is_reported(view, member->name) && !MUTANT(LAG_WITHOUT_HANDOVER);
+            const struct call *call =
+                call_send(shard, link, &request, answered, waits ? handover : NULL);
+            handover->awaited += waits && call != NULL;
         }
     }
 }
@@ -64,15 +75,15 @@ void handover_begin(struct henge_shard *shard, const struct henge_view *view) {
         return;
     }
     notify_down_members(shard, view);
-    if (handover->hold != 0 || !may_move_live_primaries(&view->topology->record, shard->epoch) ||
-        MUTANT(NO_HANDOVER)) {
+    if (handover->hold != 0) {
         return;
     }
-    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+    const bool may_move =
+        may_move_live_primaries(&view->topology->record, shard->epoch) && !MUTANT(NO_HANDOVER);
+    for (uint32_t i = 0; may_move && i < shard->peers.links_count; i++) {
         struct peer_link *link = shard->peers.links[i];
         const struct topology_member *member = roster_at(view, link->slot);
-        if (link->served_ns != 0 && shard->now_ns < link->served_ns + RECENT_NS &&
-            henge_view_is_up(view, link->slot) &&
+        if (was_recently_served(shard, link) && henge_view_is_up(view, link->slot) &&
             (member == NULL || member->status != TOPOLOGY_DOWN)) {
             handover->awaited += call_send(shard, link, &request, answered, handover) != NULL;
         }

@@ -1,101 +1,386 @@
-/* lag.c - notices an owner whose link cannot keep up with this shard's writes.
+/* lag.c - notices an owner that answers much later than the others, whether the cause is its link,
+ * its disk or its CPU. docs/failure-detection.md has the rules.
  *
- * A write needs only a quorum, so clients are not slowed to the pace of the slowest owner. Its
- * connection then builds a backlog, in which the operations on its own keys wait too. Such a link
- * counts as lagging: requests take a relay, and the coordinators may set the owner aside.
+ * Client traffic alone cannot show that, because it may all concern the slow member's own keys, and
+ * it changes once that member is set aside. So a slow round only raises a suspicion. The shard then
+ * sends the same probe to the suspect and to a few other owners, until the suspect is fast again.
+ * It also asks the suspect to measure it in turn, since either may be the slow one. A healthy
+ * cluster sends no probes.
  *
- * A backlog alone is not enough, because moving the primaries of an overloaded cluster spreads the
- * overload. It must consist of writes that have already committed, and be the only one, which shows
- * that the other owners have capacity to spare. */
+ * Only members that share rounds judge each other. Their disks get the same writes, whereas any
+ * other member may look fast just because it is idle.
+ *
+ *     probe    a BARRIER with REQUEST_PROBES; the token is the sender's shard and enum probe_flag
+ *     answer   u64 nanoseconds that the last group commit took, u64 load per second
+ *
+ * Earlier releases answer it as a plain barrier, which still measures their link and CPU. */
+#include "base/hash.h"
+#include "core/record/fault_report.h"
 #include "core/runtime/runtime_internal.h"
-#include "services/replica/plumbing/relay.h"
 #include "services/replica/requests/requests.h"
 
-#define LAG_TICK_NS (250 * NS_PER_MS)
+enum probe_flag {
+    PROBE_SHARD_MASK = 0xffff,
+    PROBE_MEASURE_ME = 1 << 16,
+    PROBE_COMPLAINT = 1 << 17,  /* the receiver was slow as a primary */
+    PROBE_DISK_BLAMED = 1 << 18 /* the receiver lags, mostly because of its commits */
+};
 
-/* Returns whether committed writes make up most of the link's traffic. */
-static bool has_surplus(const struct henge_shard *shard, const struct peer_link *link,
-                        uint64_t input_bytes) {
-    uint64_t surplus_bytes = link->lag.expired_bytes[true];
-    uint64_t awaited_bytes = link->lag.expired_bytes[false] + input_bytes;
-    const struct list_link *lists[] = {&shard->peers.calls, &link->writes};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        LIST_FOR_EACH(item, lists[i]) {
-            const struct call *call = LIST_ITEM(item, struct call, link);
-            if (call->target == link) {
-                *(call->is_outrun ? &surplus_bytes : &awaited_bytes) += call->bytes;
-            }
+enum { TICKS_PER_STALL = 6, MARGINS_PER_STALL = 9, PROBE_STALLS = 3 };
+enum { RATIO = 5, GAUGES_MIN = 4 };
+/* A late sample adds one point per margin of delay, and a timely one takes some away. */
+enum { SCORE_LAGGING = 16, POINTS_MAX = 3, POINTS_FORGIVEN = 2 };
+enum { BUSY_LOAD_PER_S = 64 << 10, LOAD_TICKS = 8 };
+
+static struct evidence *evidence_of(const struct henge_shard *shard) {
+    return &shard->replica->node->evidence;
+}
+
+static uint64_t tick_ns(const struct henge_shard *shard) {
+    return evidence_of(shard)->stall_ns / TICKS_PER_STALL;
+}
+
+/* Distance alone should not make a member late, so this exceeds any normal round trip. */
+static uint64_t margin_ns(const struct henge_shard *shard) {
+    return time_later(evidence_of(shard)->stall_ns / MARGINS_PER_STALL,
+                      shard->replica->node->config.health_slow_ms * NS_PER_MS);
+}
+
+static bool is_recent(const struct henge_shard *shard, uint64_t at_ns) {
+    return at_ns != 0 && shard->now_ns < at_ns + evidence_of(shard)->stall_ns;
+}
+
+/* The shards of a member share its disk and its link, so these are about all of them. */
+struct strain {
+    uint64_t commit_ns; /* the longest of their latest commits, if it is recent */
+    uint64_t load_per_s;
+};
+
+static struct strain own_strain(const struct henge_shard *shard) {
+    struct strain strain = {0};
+    for (uint32_t i = 0; i < shard->replica->options.shards; i++) {
+        const struct lag *lag = &shard->replica->shards[i]->lag;
+        strain.load_per_s += counter_get(&lag->load_per_s);
+        if (is_recent(shard, counter_get(&lag->committed_ns))) {
+            strain.commit_ns = time_later(strain.commit_ns, counter_get(&lag->commit_ns));
         }
     }
-    return surplus_bytes > awaited_bytes;
+    return strain;
 }
 
-/* There is none if the member has a fault that explains it. */
-static struct backlog backlog_of(struct henge_shard *shard, const struct peer_link *link) {
-    const struct peer *peer = peer_at(shard, link->slot);
-    if (peer->is_hung || !henge_view_is_up(shard->view, link->slot)) {
-        return (struct backlog){0};
+/* --- Gauges --- */
+
+#define GAUGES_FOR_EACH(each, shard)                                                               \
+    for (struct gauge *each = (shard)->lag.gauges; each < (shard)->lag.gauges + LAG_GAUGES;        \
+         each++)                                                                                   \
+        if (each->link != NULL)
+
+/* Returns false if the member has a fault that other rules deal with. */
+static bool is_measurable(struct henge_shard *shard, uint32_t slot) {
+    return slot != shard->self && henge_view_is_up(shard->view, slot) &&
+           !peer_at(shard, slot)->is_hung && peer_understands(shard, slot, REQUEST_BARRIER) &&
+           link_state_of(&evidence_of(shard)->links, slot) != LINK_FAILING;
+}
+
+/* A member that is joining or catching up has no primaries, and is busy copying. */
+static bool is_comparable(struct henge_shard *shard, uint32_t slot) {
+    return roster_is_up(shard->view, slot) && roster_at(shard->view, slot)->weight != 0 &&
+           is_measurable(shard, slot);
+}
+
+/* Returns the gauge of the link's member, which may use another of its shards. Returns NULL if the
+ * member needs none, or if all are in use. */
+static struct gauge *gauge_open(struct henge_shard *shard, struct peer_link *link) {
+    struct gauge *unused = NULL;
+    for (struct gauge *gauge = shard->lag.gauges; gauge < shard->lag.gauges + LAG_GAUGES; gauge++) {
+        if (gauge->link != NULL && gauge->link->slot == link->slot) {
+            return gauge;
+        }
+        unused = gauge->link == NULL ? gauge : unused;
     }
-    return messenger_backlog(shard->messenger, link->slot, (uint16_t)(peer->service + link->index));
+    if (unused == NULL || !is_comparable(shard, link->slot)) {
+        return NULL;
+    }
+    *unused = (struct gauge){.link = link, .delay_ns = TIME_NEVER};
+    shard->lag.gauges_count++;
+    return unused;
 }
 
-static bool is_another_behind(struct henge_shard *shard, uint32_t slot) {
+static void set_lagging(struct henge_shard *shard, struct gauge *gauge, bool is_lagging) {
+    struct link_table *links = &evidence_of(shard)->links;
+    if (is_lagging) {
+        link_symptom_seen(links, gauge->link->slot, SYMPTOM_LAG);
+    } else if (gauge->is_lagging) {
+        link_symptom_gone(links, gauge->link->slot, SYMPTOM_LAG);
+        link_symptom_gone(links, gauge->link->slot, SYMPTOM_LOSSY); /* it had the same cause */
+    }
+    gauge->is_lagging = is_lagging;
+}
+
+static void gauge_close(struct henge_shard *shard, struct gauge *gauge) {
+    set_lagging(shard, gauge, false);
+    for (uint32_t i = 0; i < LAG_PROBES; i++) {
+        call_abandon(&gauge->probes[i].call);
+    }
+    gauge->link = NULL;
+    shard->lag.gauges_count--;
+}
+
+static void suspect(struct henge_shard *shard, struct peer_link *link, bool asks_back) {
+    struct gauge *gauge = link != NULL ? gauge_open(shard, link) : NULL;
+    if (gauge != NULL) {
+        gauge->link = gauge->score == 0 ? link : gauge->link; /* only one shard may be slow */
+        gauge->suspected_ns = shard->now_ns + evidence_of(shard)->stall_ns;
+        gauge->asks_back |= asks_back;
+    }
+}
+
+static bool is_suspected(const struct henge_shard *shard, const struct gauge *gauge) {
+    return gauge->score > 0 || shard->now_ns < gauge->suspected_ns;
+}
+
+/* --- Probes --- */
+
+static void probe_answered(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct probe *probe = owner;
+    struct gauge *gauge = probe->gauge;
+    probe->call = NULL;
+    if (answer->status != ANSWER_DONE) {
+        return;
+    }
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    const uint64_t trip_ns = shard->now_ns - probe->sent_ns;
+    const uint64_t commit_ns = time_earlier(bytes_get_u64(&reader), UINT64_MAX / 4 / RATIO);
+    const uint64_t load_per_s = bytes_get_u64(&reader);
+    gauge->sample_ns = time_later(gauge->sample_ns, trip_ns + commit_ns + 1);
+    gauge->has_slow_disk = commit_ns > time_later(trip_ns, margin_ns(shard) / 2);
+    /* A hot key would saturate its next primary too. It does not explain a slow disk behind a fast
+     * round trip, because the other owners store the same writes. */
+    gauge->is_busy =
+        load_per_s >= time_later(BUSY_LOAD_PER_S, own_strain(shard).load_per_s * 3 / 2) &&
+        commit_ns <= RATIO * trip_ns && !MUTANT(HOT_KEY_MOVES);
+}
+
+static struct call *probe_send(struct henge_shard *shard, struct peer_link *link, uint32_t flags,
+                               struct probe *probe) {
+    const struct request request = {
+        .kind = REQUEST_BARRIER,
+        .flags = REQUEST_PROBES,
+        .token = shard->index | flags,
+        .timeout_ms = (uint32_t)(PROBE_STALLS * evidence_of(shard)->stall_ns / NS_PER_MS)};
+    return call_send(shard, link, &request, probe_answered, probe);
+}
+
+/* Probes overlap, so that even a very slow link yields a sample in each tick. */
+static void gauge_probe(struct henge_shard *shard, struct gauge *gauge) {
+    const uint32_t flags = (gauge->asks_back ? PROBE_MEASURE_ME : 0u) |
+                           (gauge->is_lagging && gauge->has_slow_disk ? PROBE_DISK_BLAMED : 0u);
+    for (struct probe *probe = gauge->probes; probe < gauge->probes + LAG_PROBES; probe++) {
+        if (probe->call == NULL) {
+            *probe = (struct probe){.gauge = gauge, .sent_ns = shard->now_ns};
+            probe->call = probe_send(shard, gauge->link, flags, probe);
+            gauge->asks_back = false;
+            return;
+        }
+    }
+}
+
+/* A disk that was slow may get no more writes, and only a write can show whether it still is. */
+static void retest_disk(struct henge_shard *shard, uint64_t commit_ns) {
+    if (shard->is_open && !shard->is_stopping && commit_ns >= margin_ns(shard) / 2 &&
+        shard->now_ns >= counter_get(&shard->lag.committed_ns) + 2 * tick_ns(shard) &&
+        !MUTANT(SLOW_DISK_NOT_RETESTED)) {
+        commit_save_again(shard);
+    }
+}
+
+void lag_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                 uint64_t id) {
+    const struct strain strain = own_strain(shard);
+    /* This shard's own time counts however old it is, because it is about to be tested again. */
+    const uint64_t commit_ns = time_later(strain.commit_ns, counter_get(&shard->lag.commit_ns));
+    const uint64_t body[] = {htole64(commit_ns), htole64(strain.load_per_s)};
+    respond(shard, (struct respondent){.id = id},
+            &(struct answer){.body = (const uint8_t *)body, .body_bytes = sizeof(body)});
+    if (evidence_of(shard)->stall_ns == 0) {
+        return;
+    }
+    if ((request->token & PROBE_MEASURE_ME) != 0) {
+        suspect(shard, link_at(shard, sender, request->token & PROBE_SHARD_MASK), false);
+    }
+    if ((request->token & PROBE_COMPLAINT) != 0) {
+        shard->lag.complaint_ns = shard->now_ns;
+    }
+    if ((request->token & PROBE_DISK_BLAMED) != 0) {
+        watchdog_note_slow_disk(shard->watchdog);
+    }
+    retest_disk(shard, commit_ns);
+}
+
+/* --- Judging --- */
+
+/* An overdue probe counts too, so that a reference which has stalled does not look fast. */
+static uint64_t reference_delay_ns(const struct henge_shard *shard, const struct gauge *gauge) {
+    uint64_t delay_ns = gauge->delay_ns;
+    for (const struct probe *probe = gauge->probes; probe < gauge->probes + LAG_PROBES; probe++) {
+        delay_ns = time_later(delay_ns, probe->call != NULL ? shard->now_ns - probe->sent_ns : 0);
+    }
+    return delay_ns;
+}
+
+/* A member begins to lag only if it is far behind all others, including this one, which shows that
+ * they have capacity to spare. It then keeps lagging while it is a margin behind any of them. */
+static bool is_late(struct henge_shard *shard, const struct gauge *gauge) {
+    uint64_t fastest_ns = TIME_NEVER, slowest_ns = own_strain(shard).commit_ns;
+    GAUGES_FOR_EACH(other, shard) {
+        if (other != gauge && is_comparable(shard, other->link->slot)) {
+            fastest_ns = time_earlier(fastest_ns, reference_delay_ns(shard, other));
+            slowest_ns = time_later(slowest_ns, reference_delay_ns(shard, other));
+        }
+    }
+    if (gauge->delay_ns < margin_ns(shard) || fastest_ns == TIME_NEVER) {
+        return false;
+    }
+    const uint64_t limit_ns = gauge->delay_ns - margin_ns(shard);
+    return gauge->is_lagging || MUTANT(LAG_OF_ANY_REFERENCE)
+               ? fastest_ns <= limit_ns
+               : slowest_ns <= time_earlier(limit_ns, gauge->delay_ns / RATIO);
+}
+
+/* Only answers count, so a pause or a partition is a single sample however long it lasts. A
+ * slow member often answers in bursts, so a sample stands for up to two ticks. */
+static void judge(struct henge_shard *shard, struct gauge *gauge) {
+    if (gauge->sample_ns != 0 && is_suspected(shard, gauge)) {
+        if (!is_late(shard, gauge)) {
+            gauge->score -= (uint32_t)time_earlier(gauge->score, POINTS_FORGIVEN);
+        } else if (!gauge->is_busy) {
+            const uint64_t points = time_earlier(gauge->delay_ns / margin_ns(shard), POINTS_MAX)
+                                    << gauge->was_quiet;
+            gauge->score = (uint32_t)time_earlier(gauge->score + points, SCORE_LAGGING);
+        }
+    }
+    gauge->was_quiet = gauge->sample_ns == 0;
+    gauge->sample_ns = 0;
+    set_lagging(shard, gauge, gauge->is_lagging ? gauge->score > 0 : gauge->score == SCORE_LAGGING);
+}
+
+/* --- Ticks --- */
+
+/* Copying a range is load too. A burst is spread over several seconds, so that one large value
+ * counts for as long as it may take to send. */
+static void update_load(struct henge_shard *shard) {
+    struct lag *lag = &shard->lag;
+    const uint64_t stream_bytes = counter_get(STAT(shard, stream_bytes_sent)) +
+                                  counter_get(STAT(shard, stream_bytes_received));
+    const uint64_t elapsed_ms = (shard->now_ns - lag->ticked_ns) / NS_PER_MS;
+    const uint64_t window_ms = time_later(LOAD_TICKS * tick_ns(shard) / NS_PER_MS, elapsed_ms);
+    lag->load += stream_bytes - lag->stream_bytes;
+    counter_set(&lag->load_per_s,
+                (counter_get(&lag->load_per_s) * (window_ms - elapsed_ms) + lag->load * 1000) /
+                    window_ms);
+    lag->load = 0;
+    lag->stream_bytes = stream_bytes;
+}
+
+/* A slow round may be the fault of either end. If this shard has reason to think that it is slow
+ * itself, all members that share its rounds are asked to measure it. */
+static void take_link_times(struct henge_shard *shard) {
+    const uint64_t late_ns = margin_ns(shard);
+    const bool may_be_slow =
+        own_strain(shard).commit_ns >= late_ns || is_recent(shard, shard->lag.complaint_ns);
+    GAUGES_FOR_EACH(gauge, shard) {
+        gauge->sample_ns = time_later(gauge->sample_ns, gauge->link->times.write_ns);
+        gauge->delay_ns = gauge->sample_ns != 0 ? gauge->sample_ns : gauge->delay_ns;
+    }
     for (uint32_t i = 0; i < shard->peers.links_count; i++) {
-        const struct peer_link *link = shard->peers.links[i];
-        if (link->slot != slot && roster_is_up(shard->view, link->slot) &&
-            backlog_of(shard, link).wait_ns > 0) {
-            return true;
+        struct peer_link *link = shard->peers.links[i];
+        if (is_recent(shard, link->times.used_ns) &&
+            (may_be_slow || link->times.round_ns >= late_ns)) {
+            suspect(shard, link, true);
+        }
+        if (link->times.forward_ns >= late_ns && is_comparable(shard, link->slot)) {
+            (void)probe_send(shard, link, PROBE_COMPLAINT, NULL);
+        }
+        link->times = (struct link_times){.used_ns = link->times.used_ns};
+    }
+}
+
+/* Each shard starts after its own member, which spreads the probes. */
+static void add_references(struct henge_shard *shard) {
+    const struct view_topology *topology = shard->view->topology;
+    const uint32_t members = topology->record.members_count;
+    const uint32_t first = view_topology_index(topology, shard->self);
+    for (uint32_t i = 1; i <= members && shard->lag.gauges_count < GAUGES_MIN; i++) {
+        const uint32_t slot = view_topology_slot(topology, (first + i) % members);
+        const uint32_t shards = is_comparable(shard, slot) ? peer_at(shard, slot)->shards : 0;
+        struct peer_link *link = shards > 0 ? link_at(shard, slot, shard->index % shards) : NULL;
+        if (link != NULL) {
+            (void)gauge_open(shard, link);
         }
     }
-    return false;
 }
 
-/* Operations with a short timeout fail behind a shorter backlog. */
-static bool has_begun_to_lag(struct henge_shard *shard, const struct peer_link *link,
-                             const struct evidence *evidence, struct backlog backlog) {
-    const uint64_t timeout_ns = shard->replica->options.timeout_ms * NS_PER_MS;
-    return link->lag.since_ns != 0 &&
-           shard->now_ns >= link->lag.since_ns + evidence->links.failing_ns &&
-           backlog.wait_ns >= time_earlier(evidence->stall_ns, timeout_ns / 2) &&
-           has_surplus(shard, link, backlog.input_bytes);
+/* A brief suspicion, which slowness often causes, does not erase the score. A member that lags is
+ * measured until it is fast or gone, whatever else happens to it. */
+static bool is_worth_measuring(struct henge_shard *shard, const struct gauge *gauge) {
+    const uint32_t slot = gauge->link->slot;
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL || gauge->link->index >= peer_at(shard, slot)->shards) {
+        return false;
+    }
+    return is_comparable(shard, slot) || (gauge->score > 0 && member->status == TOPOLOGY_UP) ||
+           (gauge->is_lagging && !MUTANT(ASIDE_NOT_MEASURED));
 }
 
-static void link_step(struct henge_shard *shard, struct peer_link *link,
-                      struct evidence *evidence) {
-    struct lag *lag = &link->lag;
-    const struct backlog backlog = backlog_of(shard, link);
-    const bool is_behind = backlog.wait_ns >= evidence->stall_ns / 3;
-    if (backlog.is_empty) {
-        lag->expired_bytes[false] = lag->expired_bytes[true] = 0;
+static void tick(struct henge_shard *shard) {
+    uint32_t suspects = 0;
+    update_load(shard);
+    take_link_times(shard);
+    GAUGES_FOR_EACH(gauge, shard) {
+        if (is_worth_measuring(shard, gauge)) {
+            judge(shard, gauge);
+            suspects += is_suspected(shard, gauge);
+        } else {
+            gauge_close(shard, gauge);
+        }
     }
-    if (!is_behind || link_is_failing(shard, link->slot) || is_another_behind(shard, link->slot)) {
-        lag->since_ns = 0;
-    } else if (lag->since_ns == 0) {
-        lag->since_ns = shard->now_ns;
+    if (suspects > 0) {
+        add_references(shard);
     }
-    if (is_behind && (lag->until_ns != 0 || has_begun_to_lag(shard, link, evidence, backlog))) {
-        lag->until_ns = shard->now_ns + evidence->stall_ns;
-        link_symptom_seen(&evidence->links, link->slot, SYMPTOM_BACKLOG);
-    } else if (lag->until_ns != 0 && shard->now_ns >= lag->until_ns) {
-        lag->until_ns = 0;
-        link_symptom_gone(&evidence->links, link->slot, SYMPTOM_BACKLOG);
-        link_symptom_gone(&evidence->links, link->slot, SYMPTOM_LOSSY); /* the same backlog */
+    GAUGES_FOR_EACH(gauge, shard) {
+        if (suspects == 0 ||
+            (shard->lag.gauges_count > GAUGES_MIN && !is_suspected(shard, gauge))) {
+            gauge_close(shard, gauge);
+        } else if (is_measurable(shard, gauge->link->slot)) {
+            gauge_probe(shard, gauge);
+        }
     }
 }
 
 void lag_step(struct henge_shard *shard) {
-    struct peers *peers = &shard->peers;
-    struct evidence *evidence = &shard->replica->node->evidence;
-    if (shard->now_ns < peers->lag_tick_ns || evidence->stall_ns == 0) {
+    struct lag *lag = &shard->lag;
+    if (evidence_of(shard)->stall_ns == 0) {
         return;
     }
-    peers->lag_tick_ns = shard->now_ns + LAG_TICK_NS;
-    for (uint32_t i = 0; i < peers->links_count; i++) {
-        const struct lag *lag = &peers->links[i]->lag;
-        const bool was_outrun =
-            lag->outrun_ns != 0 && shard->now_ns < lag->outrun_ns + evidence->stall_ns;
-        if (was_outrun || lag->since_ns != 0 || lag->until_ns != 0) {
-            link_step(shard, peers->links[i], evidence);
+    if (shard->now_ns >= lag->ticked_ns + tick_ns(shard)) {
+        tick(shard);
+        lag->ticked_ns = shard->now_ns;
+    }
+    if (lag->gauges_count > 0) {
+        shard_wake_at(shard, lag->ticked_ns + tick_ns(shard));
+    }
+}
+
+bool lag_is_reported(const struct henge_view *view, const char *name) {
+    const uint32_t id = fault_peer_id(hash64_text(name));
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        const struct fault_report report =
+            fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
+        if (member.status <= HENGE_SUSPECT && (report.flags & FAULT_LAGGING) != 0 &&
+            fault_report_names(&report, id)) {
+            return true;
         }
     }
+    return false;
 }

@@ -146,6 +146,7 @@ static void report(struct henge_shard *shard, struct operation *operation,
         return;
     }
     operation->is_completed = true;
+    lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (!operation->is_forwarded) {
         flow_note_end(shard, operation->charge, operation->submitted_ns, result,
                       operation->is_cancelled);

@@ -87,6 +87,11 @@ void rounds_free(struct henge_shard *shard);
 /* --- lag.c --- */
 
 void lag_step(struct henge_shard *shard);
+/* Answers a request with REQUEST_PROBES. */
+void lag_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                 uint64_t id);
+/* Returns whether any member reports this one as lagging. It takes O(members) time. */
+bool lag_is_reported(const struct henge_view *view, const char *name);
 
 /* --- handover.c --- */
 

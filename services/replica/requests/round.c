@@ -57,14 +57,6 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
     COUNT(shard, rounds_failed, !is_ok);
-    for (uint32_t i = 0; is_ok && round->request.kind == REQUEST_WRITE && i < round->quorum.count;
-         i++) {
-        struct call *call = round->ballots[i].call;
-        if (call != NULL && call->target != NULL) {
-            call->is_outrun = true;
-            call->target->lag.outrun_ns = shard->now_ns;
-        }
-    }
 }
 
 /* Returns false if there is no memory for the answer's record. */

@@ -20,7 +20,7 @@
 #define SEE_LOG " see the log there and 'henge explain {name}'"
 #define NOT_SERVING " {members}, which {is|are} running but may not be serving;" SEE_LOG
 #define REPAIR_LINKS(ends)                                                                         \
-    "repair the network or the firewall that blocks or delays requests from " ends                 \
+    "repair the network, firewall or host that blocks or delays requests from " ends               \
     "; the condition links_failing names the links"
 #define CHANGE_WAITS ", for which the change is waiting"
 #define QUEUE_WAITS ", for which a queued change is waiting"

@@ -11,7 +11,7 @@ enum blame {
     BLAME_NONE = 0,
     BLAME_FAILING,  /* see peer_asks_to_be_aside */
     BLAME_PINNED,   /* it rejects requests for some keys */
-    BLAME_LAGGING,  /* it answers, but has fallen behind the writes of several primaries */
+    BLAME_LAGGING,  /* it answers, but several members find it much slower than the others */
     BLAME_ONE_LINK, /* it does not answer one member */
     BLAME_LINKS,
     BLAME_ISOLATED, /* it gets no answer from any member */

@@ -7,7 +7,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 foreach(name application changes clients damage directed faults firewalls leases load orphans
-        records refills relays repairs scenario shape silence stage storage)
+        records refills relays repairs scenario shape silence slowness stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -193,6 +193,11 @@ if(TARGET mutant_protocol)
         DIGEST_IGNORES_VERSION:outdated_copy BUDGET_IGNORED:small_budget
         # Planned work fails no operation, and a failover does not wait for the failed member.
         STOPS_ABRUPTLY:graceful_restart NO_HANDOVER:slow_handover AWAITS_SILENT_OWNER:silent_owner
+        # Only a member that is much slower than all others is set aside. It finishes its writes,
+        # and is measured until it is fast.
+        LAG_OF_ANY_REFERENCE:slow_majority HOT_KEY_MOVES:saturating_keys
+        LAG_WITHOUT_HANDOVER:one_slow_link ASIDE_NOT_MEASURED:one_slow_link
+        SLOW_DISK_NOT_RETESTED:one_slow_disk
         # An owner keeps its promise until it expires, even across a restart, and makes none for
         # an epoch that it has left.
         LEASE_NOT_AWAITED:lease_deposed LEASE_ENDS_WHEN_DOWN:lease_deposed

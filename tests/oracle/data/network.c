@@ -31,6 +31,8 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
         .loss_percent = world.loss_percent,
         .stall_percent = world.slow_streams_percent,
         .datagram_delay_ns = TICK_MS * UINT64_C(1000000),
+        .stream_delay_ns =
+            (world.stream_delay_ms[from] + world.stream_delay_ms[to]) * UINT64_C(1000000),
         .bytes_per_s = world.link_bytes_per_s};
 }
 

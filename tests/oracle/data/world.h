@@ -154,6 +154,7 @@ struct world {
     member_set mute;                 /* they send no datagrams */
     member_set cannot_accept, cannot_connect; /* their established streams keep working */
     member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
+    uint32_t stream_delay_ms[MEMBERS_MAX]; /* of the bytes from and to a member */
     uint32_t loss_percent;
     uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */
     uint64_t link_bytes_per_s;     /* of each host's streams, in each direction; 0: unlimited */

@@ -16,6 +16,7 @@
 #include "tests/oracle/data/replica/relays.h"
 #include "tests/oracle/data/replica/repairs.h"
 #include "tests/oracle/data/replica/silence.h"
+#include "tests/oracle/data/replica/slowness.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
 
@@ -500,6 +501,13 @@ const struct directed directed_scenarios[] = {
     SCENARIO(silent_coordinator, 3, 1),
     SCENARIO(brief_pauses, 4, 1),
     SCENARIO(pauses_in_turn, 3, 1),
+    SCENARIO(one_slow_link, 3, 1),
+    SCENARIO(one_slow_link_with_reads, 4, 1),
+    SCENARIO(one_slow_disk, 4, 1),
+    SCENARIO(one_starved_thread, 3, 1),
+    SCENARIO(slow_majority, 4, 1),
+    SCENARIO(distant_member, 3, 1),
+    SCENARIO(saturating_keys, 3, 1),
     SCENARIO(fast_clock, 3, 1),
     SCENARIO(late_barrier, 3, 1),
     SCENARIO(slow_write, 3, 1),

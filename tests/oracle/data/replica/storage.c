@@ -347,13 +347,14 @@ static void begin(struct pending pending) {
     }
     pending.has_effect = true;
     if (device->is_synchronous && !storage_is_limited && faults->paused_completions == 0 &&
-        hung_until_ms(&pending) <= world.now_ms) {
+        faults->sync_ms == 0 && hung_until_ms(&pending) <= world.now_ms) {
         take_effect(&pending);
         complete(&pending);
         return;
     }
     require(device->count < CALLS_MAX ? HENGE_OK : HENGE_FULL, "the model storage");
     pending.due_ms = (storage_is_limited ? enqueue(device, &pending) : world.now_ms) + delay_ms();
+    pending.due_ms += pending.kind == CALL_SYNC ? faults->sync_ms : 0;
     device->calls[device->count++] = pending;
 }
 

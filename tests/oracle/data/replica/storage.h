@@ -13,6 +13,7 @@ enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_DISCARD, CAL
 
 struct storage_faults {
     uint64_t hung_until_ms, syncs_hung_until_ms;
+    uint32_t sync_ms; /* is added to each sync */
     uint64_t failing_until_ms;
     uint32_t failing_percent;
     uint64_t full_until_ms;   /* merges fail */
