@@ -259,6 +259,26 @@ static const char *peer_name(const struct henge_node *node, uint32_t peer_id) {
     return "an unknown member";
 }
 
+/* `henge check` shows only one cause, so this one includes that of disks_slow. */
+static void describe_lag(const struct henge_node *node, const struct item_list *links,
+                         struct henge_condition_state *out) {
+    struct item_list disks = {0};
+    list_reporters(node, FAULT_DISK_SLOW, &disks);
+    if (disks.count > 0) {
+        CONDITION_CAUSE(out,
+                        "disk syncs are slow on %.100s, and requests are answered late: %.200s",
+                        disks.text, links->text);
+    } else {
+        CONDITION_CAUSE(out, "requests are answered much later than by other members: %s",
+                        links->text);
+    }
+    CONDITION_REMEDY(out,
+                     "check the %s of the slow members, which return by themselves if they are "
+                     "marked down; if the latency is due to distance, raise health.slow_ms on "
+                     "every node",
+                     disks.count > 0 ? "disks" : "network and CPU");
+}
+
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     bool has_capacity = true, has_lagging = false, has_unanswered = false;
@@ -272,15 +292,7 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
         }
     }
     if (has_lagging && !has_unanswered) {
-        CONDITION_CAUSE(out, "requests are answered much later than by other members: %s",
-                        list.text);
-        CONDITION_REMEDY(out,
-                         "check the %s of the slow members, which return by themselves if they "
-                         "are marked down; if the latency is due to distance, raise "
-                         "health.slow_ms on every node",
-                         (node->conditions.inputs.fault_flags & FAULT_DISK_SLOW) != 0
-                             ? "disks"
-                             : "network and CPU");
+        describe_lag(node, &list, out);
         return;
     }
     CONDITION_CAUSE(out, "requests between live members get no answer%s%s",

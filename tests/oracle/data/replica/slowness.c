@@ -144,6 +144,9 @@ void one_slow_disk(void) {
     delay_syncs(stage.first);
     expect_move(stage.first, ACTION_PUT);
     expect_cause("disks_slow");
+    if (!has_cause(stage.third, "links_failing", "disk")) {
+        fail(FAILURE_UNAVAILABLE, "links_failing does not name the disk as the cause");
+    }
     expect_return();
 }
 
