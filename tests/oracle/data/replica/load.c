@@ -6,6 +6,7 @@
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
+#include <malloc.h>
 
 enum { TICKS_PER_S = 1000 / TICK_MS, WINDOW_S = 2, WINDOW_TICKS = WINDOW_S * TICKS_PER_S };
 enum { RETURN_MS = 15000, RETURN_PERCENT = 70 };
@@ -172,6 +173,9 @@ static void measure_capacity(void) {
 }
 
 void load_raise(void) {
+#ifdef M_MMAP_THRESHOLD /* main.c has lowered it, which would cost each large value a mapping */
+    mallopt(M_MMAP_THRESHOLD, 4 * VALUE_BYTES_MAX);
+#endif
     limit_speeds(true);
     measure_capacity();
 }

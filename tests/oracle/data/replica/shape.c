@@ -78,7 +78,7 @@ static void choose_load(bool is_overload) {
     if (is_overload || chance(50)) {
         shape.memory_bytes_max = LEAST_MEMORY_BYTES;
     }
-    shape.disk_calls_per_s = magnitude(50, 400);
+    shape.disk_calls_per_s = magnitude(50, is_overload ? 200 : 400);
     shape.disk_bytes_per_s = (uint64_t)slowest * magnitude(1, 16);
     shape.link_bytes_per_s = (uint64_t)slowest * magnitude(1, 16);
     choose_timeouts(1000);
