@@ -106,11 +106,11 @@ static uint32_t submit(uint32_t key, uint32_t count) {
 static void collect(void) {
     for (uint32_t i = watched_count; i-- > 0;) {
         const struct client_operation *operation = watched[i].operation;
-        if (operation->ended == 0) {
-            if (watched[i].cancel_ms <= world.now_ms) {
-                clients_cancel(operation->id);
-            }
+        if (operation->ended == 0 && watched[i].cancel_ms > world.now_ms) {
             continue;
+        }
+        if (operation->ended == 0) { /* its client is gone, so a late success does not count */
+            clients_cancel(operation->id);
         }
         watched[i] = watched[--watched_count];
         if (operation->outcome == HENGE_DONE) {
