@@ -116,6 +116,11 @@ static void finish_get(struct table *table, struct henge_storage_call *call,
     henge_storage_done(call, table->fails_gets ? HENGE_SYSTEM : HENGE_OK);
 }
 
+static uint64_t next_start_ms(const struct table *table) {
+    return table->loads_in_turn && table->first_load != NULL ? table->last_load->due_ms
+                                                             : replicas.now_ms;
+}
+
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
     struct table *table = context;
     if (table->load_ms == 0) {
@@ -124,7 +129,8 @@ static void get(void *context, struct henge_storage_call *call, const struct hen
     }
     struct load *load = malloc(sizeof(*load));
     replicas_require(load != NULL, "memory");
-    *load = (struct load){.call = call, .key = key, .due_ms = replicas.now_ms + table->load_ms};
+    *load =
+        (struct load){.call = call, .key = key, .due_ms = next_start_ms(table) + table->load_ms};
     *(table->first_load == NULL ? &table->first_load : &table->last_load->next) = load;
     table->last_load = load;
 }
@@ -204,7 +210,7 @@ static void synchronize(void *context, struct henge_storage_call *call) {
     struct table *table = context;
     const uint64_t bytes = table->merged_bytes - table->synced_bytes;
     table->synced_bytes = table->merged_bytes;
-    table->sync_due_ms = replicas.now_ms + table->sync_ms +
+    table->sync_due_ms = next_start_ms(table) + table->sync_ms +
                          (table->bytes_per_ms != 0 ? bytes / table->bytes_per_ms : 0);
     table->held_sync = call;
     finish_sync_if_due(table);

@@ -20,8 +20,9 @@ struct table {
     struct henge_storage_state state;
     bool is_full, holds_syncs, fails_scans, fails_gets, ignores_discards;
     struct henge_storage_call *held_sync;
-    uint32_t get_ms;  /* for which a get blocks the thread */
-    uint32_t load_ms; /* after which a get completes, without blocking */
+    uint32_t get_ms;    /* for which a get blocks the thread */
+    uint32_t load_ms;   /* after which a get completes, without blocking */
+    bool loads_in_turn; /* a load or a sync starts once the earlier loads have completed */
     /* A sync takes sync_ms, plus the time to write the values that it covers. 0: no time. */
     uint32_t sync_ms, bytes_per_ms;
     uint64_t merged_bytes, synced_bytes, sync_due_ms;

@@ -317,7 +317,9 @@ static void adjust_loads(struct henge_shard *shard, struct henge_storage_call *e
     storage->gets_running--;
     budget_release(&shard->budgets, &ended->get.charge);
     const uint64_t window = LOADS_MIN + storage->gets_done[0] + storage->gets_done[1];
-    loads->user_max = window - time_earlier(storage->gets_running - loads->used, window - 1);
+    loads->user_max = MUTANT(LOADS_UNLIMITED)
+                          ? UINT64_MAX
+                          : window - time_earlier(storage->gets_running - loads->used, window - 1);
     shard->budgets.has_released = true;
 }
 

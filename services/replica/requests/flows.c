@@ -56,7 +56,7 @@ static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t o
         return false;
     }
     if (shard->submitted_ns >= flow->shed_until_ns || limit_ns >= flow->shed_limit_ns) {
-        flow->shed_limit_ns = limit_ns;
+        flow->shed_limit_ns = MUTANT(SHEDDING_FORGOTTEN) ? 0 : limit_ns;
         flow->shed_until_ns = shard->submitted_ns + limit_ns;
     }
     return true;

@@ -9,3 +9,28 @@ henge_unit_test(test_replica
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_ring_hash)
 # test_operations.c imitates other releases.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wrap=messenger_request_to_service)
+
+# With each of these mutants of base/mutant.h, a case of test_flow.c must fail.
+if(HENGE_SANITIZE STREQUAL "")
+    add_executable(flow_mutants test_flow.c traffic.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
+    henge_link_mutants(flow_mutants replica)
+    target_compile_definitions(flow_mutants PRIVATE HENGE_MUTANTS=1)
+    target_link_libraries(flow_mutants PRIVATE PkgConfig::CRITERION)
+    add_dependencies(sim_tests flow_mutants)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
+    file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
+
+    function(flow_finds mutant case)
+        string(TOLOWER flow_finds_${mutant} name)
+        list(FIND mutants "    MUTANT_${mutant}," number)
+        add_test(NAME ${name} COMMAND flow_mutants --filter flow/${case}*)
+        henge_register_test(${name} sim 600)
+        set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
+            PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
+    endfunction()
+
+    flow_finds(CANCELLATIONS_IGNORED overload_by_clients_that_cancel)
+    flow_finds(SHEDDING_FORGOTTEN overload_without_a_delay_limit)
+    flow_finds(LOADS_UNLIMITED an_engine_that_is_overloaded)
+endif()

@@ -150,6 +150,44 @@ Test(flow, overload_without_a_delay_limit_is_rejected_before_it_times_out) {
               counts_text(&counts));
 }
 
+/* Their timeout alone would allow a queue in which every result comes too late. Some do anyway,
+ * because a flow periodically forgets how long its callers wait. */
+Test(flow, overload_by_clients_that_cancel_keeps_the_queue_within_their_patience) {
+    traffic_form(3);
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    add_writers(2 * CAPACITY_PER_S, (struct client){.patience_ms = 1000});
+    traffic_run(8000);
+    const struct counts counts = traffic_measure(12000);
+    cr_expect(counts.done >= 12 * CAPACITY_PER_S / 2, "%s", counts_text(&counts));
+}
+
+/* The queue is longer than topology.stall_ms, so it must not form inside the engine. */
+Test(flow, an_engine_that_is_overloaded_with_reads_does_not_look_hung) {
+    enum { KEYS = 1024, READS_PER_S = 100 };
+    traffic_form(3);
+    traffic_fill(0, KEYS, 8);
+    const uint64_t epoch = status_of(1).epoch;
+    replicas.members[0].tables[0].load_ms = 1000 / READS_PER_S;
+    replicas.members[0].tables[0].loads_in_turn = true;
+    (void)traffic_add((struct client){.member = 1, .keys = KEYS, .per_s = 3 * READS_PER_S});
+    (void)traffic_add((struct client){.primary = 1, .kind = HENGE_OP_PUT, .per_s = 2});
+    const struct counts counts = traffic_measure(12000);
+    cr_expect(counts.done >= 12 * READS_PER_S * 85 / 100, "%s", counts_text(&counts));
+    cr_expect_eq(status_of(1).epoch, epoch, "a member was marked down");
+}
+
+/* An engine that takes long for each load, but runs any number of them concurrently. */
+Test(flow, a_slow_engine_gets_as_many_loads_as_it_can_overlap) {
+    traffic_form(3);
+    traffic_fill(0, 1024, 8);
+    replicas.members[0].tables[0].load_ms = 50;
+    (void)traffic_add((struct client){.per_s = 2000});
+    traffic_run(2000);
+    const struct counts counts = traffic_measure(1000);
+    expect_no_failure(counts);
+    cr_expect_leq(counts_p99_ms(&counts), 100);
+}
+
 /* Slow syncs that cover any number of writes add latency, but no queue builds up. */
 Test(flow, a_delay_limit_below_the_base_latency_keeps_the_throughput) {
     traffic_form(3);

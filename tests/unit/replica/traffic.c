@@ -107,6 +107,7 @@ static void done(void *context, const struct henge_result *result) {
     struct counts *counts = &client->counts;
     const uint64_t bucket = (replicas.now_ms - request->submitted_ms) / TICK_MS;
     const uint32_t retries = request->retries;
+    const bool is_cancelled = client->patience_ms != 0 && request->ticket == NULL;
     replicas_require(client->in_flight > 0, "an operation completes once");
     replicas_require((result->outcome == HENGE_DONE) == (result->status == HENGE_OK),
                      "the status matches the outcome");
@@ -114,6 +115,9 @@ static void done(void *context, const struct henge_result *result) {
     in_flight[client->member]--;
     list_remove(&request->link);
     free(request);
+    if (is_cancelled) {
+        return;
+    }
     if (result->outcome == HENGE_DONE) {
         counts->done++;
         counts->result_bytes += result->value_bytes;
@@ -194,7 +198,7 @@ void traffic_burst(struct client *client, uint32_t count) {
 static void watch_requests(void) {
     for (struct list_link *link = requests.next; link != &requests; link = link->next) {
         struct request *request = LIST_ITEM(link, struct request, link);
-        const struct client *client = request->client;
+        struct client *client = request->client;
         replicas_require(replicas.now_ms <= request->deadline_ms ||
                              replicas.members[client->member].is_blocked,
                          "an operation completes within its timeout");
@@ -202,6 +206,10 @@ static void watch_requests(void) {
             replicas.now_ms >= request->submitted_ms + client->patience_ms) {
             henge_shard_cancel(shard_of(client), request->ticket);
             request->ticket = NULL;
+            client->counts.cancelled++;
+            if (request->retries > 0) {
+                submit(client, request->retries - 1);
+            }
         }
     }
 }
@@ -237,6 +245,7 @@ static void counts_add(struct counts *sum, const struct counts *counts) {
     sum->done += counts->done;
     sum->not_executed += counts->not_executed;
     sum->in_doubt += counts->in_doubt;
+    sum->cancelled += counts->cancelled;
     sum->full += counts->full;
     sum->busy += counts->busy;
     sum->result_bytes += counts->result_bytes;
@@ -258,7 +267,8 @@ struct counts traffic_measure(uint32_t ms) {
 }
 
 uint32_t counts_failed(const struct counts *counts) {
-    return counts->not_executed + counts->in_doubt + counts->full + counts->busy;
+    return counts->not_executed + counts->in_doubt + counts->cancelled + counts->full +
+           counts->busy;
 }
 
 uint32_t counts_p99_ms(const struct counts *counts) {
@@ -272,8 +282,9 @@ uint32_t counts_p99_ms(const struct counts *counts) {
 const char *counts_text(const struct counts *counts) {
     static char text[160];
     snprintf(text, sizeof(text),
-             "%u offered, %u done (p99 %u ms), %u not executed, %u in doubt, %u full, %u busy",
+             "%u offered, %u done (p99 %u ms), %u not executed, %u in doubt, "
+             "%u cancelled, %u full, %u busy",
              counts->offered, counts->done, counts_p99_ms(counts), counts->not_executed,
-             counts->in_doubt, counts->full, counts->busy);
+             counts->in_doubt, counts->cancelled, counts->full, counts->busy);
     return text;
 }

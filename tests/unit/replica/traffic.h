@@ -13,6 +13,7 @@ enum { KIB = 1 << 10, MIB = 1 << 20, LEAST_MEMORY_BYTES = 16 * MIB, LATENCY_BUCK
 struct counts {
     uint32_t offered; /* a retry is not offered again */
     uint32_t done, not_executed, in_doubt;
+    uint32_t cancelled;  /* whatever their outcome, because the client has stopped waiting */
     uint32_t full, busy; /* rejected by henge_shard_submit */
     uint64_t result_bytes;
     uint32_t latencies[LATENCY_BUCKETS]; /* of those that are done, in steps of 10 ms */
