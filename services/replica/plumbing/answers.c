@@ -14,7 +14,8 @@ struct unsent_answer {
 };
 
 bool answers_admit(const struct henge_shard *shard, uint32_t sender, size_t bytes) {
-    return budget_admits(&shard->budgets, charge_of(BUDGET_ANSWERS, sender, bytes));
+    const struct charge charge = charge_of(BUDGET_ANSWERS, sender, bytes);
+    return budget_held(&shard->budgets, charge) == 0 || budget_admits(&shard->budgets, charge);
 }
 
 /* Returns false if the answer must be tried again. After any other error, the request fails at its
@@ -34,19 +35,19 @@ static bool reply_or_keep(struct henge_shard *shard, struct respondent responden
                           const struct answer *answer) {
     const uint64_t header[] = {htole64((uint64_t)answer->status), htole64(answer->next)};
     const size_t size = sizeof(header) + answer->body_bytes;
-    const uint32_t sender = sender_id(respondent.id);
+    const struct charge charge = charge_of(BUDGET_ANSWERS, sender_id(respondent.id), size);
     struct unsent_answer *unsent;
     if (reply(shard, respondent, header, answer)) {
         return true;
     }
-    if ((answer->is_repeatable && answer->body_bytes > 0 && !answers_admit(shard, sender, size)) ||
+    if ((answer->is_repeatable && answer->body_bytes > 0 &&
+         !budget_admits(&shard->budgets, charge)) ||
         (unsent = blocks_alloc(&shard->blocks, sizeof(*unsent) + size)) == NULL) {
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(unsent->bytes, size);
     unsent->respondent = respondent;
-    unsent->respondent.charge =
-        budget_take(&shard->budgets, charge_of(BUDGET_ANSWERS, sender, size));
+    unsent->respondent.charge = budget_take(&shard->budgets, charge);
     unsent->size = size;
     bytes_put(&writer, header, sizeof(header));
     bytes_put(&writer, answer->body, answer->body_bytes);

@@ -34,6 +34,7 @@ enum { LOADS_MIN = 4 };
 
 struct budget {
     uint64_t used, shared, max;
+    uint64_t used_by_small;
     uint64_t user_max; /* the charge that reaches it is still admitted */
     uint64_t by_user[BUDGET_USERS];
 };
@@ -71,18 +72,27 @@ static inline uint64_t budget_held(const struct budgets *budgets, struct charge 
     return budgets->of[charge.budget].by_user[charge.user];
 }
 
+static inline bool charge_is_small(struct charge charge) {
+    return charge.user % WORK_CLASSES != WORK_LARGE;
+}
+
+/* A user's first charge may overdraw the shared part, or a large one could be starved by small
+ * ones. Small work has the reserve among itself, whatever large work has overdrawn. */
 static inline bool budget_admits(const struct budgets *budgets, struct charge charge) {
     const struct budget *budget = &budgets->of[charge.budget];
     const uint64_t held = budget->by_user[charge.user];
-    /* A user's first charge may overdraw, or a large one could be starved by small ones. */
-    return held < budget->user_max && (budget->used + charge.bytes <= budget->shared ||
-                                       (held == 0 && budget->used < budget->shared) ||
-                                       budget->used + held + charge.bytes <= budget->max);
+    return held < budget->user_max &&
+           (budget->used + charge.bytes <= budget->shared ||
+            (held == 0 && budget->used < budget->shared) ||
+            budget->used + held + charge.bytes <= budget->max ||
+            (charge_is_small(charge) &&
+             budget->used_by_small + held + charge.bytes <= budget->max - budget->shared));
 }
 
 /* Returns its argument. The budget need not admit it. */
 static inline struct charge budget_take(struct budgets *budgets, struct charge charge) {
     budgets->of[charge.budget].used += charge.bytes;
+    budgets->of[charge.budget].used_by_small += charge_is_small(charge) ? charge.bytes : 0;
     budgets->of[charge.budget].by_user[charge.user] += charge.bytes;
     return charge;
 }
@@ -90,6 +100,7 @@ static inline struct charge budget_take(struct budgets *budgets, struct charge c
 /* Empties the charge. */
 static inline void budget_release(struct budgets *budgets, struct charge *charge) {
     budgets->of[charge->budget].used -= charge->bytes;
+    budgets->of[charge->budget].used_by_small -= charge_is_small(*charge) ? charge->bytes : 0;
     budgets->of[charge->budget].by_user[charge->user] -= charge->bytes;
     budgets->has_released |= charge->bytes > 0;
     charge->bytes = 0;

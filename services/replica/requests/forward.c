@@ -146,11 +146,12 @@ static struct henge_record record_of(const struct queue *queue, const struct ope
 struct batch_summary {
     uint32_t count;
     size_t bytes;
-    uint64_t start_ns, end_ns; /* the first cutoff of a write, and the last of all */
+    uint64_t start_ns, end_ns; /* the first cutoff of a write, and the last deadline */
     bool is_extended;
 };
 
-static struct batch_summary choose_batch(struct queue *queue) {
+/* An older primary is sent only one time. It is the last cutoff, so that it answers in time. */
+static struct batch_summary choose_batch(struct queue *queue, bool has_two_times) {
     struct batch_summary batch = {.start_ns = TIME_NEVER};
     for (struct operation *operation = queue->first;
          operation != NULL && batch.bytes < BATCH_BYTES && batch.count < BATCH_OPERATIONS;
@@ -158,7 +159,8 @@ static struct batch_summary choose_batch(struct queue *queue) {
         queue->batch_last = operation;
         batch.count++;
         batch.bytes += wire_record_bytes(queue->key_bytes, operation->argument_bytes);
-        batch.end_ns = time_later(batch.end_ns, operation->cutoff_ns);
+        batch.end_ns =
+            time_later(batch.end_ns, has_two_times ? operation->deadline_ns : operation->cutoff_ns);
         batch.is_extended |= !legacy_has_operation(operation->kind);
         if (!operation_is_read(operation)) {
             batch.start_ns = time_earlier(batch.start_ns, operation->cutoff_ns);
@@ -197,7 +199,8 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue,
 }
 
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
-    const struct batch_summary batch = choose_batch(queue);
+    const struct batch_summary batch =
+        choose_batch(queue, forward_is_fenced(shard, queue->primary));
     const size_t bytes =
         time_later(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
     if (primary != NULL &&

@@ -203,7 +203,8 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
     const struct henge_record base = record_in(&queue->base);
     struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
     const void *returned = NULL;
-    size_t results_bytes = 0;
+    const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
+    size_t results_bytes = 0, arguments_bytes = 0;
     bool changes = false, has_existed = value.bytes != NULL;
     BATCH_FOR_EACH(operation, queue) {
         operation->changes = false;
@@ -224,7 +225,9 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
             returned = operation->result.value;
         }
         results_bytes += operation->value.size;
-        if (results_bytes >= RESULTS_BYTES && operation != queue->batch_last &&
+        arguments_bytes += operation->argument_bytes;
+        if (operation != queue->batch_last &&
+            (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max) &&
             !(operation_is_read(operation->next) && value.bytes == returned)) {
             shorten_batch(queue, operation);
             break;
@@ -256,10 +259,13 @@ static bool reserve(struct henge_shard *shard, struct queue *queue, size_t bytes
     return queue_reserve(shard, queue, charge_of(BUDGET_ATTEMPTS, owners, bytes));
 }
 
+/* An operation that expires loses its own charge, but the batch keeps its argument until the last
+ * one has ended. */
 static size_t held_bytes(const struct queue *queue) {
     size_t bytes = ROUND_BYTES + queue->base.size + queue->question.size;
     BATCH_FOR_EACH(operation, queue) {
-        bytes += operation->value.size + operation->reply.size;
+        bytes += operation->value.size + operation->reply.size +
+                 (queue->first != queue->batch_last ? operation->argument_bytes : 0);
     }
     return bytes;
 }

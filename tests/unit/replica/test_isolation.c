@@ -25,16 +25,11 @@ static void expect_memory_returned(uint32_t member) {
               "m%u holds %u KiB", member, (unsigned)(replicas_stats(member).memory_bytes / KIB));
 }
 
-/* The answers exceed the primary's memory plus its messenger's queue. */
-Test(isolation, a_blocked_member_that_requested_large_values) {
-    enum { KEYS = 288 };
-    struct client *others[4];
-    traffic_form(4);
-    traffic_fill(0, KEYS, LARGE_BYTES);
-    struct client *reader = traffic_add((struct client){.member = 3, .keys = KEYS});
+/* Member 3 requests all of the client's keys, and then its thread blocks. */
+static void request_and_block(struct client *reader) {
     traffic_burst(reader, 1); /* opens the connection */
     traffic_await(reader);
-    traffic_burst(reader, KEYS);
+    traffic_burst(reader, reader->keys);
     for (uint32_t i = 0; i < 2; i++) { /* sends the requests */
         uint64_t next_ns;
         cr_assert_eq(henge_shard_poll(henge_replica_shard(replicas.members[3].replica, 0),
@@ -42,6 +37,16 @@ Test(isolation, a_blocked_member_that_requested_large_values) {
                      HENGE_OK);
     }
     replicas.members[3].is_blocked = true;
+}
+
+/* The answers exceed the primary's memory plus its messenger's queue. */
+Test(isolation, a_blocked_member_that_requested_large_values) {
+    enum { KEYS = 288 };
+    struct client *others[4];
+    traffic_form(4);
+    traffic_fill(0, KEYS, LARGE_BYTES);
+    struct client *reader = traffic_add((struct client){.member = 3, .keys = KEYS});
+    request_and_block(reader);
     for (uint32_t i = 0; i < 4; i++) {
         others[i] = traffic_add((struct client){.member = i / 2,
                                                 .kind = i % 2 ? HENGE_OP_PUT : HENGE_OP_GET,
@@ -133,4 +138,50 @@ Test(isolation, a_slow_primary_causes_no_backpressure_for_others) {
 
 Test(isolation, a_slow_primary_does_not_count_toward_the_delay_of_others) {
     expect_only_the_slow_primary_rejected((struct client){.delay_ms_max = 100});
+}
+
+static uint32_t reply_with_value(void *context, struct henge_update *update) {
+    (void)context;
+    henge_update_reply(update, update->value, update->value_bytes);
+    return 0;
+}
+
+/* The answer to an update cannot be dropped and repeated, so it may overdraw the budget. */
+Test(isolation, a_blocked_member_does_not_stop_the_updates_of_others) {
+    enum { KEYS = 288 };
+    replicas.options.update = reply_with_value;
+    traffic_form(4);
+    traffic_fill(0, KEYS, LARGE_BYTES);
+    struct client *blocked =
+        traffic_add((struct client){.member = 3, .keys = KEYS, .kind = HENGE_OP_UPDATE});
+    request_and_block(blocked);
+    const struct client *other = traffic_add(
+        (struct client){.member = 1, .kind = HENGE_OP_UPDATE, .per_s = 50, .submitted = KEYS});
+    traffic_run(3000);
+    expect_unaffected(other);
+}
+
+static void ignore_result(void *context, const struct henge_result *result) {
+    (void)context;
+    (void)result;
+}
+
+/* On each key, one patient put keeps a batch of expired ones alive. */
+Test(isolation, expired_operations_do_not_pile_up_in_stuck_batches) {
+    static const char value[LARGE_BYTES];
+    traffic_form(3);
+    replicas.members[1].tables[0].holds_syncs = replicas.members[2].tables[0].holds_syncs = true;
+    for (uint32_t key = 0; key < 8; key++) {
+        for (uint32_t i = 0; i < 32; i++) {
+            submit_to(0, (struct henge_operation){.kind = HENGE_OP_PUT,
+                                                  .key = traffic_key(0, key),
+                                                  .key_bytes = sizeof(uint32_t),
+                                                  .value = value,
+                                                  .value_bytes = i == 0 ? 8 : sizeof(value),
+                                                  .timeout_ms = i == 0 ? 10000 : 100,
+                                                  .done = ignore_result});
+        }
+        traffic_run(200);
+    }
+    cr_expect_lt(replicas_stats(0).memory_bytes, LEAST_MEMORY_BYTES / 2);
 }

@@ -226,3 +226,13 @@ Test(submit, a_shard_accepts_three_eighths_of_its_memory) {
             LEAST_MEMORY_BYTES / 8 * 3 / VALUE_BYTES - 2);
     }
 }
+
+Test(submit, a_forwarded_write_may_use_its_whole_timeout) {
+    traffic_form(3);
+    traffic_set_disks(900, 0);
+    struct client *client = traffic_add((struct client){
+        .member = 1, .kind = HENGE_OP_PUT, .value_bytes = 8, .timeouts_ms = {1000}});
+    traffic_burst(client, 1);
+    traffic_await(client);
+    cr_expect_eq(client->counts.done, 1, "%s", counts_text(&client->counts));
+}
