@@ -232,6 +232,11 @@ static void forked_writes(void) {
     pause_owners(stage_pause_effects, CALL_MERGE);
     stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
     stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
+    /* A queued batch is dropped unless some write in it has yet to expire. */
+    for (uint32_t key = STAGE_KEY + 1; key < model.keys; key++) {
+        (void)clients_submit(stage.first, 0, key, ACTION_PUT, 0);
+    }
+    world_run_ticks(4);
     pause_owners(stage_pause_completions, CALL_MERGE);
     world_run_ticks(2);
     stage_begin(stage.first, ACTION_GET, 0);
