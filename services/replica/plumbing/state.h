@@ -161,19 +161,20 @@ struct queues {
 /* flows.c: the operations of a flow that have ended or were cancelled since began_ns. */
 struct interval {
     uint64_t began_ns;
-    uint64_t latency_ns; /* the lowest; 0: there were none */
-    uint64_t work;       /* the charges of those that did not time out */
-    uint32_t served, cancelled;
+    uint64_t done_ns, failed_ns; /* the lowest latency of each kind; 0: there was none */
+    uint32_t admitted, cancelled;
     uint64_t waited_ns; /* in total, by those that were cancelled */
 };
 
 struct flow {
     struct interval interval;
-    uint64_t latency_ns;    /* of the previous interval */
-    uint64_t work, busy_ns; /* decaying sums, whose ratio is the flow's rate */
-    uint64_t patience_ns, patience_until_ns;
+    uint64_t latency_ns;             /* as of the previous interval */
+    uint64_t work, busy_ns;          /* decaying sums, whose ratio is the flow's rate */
+    uint64_t progress_ns;            /* when it last completed work, or was idle */
+    uint64_t burst_ns, before_burst; /* what it had outstanding when that burst began */
     uint64_t shed_limit_ns,
         shed_until_ns; /* the highest limit that has caused a rejection lately */
+    uint64_t patience_ns, patience_until_ns;
     uint32_t futile_intervals;
 };
 

@@ -26,7 +26,7 @@ enum henge_status flow_check(struct henge_shard *shard, struct charge charge, ui
                              uint64_t delay_ns);
 /* Call this before the charge is released. */
 void flow_note_end(struct henge_shard *shard, struct charge charge, uint64_t submitted_ns,
-                   const struct henge_result *result, bool was_cancelled);
+                   const struct henge_result *result);
 void flow_note_cancellation(struct henge_shard *shard, struct charge charge, uint64_t submitted_ns);
 
 #endif

@@ -132,8 +132,8 @@ static struct counts measure_overload(struct client client) {
     const uint64_t epoch = status_of(0).epoch;
     add_writers(5 * CAPACITY_PER_S, client);
     traffic_run(5000);
-    const struct counts counts = traffic_measure(5000);
-    cr_expect(counts.done >= 5 * CAPACITY_PER_S * 85 / 100, "%s", counts_text(&counts));
+    const struct counts counts = traffic_measure(10000);
+    cr_expect(counts.done >= 10 * CAPACITY_PER_S * 85 / 100, "%s", counts_text(&counts));
     cr_expect_eq(status_of(0).epoch, epoch, "a member was marked down");
     return counts;
 }
@@ -148,6 +148,30 @@ Test(flow, overload_without_a_delay_limit_is_rejected_before_it_times_out) {
     const struct counts counts = measure_overload((struct client){.timeouts_ms = {2000}});
     cr_expect(counts.not_executed + counts.in_doubt <= counts.done / 20, "%s",
               counts_text(&counts));
+}
+
+Test(flow, operations_that_are_cancelled_immediately_do_not_hide_an_overload) {
+    for (uint32_t i = 0; i < 9; i++) {
+        (void)traffic_add((struct client){.member = i / 3,
+                                          .primary = i % 3,
+                                          .kind = HENGE_OP_PUT,
+                                          .value_bytes = 8,
+                                          .per_s = 20,
+                                          .patience_ms = 1});
+    }
+    (void)measure_overload((struct client){.timeouts_ms = {2000}});
+}
+
+Test(flow, a_burst_is_accepted_whole_after_a_light_load) {
+    traffic_form(3);
+    traffic_set_disks(40, 0);
+    struct client *client = traffic_add((struct client){
+        .member = 1, .kind = HENGE_OP_PUT, .value_bytes = 8, .per_s = 100, .delay_ms_max = 150});
+    traffic_run(1000);
+    client->per_s = 0;
+    traffic_burst(client, 1000);
+    traffic_await(client);
+    expect_no_failure(client->counts);
 }
 
 /* Their timeout alone would allow a queue in which every result comes too late. Some do anyway,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TICK_MS = 10, CLIENTS_MAX = 12, KEYS_PER_PRIMARY = 1024, DEFAULT_TIMEOUT_MS = 10000 };
+enum { TICK_MS = 10, CLIENTS_MAX = 18, KEYS_PER_PRIMARY = 1024, DEFAULT_TIMEOUT_MS = 10000 };
 enum { DEFAULT_MEMORY_BYTES = 256 * MIB, LARGEST_OPERATIONS = 16, KEY_BYTES_MAX = 64 * KIB };
 
 struct request {
