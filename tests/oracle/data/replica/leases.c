@@ -246,6 +246,7 @@ static void absent_after_lone_repair(void) {
     member_stop(stage.third, STOP_CRASH, NEVER);
     repair(stage.second);
     stage_reboot(stage.third);
+    world_run(3000); /* until it confirms barriers, because a READ round would find the key */
     stage_execute(stage.second, ACTION_GET, 0);
 }
 
