@@ -335,7 +335,7 @@ static void start_on_network(uint32_t index, struct henge_config *config, const 
     const struct henge_transport_adapter adapter = simnet_adapter(network, index);
     member->runtime = start_runtime(&adapter);
     (void)poll_runtime(member->runtime); /* sets its clock */
-    snprintf(first, sizeof(first), "127.0.0.1:%u", SIMNET_FIRST_PORT);
+    snprintf(first, sizeof(first), "127.0.0.1:%d", SIMNET_FIRST_PORT);
     snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%u", SIMNET_FIRST_PORT + index);
     member->node = nodes_start(member->runtime, config, name, NULL);
     replicas_require(index == 0 || henge_node_join(member->node, seeds, 1, 0) == HENGE_TIMEOUT,
