@@ -1,6 +1,7 @@
 /* tests/unit/replica/traffic.c - see traffic.h. It uses replicas_require, because every Criterion
  * assertion sends a message to the runner, even one that passes. */
 #include "tests/unit/replica/traffic.h"
+#include "base/assert.h"
 #include "base/list.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,10 +56,9 @@ void traffic_form(uint32_t members) {
 
 void traffic_end(void) {
     replicas_end();
-    while (!list_is_empty(&requests)) {
-        struct request *request = LIST_ITEM(requests.next, struct request, link);
-        list_remove(&request->link);
-        free(request);
+    for (struct list_link *link = requests.next, *next; link != &requests; link = next) {
+        next = link->next;
+        free(LIST_ITEM(link, struct request, link));
     }
 }
 
@@ -148,7 +148,7 @@ static void count_rejection(struct client *client, enum henge_status status) {
 
 static void submit(struct client *client, uint32_t retries) {
     struct request *request = malloc(sizeof(*request));
-    replicas_require(request != NULL, "memory");
+    ASSERT(request != NULL);
     const uint32_t timeout_ms = next_timeout_ms(client);
     const uint32_t index = client->keys != 0 ? client->submitted % client->keys : client->submitted;
     *request = (struct request){.client = client,
