@@ -163,8 +163,8 @@ static void follow_epoch(struct henge_shard *shard, struct queue *queue) {
          (is_forward || token == queue->quorum.since_epoch)) ||
         (queue->state == QUEUE_READING && MUTANT(RECOVERY_CHANGES_TOKEN))) {
         queue->epoch = shard->epoch;
-        if (queue->round != NULL && round_has_failures(queue->round) &&
-            !MUTANT(RECOVERY_CHANGES_TOKEN) && !MUTANT(AWAITS_SILENT_OWNER)) {
+        const bool may_restart = queue->round != NULL && !MUTANT(RECOVERY_CHANGES_TOKEN);
+        if (may_restart && round_has_failures(queue->round) && !MUTANT(AWAITS_SILENT_OWNER)) {
             queue_retry(shard, queue); /* the owners' votes may count differently now */
         }
         return;
