@@ -168,12 +168,13 @@ struct interval {
 
 struct flow {
     struct interval interval;
-    uint64_t latency_ns;             /* as of the previous interval */
-    uint64_t work, busy_ns;          /* decaying sums, whose ratio is the flow's rate */
-    uint64_t progress_ns;            /* when it last completed work, or was idle */
-    uint64_t burst_ns, before_burst; /* what it had outstanding when that burst began */
-    uint64_t shed_limit_ns,
-        shed_until_ns; /* the highest limit that has caused a rejection lately */
+    uint64_t latency_ns; /* as of the previous interval; 0: the flow has drained since */
+    uint64_t last_latency_ns, measured_ns; /* the same regardless, and when that interval ended */
+    uint64_t work, busy_ns;                /* decaying sums, whose ratio is the flow's rate */
+    uint64_t progress_ns;                  /* when it last completed work, or was idle */
+    uint64_t burst_ns, before_burst;       /* what it had outstanding when that burst began */
+    uint64_t shed_limit_ns; /* the highest limit that has caused a rejection lately */
+    uint64_t shed_until_ns;
     uint64_t patience_ns, patience_until_ns;
     uint32_t futile_intervals;
 };
@@ -314,7 +315,7 @@ struct henge_shard {
 
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
     struct budgets budgets;
-    struct flow flows[BUDGET_USERS];
+    struct flow flows[BUDGET_USERS], all_flows;
     struct queues queues;
     struct doubts doubts[DOUBT_STRIPES]; /* by hash */
 };

@@ -7,6 +7,11 @@ enum { DECAY = 8 };                  /* each interval replaces 1 / DECAY of the 
 /* A flow may exceed its limit by this many small operations. That keeps measuring it, and makes the
  * flows that share a bottleneck converge on equal shares, as in FAST TCP (Wei et al., 2006). */
 enum { SPARE_OPERATIONS = 16 };
+/* The spare operations of many flows could add up to more than the cluster completes in time. So a
+ * flow whose latency is close to the timeout also counts the work of the whole shard.
+ * That lapses after this many times its latency, or stuck flows could keep it from being measured
+ * again. */
+enum { SLOW_LATENCIES = 4 };
 
 /* Callers that give up before their timeout would otherwise keep the queue just long enough for
  * every result to come too late. After this many successive intervals in which most of them did,
@@ -36,26 +41,42 @@ static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
     return now_ns - time_earlier(now_ns, then_ns);
 }
 
-/* A flow that completes nothing may be waiting for one long sync, behind which any amount of work
- * could pile up. It may also be waiting for a failover, so that counts only toward the timeout. */
-static bool is_standing(const struct flow *flow, uint64_t stalled_ns, uint64_t limit_ns,
-                        bool is_timeout) {
-    return time_later(flow->latency_ns, is_timeout ? stalled_ns : 0) > limit_ns / 4;
-}
-
-/* One fast sync does not end an overload. Admitting everything after it would make the next one
- * outlast the timeout, so a flow that has rejected an operation keeps its limit for a while. */
-static bool sheds(struct flow *flow, uint64_t now_ns, uint64_t outstanding, uint64_t spare,
-                  uint64_t limit_ns, bool is_timeout) {
-    const bool is_shedding = now_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns;
-    const uint64_t stalled_ns = since(now_ns, flow->progress_ns);
-    /* Under a light load, the measured rate is only the offered one, so a burst is taken whole. */
-    const uint64_t ahead =
-        is_shedding ? outstanding : time_earlier(outstanding, flow->before_burst);
+/* Returns whether the flow would need longer than the limit for this much work. */
+static bool exceeds(const struct henge_shard *shard, const struct flow *flow, uint64_t ahead,
+                    uint64_t limit_ns) {
+    const uint64_t spare = SPARE_OPERATIONS * unit_bytes(shard);
+    const uint64_t stalled_ns = since(shard->submitted_ns, flow->progress_ns);
     /* A stall that exceeds the limit shows that the rate is out of date. */
     const uint64_t busy_ns = flow->busy_ns + (stalled_ns > limit_ns ? stalled_ns : 0);
-    if (ahead <= spare || !(is_shedding || is_standing(flow, stalled_ns, limit_ns, is_timeout)) ||
-        (double)(ahead - spare) * (double)busy_ns <= (double)limit_ns * (double)flow->work) {
+    return ahead > spare &&
+           (double)(ahead - spare) * (double)busy_ns > (double)limit_ns * (double)flow->work;
+}
+
+/* Returns whether the flow has recently been close to the limit, even if it has drained since. */
+static bool is_slow(const struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
+    return flow->last_latency_ns > limit_ns / 2 && !MUTANT(FLOWS_NOT_SUMMED) &&
+           since(now_ns, flow->measured_ns) < SLOW_LATENCIES * flow->last_latency_ns;
+}
+
+/* A flow that completes nothing may be waiting for one long sync, behind which any amount of work
+ * could pile up. It may also be waiting for a failover, so that counts only toward the timeout.
+ *
+ * One fast sync does not end an overload. Admitting everything after it would make the next one
+ * outlast the timeout, so a flow that has rejected an operation keeps its limit for a while. */
+static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t outstanding,
+                  uint64_t limit_ns, bool is_timeout) {
+    const uint64_t now_ns = shard->submitted_ns;
+    const uint64_t stalled_ns =
+        is_timeout && outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
+    const bool is_shedding = now_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns;
+    const bool is_standing = time_later(flow->latency_ns, stalled_ns) > limit_ns / 4;
+    /* Under a light load, the measured rate is only the offered one, so a burst is taken whole. */
+    const uint64_t burst =
+        is_shedding ? 0 : outstanding - time_earlier(outstanding, flow->before_burst);
+    const uint64_t total = shard->budgets.of[BUDGET_SUBMITTED].used;
+    if (!((is_shedding || is_standing) && exceeds(shard, flow, outstanding - burst, limit_ns)) &&
+        !(is_timeout && is_slow(flow, now_ns, limit_ns) &&
+          exceeds(shard, &shard->all_flows, total - burst, limit_ns / 2))) {
         return false;
     }
     if (now_ns >= flow->shed_until_ns || limit_ns >= flow->shed_limit_ns) {
@@ -65,17 +86,20 @@ static bool sheds(struct flow *flow, uint64_t now_ns, uint64_t outstanding, uint
     return true;
 }
 
-enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
-                             uint64_t delay_ns) {
-    struct flow *flow = &shard->flows[charge.user];
-    const uint64_t now_ns = shard->submitted_ns; /* the same until the next poll */
-    const uint64_t outstanding = budget_held(&shard->budgets, charge);
-    const uint64_t spare = SPARE_OPERATIONS * unit_bytes(shard);
+static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
     if (outstanding == 0) { /* idle time says nothing about the rate */
         flow->interval = (struct interval){.began_ns = now_ns};
         flow->latency_ns = 0;
         flow->progress_ns = now_ns;
     }
+    flow->interval.admitted++;
+}
+
+enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
+                             uint64_t delay_ns) {
+    struct flow *flow = &shard->flows[charge.user];
+    const uint64_t now_ns = shard->submitted_ns; /* the same until the next poll */
+    const uint64_t outstanding = budget_held(&shard->budgets, charge);
     if (flow->burst_ns != now_ns) {
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
@@ -84,14 +108,15 @@ enum henge_status flow_check(struct henge_shard *shard, struct charge charge, ui
         timeout_ns = time_earlier(timeout_ns, flow->patience_ns);
     }
     const uint64_t limit_ns = latency_limit_ns(timeout_ns);
-    if ((delay_ns < limit_ns && sheds(flow, now_ns, outstanding, spare, delay_ns, false)) ||
-        sheds(flow, now_ns, outstanding, spare, limit_ns, true)) {
+    if ((delay_ns < limit_ns && sheds(shard, flow, outstanding, delay_ns, false)) ||
+        sheds(shard, flow, outstanding, limit_ns, true)) {
         return HENGE_BUSY;
     }
     if (!budget_admits(&shard->budgets, charge)) {
         return HENGE_FULL;
     }
-    flow->interval.admitted++;
+    admit(flow, now_ns, outstanding);
+    admit(&shard->all_flows, now_ns, shard->budgets.of[BUDGET_SUBMITTED].used);
     return HENGE_OK;
 }
 
@@ -106,6 +131,8 @@ static void interval_end(struct flow *flow, uint64_t now_ns) {
     } else { /* an operation that has failed would have taken at least that long */
         flow->latency_ns = time_later(flow->latency_ns, interval->failed_ns);
     }
+    flow->last_latency_ns = flow->latency_ns;
+    flow->measured_ns = now_ns;
     if (interval->cancelled <= interval->admitted / 2) {
         flow->futile_intervals = interval->admitted > 0 ? 0 : flow->futile_intervals;
     } else if (++flow->futile_intervals >= FUTILE_INTERVALS) {
@@ -128,19 +155,25 @@ static void sample(struct flow *flow, uint64_t now_ns, uint64_t latency_ns, bool
     }
 }
 
+static void note_end(struct flow *flow, uint64_t now_ns, uint64_t submitted_ns, uint64_t work,
+                     enum henge_status status, bool is_last) {
+    sample(flow, now_ns, since(now_ns, submitted_ns), status == HENGE_OK);
+    if (status != HENGE_TIMEOUT) {
+        flow->work += work;
+        flow->busy_ns += since(now_ns, flow->progress_ns);
+        flow->progress_ns = now_ns;
+    }
+    if (is_last) {
+        interval_end(flow, now_ns);
+    }
+}
+
 void flow_note_end(struct henge_shard *shard, struct charge charge, uint64_t submitted_ns,
                    const struct henge_result *result) {
-    struct flow *flow = &shard->flows[charge.user];
-    const bool is_work = result->status != HENGE_TIMEOUT;
-    sample(flow, shard->now_ns, since(shard->now_ns, submitted_ns), result->status == HENGE_OK);
-    if (is_work) {
-        flow->work += charge.bytes;
-        flow->busy_ns += since(shard->now_ns, flow->progress_ns);
-        flow->progress_ns = shard->now_ns;
-    }
-    if (budget_held(&shard->budgets, charge) == charge.bytes) {
-        interval_end(flow, shard->now_ns);
-    }
+    note_end(&shard->flows[charge.user], shard->now_ns, submitted_ns, charge.bytes, result->status,
+             budget_held(&shard->budgets, charge) == charge.bytes);
+    note_end(&shard->all_flows, shard->now_ns, submitted_ns, charge.bytes, result->status,
+             shard->budgets.of[BUDGET_SUBMITTED].used == charge.bytes);
 }
 
 void flow_note_cancellation(struct henge_shard *shard, struct charge charge,

@@ -32,5 +32,6 @@ if(HENGE_SANITIZE STREQUAL "")
 
     flow_finds(CANCELLATIONS_IGNORED overload_by_clients_that_cancel)
     flow_finds(SHEDDING_FORGOTTEN overload_without_a_delay_limit)
+    flow_finds(FLOWS_NOT_SUMMED overload_from_many_flows)
     flow_finds(LOADS_UNLIMITED an_engine_that_is_overloaded)
 endif()

@@ -181,7 +181,7 @@ Test(isolation, expired_operations_do_not_pile_up_in_stuck_batches) {
                                                   .timeout_ms = i == 0 ? 10000 : 100,
                                                   .done = ignore_result});
         }
-        traffic_run(200);
+        traffic_run(600); /* until the flow may try again */
     }
     cr_expect_lt(replicas_stats(0).memory_bytes, LEAST_MEMORY_BYTES / 2);
 }
