@@ -203,7 +203,8 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
     if (cluster->is_managed) {
         mark_data_as_managed(&cluster->store);
     }
-    if (messages_turn(cluster) || cluster->is_managed != was_managed ||
+    const bool has_replied = messages_turn(cluster);
+    if (quorum_turn(cluster) || has_replied || cluster->is_managed != was_managed ||
         storage_is_due(&cluster->storage)) {
         return now;
     }
@@ -252,7 +253,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         return false;
     }
     config->ring_await_data = gossips; /* stay JOINING until the keys have been fetched */
-    TAILQ_INIT(&cluster->operations);
+    quorum_open(cluster);
     cluster->members_wanted = members;
     cluster->copies = members < COPIES_MAX ? members : COPIES_MAX;
     cluster->quorum = cluster->copies / 2 + 1;

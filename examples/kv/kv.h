@@ -298,6 +298,8 @@ struct handoff {                       /* handoff.c */
     bool is_optional;            /* the peer has weight 0, so it may not be a kv process */
 };
 
+enum { OPERATION_BUCKETS = 4096 };
+
 struct cluster {
     struct handoff handoff; /* must be first */
     struct henge_node *node;
@@ -320,9 +322,11 @@ struct cluster {
     struct henge_transfers *transfers; /* NULL if this process does not serve in gossip mode */
     uint64_t transfers_ns;             /* when to poll the transfers; 0 means now */
     TAILQ_HEAD(operation_list, operation) operations; /* unfinished, oldest first (quorum.c) */
-    size_t waiting_count;                             /* those that await a retry */
-    size_t members_wanted;                            /* configured cluster size */
-    size_t copies, quorum; /* replicas per key; replies needed for a quorum */
+    struct operation_list by_key[OPERATION_BUCKETS];  /* the same, by the hash of their keys */
+    struct operation_list due; /* those whose predecessors on their key have finished */
+    size_t waiting_count;      /* those that await a retry */
+    size_t members_wanted;     /* configured cluster size */
+    size_t copies, quorum;     /* replicas per key; replies needed for a quorum */
     /* Managed topology: */
     struct henge_replica *replica; /* NULL without topology.store */
     struct henge_shard *shard;
@@ -373,8 +377,10 @@ void handoff_answer(struct cluster *cluster, uint32_t slot, const struct request
                     size_t size, struct buffer *reply);
 
 /* --- quorum.c: quorum reads and writes in gossip mode --- */
+void quorum_open(struct cluster *cluster);
 void quorum_begin(struct cluster *cluster, struct submission *submission, struct slice key,
                   struct slice value, uint32_t timeout_ms);
+bool quorum_turn(struct cluster *cluster);  /* starts operations that are due; false if none is */
 void quorum_retry(struct cluster *cluster); /* retries operations that missed their quorum */
 /* Passes unfinished operations, in order, to the managed topology, for as long as it admits them.
  * Returns whether it has passed on any. */

@@ -5,25 +5,37 @@
  * operation needs a joint quorum: one of the current owners and one of the next.
  *
  * The quorum does not shrink with the ring. Otherwise, a partitioned process that sees no other
- * members would acknowledge writes that the others do not have. */
+ * members would acknowledge writes that the others do not have.
+ *
+ * An operation can take several rounds: DEL reads before it writes, a write may need a later
+ * timestamp, and any round may be retried. To keep the operations on a key in order, a process
+ * therefore runs only one at a time. So that a busy key is not limited to one operation per round
+ * trip, the one that runs is the last of a *batch*, and its result also answers the others. */
 #include "examples/kv/kv.h"
 
 #include <stdlib.h>
 
 enum { CURRENT = 0, NEXT, RINGS_COUNT };
 
+/* As the timestamp of a READ, this asks for an empty value in place of a large one. Members that
+ * do not know it send the whole value. */
+enum { VERSION_ONLY = 1 };
+
 /* An operation in flight. It is sent to the owners in rounds until one round reaches a quorum. The
  * struct is freed only after all of its requests have completed. */
 struct operation {
     struct submission conversion; /* must be first: for the managed topology */
     TAILQ_ENTRY(operation) link;  /* in cluster->operations, until it is converted */
+    TAILQ_ENTRY(operation) bucket_link, due_link; /* in cluster->by_key and cluster->due */
+    struct operation *first;                      /* of the batch that this operation runs for */
     struct cluster *cluster;
     enum operation_kind kind;
     struct submission *submission; /* NULL once it is done */
     uint64_t hash, deadline_ns;
-    struct buffer message; /* the READ or WRITE request and its record */
-    struct buffer found;   /* READ: the newest record so far, encoded as a WRITE */
-    size_t open_count;     /* requests in flight, across all rounds */
+    uint64_t batch_deadline_ns; /* the latest deadline in a batch that starts with it */
+    struct buffer message;      /* the READ or WRITE request and its record */
+    struct buffer found;        /* READ: the newest record so far, encoded as a WRITE */
+    size_t open_count;          /* requests in flight, across all rounds */
     /* State of the current round: */
     unsigned round;
     bool is_asking;  /* requests are still being sent */
@@ -57,7 +69,26 @@ static bool lacks_memory(size_t size, size_t copies) {
     return size > REPLIES_MIN && copies * size > buffers_unused();
 }
 
+static struct operation_list *bucket_of(const struct operation *operation) {
+    return &operation->cluster->by_key[operation->hash % OPERATION_BUCKETS];
+}
+
+/* Returns the first operation in a bucket, starting at `from`, with the same key as `operation`. */
+static struct operation *find_same_key(struct operation *from, const struct operation *operation) {
+    const struct slice key = record_key(record_in(&operation->message));
+    while (from != NULL &&
+           (from->hash != operation->hash || !record_has_key(record_in(&from->message), key))) {
+        from = TAILQ_NEXT(from, bucket_link);
+    }
+    return from;
+}
+
+static struct operation *next_of_key(const struct operation *operation) {
+    return find_same_key(TAILQ_NEXT(operation, bucket_link), operation);
+}
+
 static void finish(struct operation *operation, const struct result *result) {
+    TAILQ_REMOVE(bucket_of(operation), operation, bucket_link);
     operation->submission->done(operation->submission, result);
     operation->submission = NULL;
     buffer_free(&operation->message);
@@ -67,14 +98,63 @@ static void finish(struct operation *operation, const struct result *result) {
     }
 }
 
-static void succeed(struct operation *operation, bool existed, const struct record *record) {
-    finish(operation, &(struct result){.existed = existed, .value = record_value(record)});
-}
-
 static void release(struct operation *operation) {
     if (operation->submission == NULL && operation->open_count == 0 && !operation->is_asking) {
         free(operation);
     }
+}
+
+/* Finishes the last operation of a batch, and schedules the next batch on its key. */
+static void finish_last(struct operation *last, const struct result *result) {
+    struct operation *next = find_same_key(TAILQ_FIRST(bucket_of(last)), last);
+    next = next == last ? next_of_key(last) : next;
+    if (next != NULL) {
+        TAILQ_INSERT_TAIL(&last->cluster->due, next, due_link);
+    }
+    finish(last, result);
+}
+
+/* Answers a batch as if its operations had run one after another. `record` is what was read. */
+static void succeed(struct operation *last, bool existed, const struct record *record) {
+    struct result result = {.existed = existed, .value = record_value(record)};
+    struct operation *writer = NULL; /* the latest SET, whose message holds result.value */
+    for (struct operation *member = last->first, *next; member != last; member = next) {
+        struct operation *done = member;
+        next = next_of_key(member);
+        if (member->kind == SET) {
+            result = (struct result){SUCCEEDED, true, record_value(record_in(&member->message))};
+            done = writer;
+            writer = member;
+        }
+        if (done != NULL) {
+            const bool deletes = done->kind == DELETE;
+            const struct result without_value = {.existed = result.existed};
+            finish(done, done->kind == GET ? &result : &without_value);
+            release(done);
+            if (deletes) {
+                result = (struct result){0};
+            }
+        }
+    }
+    if (writer != NULL) {
+        finish(writer, &(struct result){0});
+        release(writer);
+        result.value = (struct slice){0};
+    }
+    finish_last(last, &result);
+}
+
+/* Operations to which the failure does not apply, such as the reads in a batch that found a store
+ * full, run again in the next batch. */
+static void fail(struct operation *last, const struct result *result) {
+    for (struct operation *member = last->first, *next; member != last; member = next) {
+        next = next_of_key(member);
+        if (is_read(last->kind) ? member->kind == last->kind : !is_read(member->kind)) {
+            finish(member, result);
+            release(member);
+        }
+    }
+    finish_last(last, result);
 }
 
 static void read_succeeded(struct operation *operation) {
@@ -87,6 +167,10 @@ static void read_succeeded(struct operation *operation) {
         found->writer = cluster->writer;
     } else if (operation->kind == DELETE || found == NULL || operation->agreed == operation->read) {
         succeed(operation, has_value, found);
+        return;
+    } else if (found->value_size == 0 && record_in(&operation->message)->time == VERSION_ONLY) {
+        record_in(&operation->message)->time = 0; /* read repair needs the real value */
+        round_begin(operation);
         return;
     } /* otherwise read repair, so that no later read sees an older version */
     buffer_free(&operation->message);
@@ -110,16 +194,16 @@ static void write_succeeded(struct operation *operation) {
 static void round_failed(struct operation *operation) {
     const bool is_in_doubt = operation->is_in_doubt && !is_read(operation->kind);
     if (operation->is_full) {
-        finish(operation,
-               &(struct result){.outcome = is_read(operation->kind) ? FULL : FULL_IN_DOUBT});
+        fail(operation,
+             &(struct result){.outcome = is_read(operation->kind) ? FULL : FULL_IN_DOUBT});
     } else if (operation->kind == GET && operation->unread_size > 0) {
-        finish(operation,
-               &(struct result){.outcome = NO_MEMORY, .value.size = operation->unread_size});
+        fail(operation,
+             &(struct result){.outcome = NO_MEMORY, .value.size = operation->unread_size});
     } else if (now_ns() < operation->deadline_ns) {
         operation->is_waiting = true;
         operation->cluster->waiting_count++;
     } else {
-        finish(operation, &(struct result){.outcome = is_in_doubt ? IN_DOUBT : UNAVAILABLE});
+        fail(operation, &(struct result){.outcome = is_in_doubt ? IN_DOUBT : UNAVAILABLE});
     }
 }
 
@@ -252,6 +336,34 @@ static void round_begin(struct operation *operation) {
     round_check(operation);
 }
 
+/* Returns the last operation of the batch that starts with `first`. After a SET, every result is
+ * known, so the batch extends to the last write. Otherwise it consists of reads, or of DELs. */
+static struct operation *choose_last(struct operation *first) {
+    struct operation *last = first;
+    for (struct operation *next = next_of_key(first);
+         next != NULL && next->deadline_ns <= first->batch_deadline_ns; next = next_of_key(next)) {
+        if (first->kind == SET) {
+            last = is_read(next->kind) ? last : next;
+        } else if (next->kind == SET || is_read(next->kind) != is_read(first->kind)) {
+            break;
+        } else if (next->kind == GET || last->kind != GET) { /* EXISTS does not read the value */
+            last = next;
+        }
+    }
+    return last;
+}
+
+static void batch_begin(struct operation *first) {
+    struct operation *last = choose_last(first);
+    last->first = first;
+    if (first->kind == SET) { /* the record of a DEL is already a tombstone */
+        request_in(&last->message)->kind = WRITE;
+        record_in(&last->message)->time = cluster_next_time(last->cluster);
+    }
+    round_begin(last);
+    release(last);
+}
+
 /* If the local copy of a value does not fit, the other owners need not send theirs. */
 static bool fail_for_memory(struct cluster *cluster, struct submission *submission,
                             struct slice key) {
@@ -267,27 +379,53 @@ static bool fail_for_memory(struct cluster *cluster, struct submission *submissi
     return true;
 }
 
+void quorum_open(struct cluster *cluster) {
+    TAILQ_INIT(&cluster->operations);
+    TAILQ_INIT(&cluster->due);
+    for (size_t i = 0; i < OPERATION_BUCKETS; i++) {
+        TAILQ_INIT(&cluster->by_key[i]);
+    }
+}
+
 void quorum_begin(struct cluster *cluster, struct submission *submission, struct slice key,
                   struct slice value, uint32_t timeout_ms) {
     if (fail_for_memory(cluster, submission, key)) {
         return;
     }
     const enum operation_kind kind = submission->kind;
-    const struct request request = {.kind = kind == SET ? WRITE : READ};
+    const struct request request = {.kind = READ}; /* until batch_begin */
+    const uint64_t timeout_ns = timeout_ms * UINT64_C(1000000), deadline_ns = now_ns() + timeout_ns;
     struct operation *operation = allocate(sizeof(*operation));
     *operation = (struct operation){.cluster = cluster,
                                     .kind = kind,
                                     .submission = submission,
                                     .hash = henge_ring_hash(key.bytes, key.size),
-                                    .deadline_ns = now_ns() + timeout_ms * UINT64_C(1000000)};
+                                    .deadline_ns = deadline_ns,
+                                    .batch_deadline_ns = deadline_ns + timeout_ns / 8};
     TAILQ_INSERT_TAIL(&cluster->operations, operation, link);
     buffer_reserve(&operation->message,
                    sizeof(request) + sizeof(struct record) + key.size + value.size + 7);
     buffer_append(&operation->message, &request, sizeof(request));
-    record_append(&operation->message, kind == SET ? cluster_next_time(cluster) : 0,
-                  cluster->writer, key, value);
-    round_begin(operation);
-    release(operation);
+    record_append(&operation->message, kind == GET ? 0 : VERSION_ONLY, cluster->writer, key, value);
+    TAILQ_INSERT_TAIL(bucket_of(operation), operation, bucket_link);
+    if (find_same_key(TAILQ_FIRST(bucket_of(operation)), operation) == operation) {
+        batch_begin(operation);
+    }
+}
+
+bool quorum_turn(struct cluster *cluster) {
+    const bool has_due = !TAILQ_EMPTY(&cluster->due);
+    while (!TAILQ_EMPTY(&cluster->due)) {
+        struct operation *first = TAILQ_FIRST(&cluster->due);
+        TAILQ_REMOVE(&cluster->due, first, due_link);
+        if (now_ns() < first->deadline_ns) {
+            batch_begin(first);
+        } else {
+            finish_last(first, &(struct result){.outcome = UNAVAILABLE});
+            release(first);
+        }
+    }
+    return has_due;
 }
 
 void quorum_retry(struct cluster *cluster) {
@@ -321,6 +459,7 @@ static void converted(struct submission *conversion, const struct result *result
 bool quorum_convert(struct cluster *cluster) {
     bool has_converted = false;
     cluster->waiting_count = 0;
+    TAILQ_INIT(&cluster->due);
     for (struct operation *operation = TAILQ_FIRST(&cluster->operations), *next; operation != NULL;
          operation = next) {
         const struct record *record = record_in(&operation->message);
@@ -349,6 +488,7 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
     const struct record *record = record_read(request + 1, size - sizeof(*request));
     const struct record *found = NULL;
     struct answer answer = {.status = REJECTED};
+    bool omits_value = false;
     if (record != NULL && cluster->transfers != NULL &&
         request->rings == cluster_find(cluster, 0).rings) {
         const uint64_t hash = record_hash(record);
@@ -356,7 +496,9 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
         if (request->kind == READ) {
             const bool has_key = henge_transfers_has(cluster->transfers, hash - 1, hash);
             answer.status = has_key ? DONE : DONE_INCOMPLETE;
-            if (lacks_memory(record_value(found).size, 2)) { /* in the reply, and in a queue */
+            omits_value = record->time == VERSION_ONLY && record_value(found).size > REPLIES_MIN;
+            /* One copy is in the reply, and one in a queue. */
+            if (!omits_value && lacks_memory(record_value(found).size, 2)) {
                 answer = (struct answer){.status = STORE_FULL, .next = record_value(found).size};
                 found = NULL;
             }
@@ -371,7 +513,9 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
         }
     }
     buffer_append(reply, &answer, sizeof(answer));
-    if (found != NULL) {
+    if (found != NULL && omits_value) {
+        record_append(reply, found->time, found->writer, record_key(found), (struct slice){"", 0});
+    } else if (found != NULL) {
         buffer_append(reply, found, record_size(found));
     }
 }

@@ -74,6 +74,7 @@ if(HENGE_SANITIZE STREQUAL "")
     henge_integration_test(kv_memory_exhausted SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> exhausted)
 endif()
+henge_integration_test(kv_ordering SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 foreach(scenario protocol ring clients)
     henge_integration_test(kv_routing_${scenario} SCRIPT routing.py
