@@ -2,10 +2,12 @@
 #include "examples/frontend/routing.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -32,6 +34,8 @@ struct client {
     uint64_t unread_ms;         /* when the socket became readable; 0 once it has been drained */
     uint64_t input_ms;          /* unread_ms at the last read, which bounds the age of `in` */
     uint64_t stalled_ms;        /* since when the peer has owed a read or a write, or 0 */
+    uint64_t served_ms;         /* when its last turn began */
+    int unacknowledged;         /* bytes in the socket's send queue at stalled_ms */
     bool is_ready;
     bool needs_input; /* `in` holds no complete command */
     bool has_input;   /* the socket may be readable */
@@ -66,10 +70,11 @@ static void reply_completed(struct replies *replies) {
     touch((struct client *)replies);
 }
 
-/* The commands that have been read are still executed, because the client may not want replies. */
+/* The commands that have arrived are still executed, because the client may not want replies. A
+ * socket that has been reset still returns the input that it had received. */
 static void lose_connection(struct client *client) {
-    client->session.is_gone = client->is_at_end = true;
-    client->has_input = false;
+    client->session.is_gone = client->has_hung_up = true;
+    client->has_input = !client->is_at_end;
 }
 
 /* --- Input --- */
@@ -129,6 +134,8 @@ static bool reserve_input(struct client *client) {
         }
         if (clients->now_ms < client->input_deadline_ms) {
             session->wait = (struct wait){FOR_MEMORY, client->input_deadline_ms};
+            /* Return what remains of an earlier command's buffer, which others may wait for. */
+            (void)buffer_resize(in, size > INPUT_MIN ? size : INPUT_MIN);
             return false;
         }
     } else if (buffer_resize(in, is_affordable ? wanted : INPUT_MIN)) {
@@ -149,11 +156,11 @@ static size_t read_input(struct client *client, size_t limit) {
      * that case keep reading until end of file. A late client may have more in its own buffers. */
     client->has_input =
         got == (ssize_t)room || (got > 0 && (client->has_hung_up || client->session.is_late));
-    client->is_at_end = got == 0;
+    client->is_at_end = got == 0 || (got < 0 && errno != EAGAIN);
     client->needs_input = false;
     client->input_ms = client->unread_ms;
     client->unread_ms = client->has_input ? client->unread_ms : 0;
-    if (got < 0 && errno != EAGAIN) {
+    if (got < 0 && client->is_at_end) {
         lose_connection(client);
     }
     return got > 0 ? (size_t)got : 0;
@@ -234,19 +241,45 @@ static void trim_buffers(struct client *client) {
     }
 }
 
+/* A command that takes several turns to read is not queued meanwhile, so that time is left out of
+ * the age of the input. */
+static void update_input_age(struct client *client) {
+    const uint64_t now_ms = client->session.clients->now_ms;
+    const bool is_uploading = client->needs_input && client->input_deadline_ms == 0 &&
+                              buffer_size(&client->in) + client->missing > TURN_BYTES;
+    if (client->unread_ms == 0) {
+        client->unread_ms = client->has_input ? now_ms : 0;
+    } else if (is_uploading) {
+        client->unread_ms += now_ms - client->served_ms;
+    }
+    client->served_ms = now_ms;
+}
+
+/* Returns 0 unless output is waiting for space in the socket's send queue. */
+static int unacknowledged_bytes(const struct client *client) {
+    int bytes = 0;
+    const bool has_output = buffer_size(&client->session.replies.out) > 0;
+    return has_output && ioctl(client->fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+}
+
+static void note_progress(struct client *client) {
+    client->stalled_ms = client->session.clients->now_ms;
+    client->unacknowledged = unacknowledged_bytes(client);
+}
+
 /* Returns true if the client has more work. */
 static bool serve(struct client *client) {
     struct session *session = &client->session;
     const struct replies *replies = &session->replies;
     size_t received = 0, sent = 0;
-    if (client->has_input && client->unread_ms == 0) {
-        client->unread_ms = session->clients->now_ms;
-    }
+    update_input_age(client);
     const bool can_read = serve_input(client, &received);
     const bool was_blocked = session->dropped > 0 || !operations_have_capacity(session);
     const bool can_send = send_output(client, &sent);
     const bool is_pending = replies->count > 0, has_output = buffer_size(&replies->out) > 0;
-    const bool is_partial = client->needs_input && buffer_size(&client->in) > 0 && !was_blocked;
+    /* The client owes the rest of a command only if all that it has sent has been read. */
+    const bool is_partial =
+        client->needs_input && buffer_size(&client->in) > 0 && !client->has_input && !was_blocked;
     trim_buffers(client);
     session->is_pipelining = client->has_input || buffer_size(&client->in) > 0
                                  ? session->is_pipelining || is_pending
@@ -254,7 +287,7 @@ static bool serve(struct client *client) {
     if (!has_output && !is_partial) {
         client->stalled_ms = 0;
     } else if (client->stalled_ms == 0 || received + sent > 0) {
-        client->stalled_ms = session->clients->now_ms;
+        note_progress(client);
     }
     return can_read || can_send || (was_blocked && sent > 0);
 }
@@ -294,6 +327,18 @@ static void client_turn(struct client *client) {
 }
 
 /* --- All clients --- */
+/* A socket becomes writable only once much of its queue has drained, so a slow reader can make
+ * progress for a long time without a successful send. */
+static bool has_stalled(struct client *client) {
+    if (client->is_ready || client->stalled_ms == 0) {
+        return false;
+    }
+    if (unacknowledged_bytes(client) < client->unacknowledged) {
+        note_progress(client);
+    }
+    return client->session.clients->now_ms - client->stalled_ms >= STALLED_MS;
+}
+
 /* Disconnects the client that holds the most memory among those that have stalled. Memory that is
  * held by any other client becomes free without that. */
 static void evict_heaviest(struct clients *clients) {
@@ -301,12 +346,13 @@ static void evict_heaviest(struct clients *clients) {
     size_t most = HEAVY_BYTES;
     for (size_t fd = 0; fd < DESCRIPTORS_MAX; fd++) {
         struct client *client = clients->by_fd[fd];
-        if (client != NULL && !client->is_ready && client->stalled_ms != 0 &&
-            clients->now_ms - client->stalled_ms >= STALLED_MS) {
+        if (client != NULL) {
             const struct replies *replies = &client->session.replies;
             const size_t bytes = client->in.room + replies->out.room + replies->held;
-            heaviest = bytes > most ? client : heaviest;
-            most = bytes > most ? bytes : most;
+            if (bytes > most && has_stalled(client)) {
+                heaviest = client;
+                most = bytes;
+            }
         }
     }
     if (heaviest != NULL) {

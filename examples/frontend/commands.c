@@ -77,7 +77,7 @@ static void run_decrement(struct session *session, const struct command *command
 /* --- Commands that describe this process --- */
 static void run_echo(struct session *session, const struct command *command) {
     const struct slice text = command->arguments[1];
-    struct reply *echo = replies_add(&session->replies, VALUE, 1, text);
+    struct reply *echo = replies_add(&session->replies, VALUE, 1, (struct slice){"", 0});
     const bool has_memory = reply_reserve(echo, text.size);
     reply_part(echo, &(struct result){has_memory ? SUCCEEDED : NO_MEMORY, true, text});
 }

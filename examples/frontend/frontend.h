@@ -37,8 +37,8 @@ void buffer_take(struct buffer *buffer, size_t size);
 void buffer_free(struct buffer *buffer);
 void *allocate(size_t size); /* zeroed; release with free() */
 
-/* A thread's buffers take at most 512 MiB. Each of CLIENTS_MAX clients can always have INPUT_MIN
- * bytes of input and twice REPLIES_MIN of replies, and they share the rest. */
+/* A thread's buffers have a budget of 512 MiB. Each of CLIENTS_MAX clients can always have
+ * INPUT_MIN bytes of input and twice REPLIES_MIN of replies, and they share the rest. */
 enum { INPUT_MIN = 16 * 1024, REPLIES_MIN = 8 * 1024, SHARED_BYTES = 384 * 1024 * 1024 };
 
 size_t buffers_total(void);          /* bytes allocated by this thread's buffers */
@@ -163,6 +163,7 @@ enum { OUTPUT_MAX = 1024 * 1024 }; /* no command runs while this much is unsent 
 struct part {
     struct submission submission; /* must be first */
     struct reply *reply;
+    uint64_t key_hash;
 };
 
 struct reply {
@@ -176,7 +177,7 @@ struct reply {
     size_t keys;
     size_t open, sum; /* parts that have not completed; keys found */
     struct slice key; /* a copy; without bytes if the key is long or there are several */
-    /* A GET whose result does not fit is executed again: see operations.c. */
+    /* A read is executed again if a result does not fit: see operations.c. */
     enum { WANTED = 0, STALE /* in flight, but its result will be dropped */, DROPPED } state;
     size_t value_size;    /* of the dropped result */
     uint64_t deadline_ms; /* of its wait for memory */
@@ -217,7 +218,7 @@ static inline size_t replies_bytes(const struct replies *replies) {
 }
 
 /* --- session.c: commands that set up a connection --- */
-enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128 };
+enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128, GET_BUCKETS = 128 };
 
 struct clients {
     struct engine engine;
@@ -260,10 +261,10 @@ struct session {
     size_t id;
     struct buffer name;
     struct command_job job;
-    char digits[24];       /* the job's value, for INCR_BY */
-    size_t expected_bytes; /* of a GET's result, judging by the recent ones */
-    size_t gets;           /* in flight */
-    size_t dropped;        /* replies that are STALE or DROPPED */
+    char digits[24];            /* the job's value, for INCR_BY */
+    size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
+    uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
+    size_t dropped;             /* replies that are STALE or DROPPED */
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;

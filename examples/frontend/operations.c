@@ -6,12 +6,12 @@
  * does not fit after all, it is dropped and the GET is executed again once there is memory.
  *
  * Commands on one key must still take effect in order. A repeated GET may see a newer value, so the
- * GETs that follow it are repeated too, and no new command starts before they have. A GET that is
- * followed by another kind of operation on its key is *pinned*: it cannot be repeated, so its
- * result may exceed the budget. */
+ * reads that follow it are repeated too, and no new command starts before they have. A GET is
+ * *pinned* if its key is used by a later command that cannot be repeated, such as a write. Its
+ * result then has to be kept, and may exceed the budget. */
 #include "examples/frontend/frontend.h"
 
-#include <string.h>
+#include <henge/henge.h>
 
 enum {
     WINDOW_BYTES = 2 * RESP_VALUE_MAX, /* no command starts while a client is charged this much */
@@ -19,6 +19,7 @@ enum {
     PENDING_MAX = 256, /* commands */
     /* With delay_ms_max, the engine's admission limits the queue, so it has to see the load. */
     SHEDDING_PENDING_MAX = 4096,
+    PINNED_MAX = 8, /* the GETs of unknown size that a command may pin on one key */
     SMALL_RESULT_BYTES = WINDOW_BYTES / PENDING_MAX,
     FIRST_RESULT_BYTES = WINDOW_BYTES / 16 /* expected from a new client */
 };
@@ -45,23 +46,34 @@ bool operations_have_capacity(const struct session *session) {
 }
 
 /* --- Results that do not fit --- */
-static bool is_get(const struct reply *reply) {
-    return reply->keys == 1 && reply->parts[0].submission.done != NULL && reply->kind == VALUE;
+static bool is_repeatable(const struct reply *reply) {
+    return reply->key.bytes != NULL && reply->parts[0].submission.done != NULL &&
+           is_read(reply->parts[0].submission.kind);
 }
 
-/* A slice without bytes stands for unknown keys. */
-static bool may_overlap(struct slice a, struct slice b) {
-    return a.bytes == NULL || b.bytes == NULL ||
-           (a.size == b.size && memcmp(a.bytes, b.bytes, a.size) == 0);
-}
-
-static bool is_pinned(const struct reply *get) {
-    for (const struct reply *later = get->next; later != NULL; later = later->next) {
-        if (later->kind != VALUE && may_overlap(get->key, later->key)) {
+static bool may_use_key(const struct reply *reply, uint64_t key_hash) {
+    for (size_t i = 0; i < reply->keys; i++) {
+        if (reply->parts[i].key_hash == key_hash) {
             return true;
         }
     }
-    return get->key.bytes == NULL;
+    return false;
+}
+
+static bool is_pinned(const struct reply *read) {
+    for (const struct reply *later = read; later != NULL; later = later->next) {
+        if (!is_repeatable(later) && may_use_key(later, read->parts[0].key_hash)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* So that a pipeline does not fail on an idle server, a client may exceed the thread's budget as
+ * long as the others use less than half of it. That holds for only one client at a time. */
+static bool can_keep_pinned(const struct replies *replies, size_t size) {
+    return size <= buffers_unused() ||
+           buffers_total() < replies->out.room + replies->held + SHARED_BYTES / 2;
 }
 
 static bool is_affordable(const struct reply *get, size_t size) {
@@ -72,13 +84,14 @@ static bool is_affordable(const struct reply *get, size_t size) {
     return size <= sizeof(*get) || total <= clamp(buffers_share(), REPLIES_MIN, HELD_BYTES_MAX);
 }
 
-/* Dropping the GETs of other keys too leaves a client that waits for memory with little of it. */
+/* Dropping the reads of other keys too leaves a client that waits for memory with little of it. */
 static void drop_from(struct session *session, struct reply *first) {
     for (struct reply *get = first; get != NULL; get = get->next) {
-        if (is_get(get) && get->state == WANTED && !is_pinned(get)) {
+        if (is_repeatable(get) && get->state == WANTED && !is_pinned(get)) {
             get->state = get->open > 0 ? STALE : DROPPED;
             get->value_size = buffer_size(&get->text);
             get->open = 1;
+            get->sum = 0;
             get->outcome = SUCCEEDED;
             session->dropped++;
             buffer_free(&get->text);
@@ -87,15 +100,19 @@ static void drop_from(struct session *session, struct reply *first) {
     }
 }
 
-static void get_completed(struct session *session, struct reply *get, const struct result *result) {
-    const size_t size = result->value.size;
+static void read_completed(struct session *session, struct reply *get,
+                           const struct result *result) {
+    const struct part *part = &get->parts[0];
+    const size_t size = part->submission.kind == GET ? result->value.size : 0;
     const size_t decayed = session->expected_bytes - session->expected_bytes / 4;
     bool fits = result->outcome != NO_MEMORY;
-    session->gets--;
-    session->expected_bytes = size > decayed ? size : decayed;
+    if (part->submission.kind == GET) {
+        session->gets[part->key_hash % GET_BUCKETS]--;
+        session->expected_bytes = size > decayed ? size : decayed;
+    }
     if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
         if (is_pinned(get)) {
-            fits &= replies_bytes(get->queue) + size <= buffers_unused();
+            fits &= can_keep_pinned(get->queue, size);
         } else {
             drop_from(session, get);
         }
@@ -119,8 +136,8 @@ static void part_completed(struct submission *submission, const struct result *r
         session->replies.in_flight -= reply->charge;
         reply->charge = 0;
     }
-    if (session != NULL && submission->kind == GET) {
-        get_completed(session, reply, result);
+    if (session != NULL && is_read(submission->kind) && reply->keys == 1) {
+        read_completed(session, reply, result);
     } else {
         reply_part(reply, result);
     }
@@ -134,21 +151,22 @@ static enum admission execute(struct reply *reply, size_t index, enum operation_
     const struct engine *engine = &reply->clients->engine;
     struct session *session = (struct session *)reply->queue;
     struct part *part = &reply->parts[index];
-    *part = (struct part){{.kind = operation, .done = part_completed}, reply};
+    uint32_t *gets = &session->gets[part->key_hash % GET_BUCKETS];
+    *part = (struct part){{.kind = operation, .done = part_completed}, reply, part->key_hash};
     reply->charge += charge;
     session->replies.in_flight += charge;
-    session->gets += operation == GET;
+    *gets += operation == GET;
     const enum admission admission =
         engine->execute(engine->self, &part->submission, key, value, limits);
     if (admission != STARTED) {
         reply->charge -= charge;
         session->replies.in_flight -= charge;
-        session->gets -= operation == GET;
+        *gets -= operation == GET;
     }
     return admission;
 }
 
-/* Executes a dropped GET again, with memory reserved for its result, or fails it. Returns false if
+/* Executes a dropped read again, with memory reserved for its result, or fails it. Returns false if
  * it has to wait. The deadline runs only once all earlier replies have been sent. */
 static bool repeat(struct session *session, struct reply *get) {
     struct replies *replies = &session->replies;
@@ -168,7 +186,8 @@ static bool repeat(struct session *session, struct reply *get) {
             return true;
         }
         const size_t charge = get->text.room > 0 ? 0 : get->value_size;
-        if (execute(get, 0, GET, get->key, (struct slice){0}, limits, charge) == STARTED) {
+        const enum operation_kind operation = get->parts[0].submission.kind;
+        if (execute(get, 0, operation, get->key, (struct slice){0}, limits, charge) == STARTED) {
             return true;
         }
         get->state = DROPPED;
@@ -182,7 +201,7 @@ static bool repeat(struct session *session, struct reply *get) {
     return false;
 }
 
-/* Returns true once no GET remains to be repeated. They start in order. */
+/* Returns true once no read remains to be repeated. They start in order. */
 static bool repeat_dropped(struct session *session) {
     /* The engine may drop a result again before it returns, so one pass is the limit. */
     for (size_t left = session->dropped; left > 0; left--) {
@@ -197,16 +216,35 @@ static bool repeat_dropped(struct session *session) {
     return session->dropped == 0;
 }
 
-/* While results are large, an operation waits for the GETs that it would pin. */
-static bool would_pin(const struct session *session) {
-    const struct command_job *job = &session->job;
-    if (job->operation == GET || session->gets == 0 ||
-        session->expected_bytes <= SMALL_RESULT_BYTES) {
+/* Whether more than `limit` GETs of a key are in flight whose results may be large. Those that
+ * follow a small write of this client are expected to return its value. */
+static bool has_unknown_results(const struct session *session, uint64_t key_hash, size_t limit) {
+    size_t count = 0;
+    bool is_known = false;
+    if (session->gets[key_hash % GET_BUCKETS] <= limit) {
         return false;
     }
-    const struct slice key = job->count == 1 ? job->keys[0] : (struct slice){0};
-    for (const struct reply *get = session->replies.first; get != NULL; get = get->next) {
-        if (get->open > 0 && is_get(get) && may_overlap(get->key, key)) {
+    for (const struct reply *reply = session->replies.first;
+         reply != NULL && count <= limit && !is_known; reply = reply->next) {
+        if (reply->open > 0 && may_use_key(reply, key_hash)) {
+            const enum operation_kind operation = reply->parts[0].submission.kind;
+            count += operation == GET;
+            is_known = limit > 0 && !is_read(operation) && reply->charge <= SMALL_RESULT_BYTES;
+        }
+    }
+    return count > limit;
+}
+
+/* A command waits for the GETs that it would pin if they are many, or recent results were large. */
+static bool would_pin(const struct session *session) {
+    const struct command_job *job = &session->job;
+    const size_t limit = session->expected_bytes <= SMALL_RESULT_BYTES ? PINNED_MAX : 0;
+    if (is_read(job->operation) && job->count == 1) {
+        return false;
+    }
+    for (size_t i = 0; i < job->count; i++) {
+        const struct slice key = job->keys[i];
+        if (has_unknown_results(session, henge_ring_hash(key.bytes, key.size), limit)) {
             return true;
         }
     }
@@ -218,6 +256,9 @@ static void add_reply(struct session *session) {
     job->reply = replies_add(&session->replies, job->kind, job->count, job->keys[0]);
     job->reply->clients = session->clients;
     job->reply->deletes = job->operation == DELETE;
+    for (size_t i = 0; i < job->count; i++) {
+        job->reply->parts[i].key_hash = henge_ring_hash(job->keys[i].bytes, job->keys[i].size);
+    }
 }
 
 static void fail_job(struct session *session) {
@@ -247,9 +288,12 @@ static enum admission start_part(struct session *session) {
     if (is_first) {
         add_reply(session);
     }
+    /* A GET whose key is too long to be copied cannot be repeated, so it is charged the maximum. */
+    const size_t expected =
+        job->reply->key.bytes != NULL ? session->expected_bytes : RESP_VALUE_MAX;
     const enum admission admission =
         execute(job->reply, job->started, job->operation, key, job->value, limits,
-                key.size + (job->operation == GET ? session->expected_bytes : job->value.size));
+                key.size + (job->operation == GET ? expected : job->value.size));
     if (admission != STARTED && is_first) {
         replies_retract(&session->replies, previous);
     }

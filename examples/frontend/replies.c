@@ -6,7 +6,7 @@
 #include <string.h>
 
 enum {
-    KEY_COPY_MAX = 4096,
+    KEY_COPY_MAX = 64 * 1024,
     COPY_MAX = 64 * 1024 /* a longer reply becomes the output buffer, and is not copied there */
 };
 

@@ -2,6 +2,9 @@
 #include "tests/integration/kv/frontend_rig.h"
 
 #include <criterion/criterion.h>
+#include <linux/sockios.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -91,6 +94,47 @@ Test(frontend, a_result_is_kept_if_a_write_has_followed_its_get) {
     RIG_UNTIL(peer_is_answered(peer));
 }
 
+/* Together, the results exceed the buffers. */
+Test(frontend, a_command_waits_instead_of_pinning_many_results) {
+    struct peer *peer = warm_peer();
+    mock.values[1] = (struct value){MIB, 2};
+    buffers_count(SHARED_BYTES - 16 * MIB);
+    for (int i = 0; i < 32; i++) {
+        peer_get(peer, 1, mock.values[1]);
+    }
+    peer_send(peer, ":1", "exists 1");
+    peer_send(peer, ":0", "del 2 3");
+    peer_send(peer, ":1", "del 2 1");
+    surprise(peer, 32 + 1);
+    RIG_UNTIL(peer_is_answered(peer));
+}
+
+Test(frontend, a_lone_client_keeps_pinned_results_beyond_the_budget) {
+    enum { COUNT = SHARED_BYTES / RESP_VALUE_MAX + 1 };
+    struct peer *peer = warm_peer();
+    for (unsigned key = 1; key <= COUNT; key++) {
+        mock.values[key] = largest;
+        mock.hangs[key] = true;
+        peer_get(peer, key, largest);
+        peer_send(peer, ":1", "del %u", key);
+    }
+    RIG_UNTIL(mock.pending == (size_t)2 * COUNT);
+    memset(mock.hangs, 0, sizeof(mock.hangs));
+    RIG_UNTIL(peer_is_answered(peer));
+}
+
+Test(frontend, small_reads_and_writes_of_one_key_fill_the_window) {
+    struct peer *peer = warm_peer();
+    mock.hangs[0] = true;
+    for (int i = 0; i < 300; i++) {
+        if (i % 20 == 0) {
+            peer_send(peer, "+OK", "set 0 8:1");
+        }
+        peer_get(peer, 0, small);
+    }
+    RIG_UNTIL(mock.pending == 256);
+}
+
 /* With most of the memory taken, even moderate results are dropped. */
 Test(frontend, repeated_reads_keep_the_order_of_random_pipelines) {
     static struct value values[KEYS];
@@ -151,18 +195,34 @@ Test(frontend, pipelines_keep_their_order_while_the_engine_is_full) {
     cr_assert_gt(mock.attempts, mock.executed, "no command had to wait");
 }
 
+/* Sends the start of a SET of `size` bytes. */
+static struct peer *start_upload(const char *reply, int size) {
+    struct peer *peer = peer_open();
+    peer_send(peer, reply, "*3\r\n$3\r\nset\r\n$1\r\n2\r\n$%d", size);
+    step(10);
+    send(peer->fd, "8:1", 3, 0);
+    step(10);
+    return peer;
+}
+
+static void append_zeros(struct buffer *out, size_t size) {
+    memset(buffer_reserve(out, size), 0, size);
+    out->end += size;
+}
+
 Test(frontend, stalled_clients_are_evicted_only_once_another_needs_their_memory) {
     enum { STALLED = 8 };
     struct peer *light = warm_peer(), *heavy = peer_open();
     mock.values[1] = largest;
     buffers_count(SHARED_BYTES - 120 * MIB); /* leaves space for four of them */
-    for (int i = 0; i < STALLED; i++) {
+    start_upload("", RESP_VALUE_MAX);
+    rig_advance_clock(60000);
+    for (int i = 0; i < STALLED - 1; i++) {
         struct peer *peer = peer_open();
         peer->is_paused = true;
         peer_get(peer, 1, largest);
         RIG_UNTIL(mock.executed > 100 + (size_t)i);
         step(10);
-        rig_advance_clock(i == 0 ? 60000 : 0);
     }
     peer_get(heavy, 1, largest);
     peer_get(light, 0, small);
@@ -181,17 +241,63 @@ Test(frontend, large_commands_wait_for_memory) {
     struct peer *peer = NULL;
     buffers_count(SHARED_BYTES - 120 * MIB);
     for (int i = 0; i < UPLOADS; i++) {
-        peer = peer_open();
-        peer_send(peer, "-OOM", "*3\r\n$3\r\nset\r\n$1\r\n1\r\n$%d", RESP_VALUE_MAX);
-        step(10);
-        send(peer->fd, "8:1", 3, 0);
-        step(10);
+        peer = start_upload("-OOM", RESP_VALUE_MAX);
     }
     cr_assert(mock.peak_bytes > SHARED_BYTES - 100 * MIB && mock.peak_bytes < SHARED_BYTES);
     warm_peer();
     cr_assert_eq(peer->received, 0);
     rig_advance_clock(TIMEOUT_MS);
     RIG_UNTIL(peer_is_answered(peer) && peer->is_closed);
+}
+
+/* Its input buffer is still large from the first command when the second has to wait. */
+Test(frontend, a_client_that_waits_for_memory_is_not_evicted) {
+    struct peer *peer = start_upload("+OK", MIB);
+    append_zeros(&peer->out, MIB - 3);
+    resp_write_text(&peer->out, "");
+    peer_send(peer, "+OK", "*3\r\n$3\r\nset\r\n$1\r\n2\r\n$%d\r\n8:1", 4 * MIB);
+    append_zeros(&peer->out, 4 * MIB - 5);
+    resp_write_text(&peer->out, "");
+    buffers_count(SHARED_BYTES - 16 * MIB);
+    RIG_UNTIL(!TAILQ_EMPTY(&clients.waiting));
+    for (int i = 0; i < 5; i++) {
+        rig_advance_clock(1000);
+        step(10);
+    }
+    cr_assert_eq(clients.evicted, 0);
+    buffers_count(16 * MIB - SHARED_BYTES);
+    RIG_UNTIL(peer_is_answered(peer));
+}
+
+static int send_queue_bytes(void) {
+    int total = 0;
+    for (int fd = 0; fd < DESCRIPTORS_MAX; fd++) {
+        int bytes = 0;
+        total += clients.by_fd[fd] != NULL && ioctl(fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+    }
+    return total;
+}
+
+/* It reads too little to make the server's socket writable. */
+Test(frontend, a_slow_reader_is_not_evicted) {
+    static char bytes[4096];
+    struct peer *reader = peer_open();
+    mock.values[1] = largest;
+    reader->is_paused = true;
+    peer_get(reader, 1, largest);
+    RIG_UNTIL(mock.executed == 1);
+    step(100);
+    buffers_count(SHARED_BYTES);
+    start_upload("", RESP_VALUE_MAX);
+    for (int i = 0; i < 3; i++) {
+        const int before = send_queue_bytes();
+        RIG_UNTIL(
+            (recv(reader->fd, bytes, sizeof(bytes), MSG_DONTWAIT), send_queue_bytes() != before));
+        rig_advance_clock(1500);
+        step(10);
+    }
+    cr_assert_eq(clients.evicted, 0);
+    RIG_UNTIL((rig_advance_clock(1000), clients.evicted == 1));
 }
 
 Test(frontend, a_command_waits_with_its_own_client_until_its_deadline) {
@@ -254,6 +360,28 @@ Test(frontend, a_client_that_closes_immediately_has_its_commands_executed) {
     usleep(IMPATIENCE_US);
     RIG_UNTIL(clients.count == 0 && mock.pending == 0);
     cr_assert(mock.cancelled == 0 && mock.values[1].tag == 50);
+}
+
+/* The input takes several reads, and sending fails before the last. */
+Test(frontend, input_that_has_arrived_is_executed_after_a_reset) {
+    enum { COMMANDS = 3500 };
+    struct peer *peer = peer_open();
+    for (unsigned i = 1; i <= COMMANDS; i++) {
+        peer_send(peer, "", "set 1 8:%u", i);
+    }
+    cr_assert_eq(send(peer->fd, buffer_bytes(&peer->out), buffer_size(&peer->out), MSG_MORE),
+                 (ssize_t)buffer_size(&peer->out));
+    peer_close(peer);
+    usleep(IMPATIENCE_US);
+    RIG_UNTIL(clients.count == 0 && mock.pending == 0);
+    cr_assert_eq(mock.executed, COMMANDS);
+}
+
+Test(shedding, the_time_to_read_a_large_command_is_no_delay) {
+    struct peer *peer = start_upload("+OK", 4 * MIB);
+    append_zeros(&peer->out, 4 * MIB - 3);
+    resp_write_text(&peer->out, "");
+    RIG_UNTIL((rig_advance_clock(mock.attempts == 0 ? 40 : 0), peer_is_answered(peer)));
 }
 
 Test(shedding, rejections_keep_their_place_and_take_no_memory) {
