@@ -8,7 +8,7 @@
  * Commands on one key must still take effect in order. A repeated GET may see a newer value, so the
  * reads that follow it are repeated too, and no new command starts before they have. A GET is
  * *pinned* if its key is used by a later command that cannot be repeated, such as a write. Its
- * result then has to be kept, and may exceed the budget. */
+ * result then has to be kept, and may exceed the budget of its client. */
 #include "examples/frontend/frontend.h"
 
 #include <henge/henge.h>
@@ -69,13 +69,6 @@ static bool is_pinned(const struct reply *read) {
     return false;
 }
 
-/* So that a pipeline does not fail on an idle server, a client may exceed the thread's budget as
- * long as the others use less than half of it. That holds for only one client at a time. */
-static bool can_keep_pinned(const struct replies *replies, size_t size) {
-    return size <= buffers_unused() ||
-           buffers_total() < replies->out.room + replies->held + SHARED_BYTES / 2;
-}
-
 static bool is_affordable(const struct reply *get, size_t size) {
     const struct replies *replies = get->queue;
     /* The first reply does not count the later ones, which cannot be sent before it. */
@@ -112,7 +105,7 @@ static void read_completed(struct session *session, struct reply *get,
     }
     if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
         if (is_pinned(get)) {
-            fits &= can_keep_pinned(get->queue, size);
+            fits &= size <= buffers_unused();
         } else {
             drop_from(session, get);
         }

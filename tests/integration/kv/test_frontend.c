@@ -109,17 +109,15 @@ Test(frontend, a_command_waits_instead_of_pinning_many_results) {
     RIG_UNTIL(peer_is_answered(peer));
 }
 
-Test(frontend, a_lone_client_keeps_pinned_results_beyond_the_budget) {
-    enum { COUNT = SHARED_BYTES / RESP_VALUE_MAX + 1 };
+Test(frontend, a_pinned_result_does_not_exceed_the_limit_of_the_process) {
     struct peer *peer = warm_peer();
-    for (unsigned key = 1; key <= COUNT; key++) {
-        mock.values[key] = largest;
-        mock.hangs[key] = true;
-        peer_get(peer, key, largest);
-        peer_send(peer, ":1", "del %u", key);
-    }
-    RIG_UNTIL(mock.pending == (size_t)2 * COUNT);
-    memset(mock.hangs, 0, sizeof(mock.hangs));
+    mock.values[1] = largest;
+    mock.hangs[1] = true;
+    peer_send(peer, OUT_OF_MEMORY, "get 1");
+    peer_send(peer, ":1", "del 1");
+    RIG_UNTIL(mock.pending == 2);
+    buffers_count(SHARED_BYTES - 2 * MIB);
+    mock.hangs[1] = false;
     RIG_UNTIL(peer_is_answered(peer));
 }
 
