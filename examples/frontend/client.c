@@ -153,9 +153,11 @@ static size_t read_input(struct client *client, size_t limit) {
     const ssize_t got = read(client->fd, in->memory + in->end, room);
     in->end += got > 0 ? (size_t)got : 0;
     /* After a short read, epoll reports further input. It does not report a hangup twice, so in
-     * that case keep reading until end of file. A late client may have more in its own buffers. */
-    client->has_input =
-        got == (ssize_t)room || (got > 0 && (client->has_hung_up || client->session.is_late));
+     * that case keep reading until end of file. A client whose input has had to wait may have more
+     * in its own buffers, which is no younger. */
+    const struct clients *clients = client->session.clients;
+    const bool has_waited = clients->limits.delay_ms_max > 0 && client->unread_ms < clients->now_ms;
+    client->has_input = got == (ssize_t)room || (got > 0 && (client->has_hung_up || has_waited));
     client->is_at_end = got == 0 || (got < 0 && errno != EAGAIN);
     client->needs_input = false;
     client->input_ms = client->unread_ms;
