@@ -1,5 +1,6 @@
 /* tests/oracle/data/replica/scenario.c - see scenario.h. */
 #include "tests/oracle/data/replica/scenario.h"
+#include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/managed/gray_check.h"
 #include "tests/oracle/data/managed/joiners.h"
@@ -249,6 +250,27 @@ static void repair_all(void) {
     }
 }
 
+static uint64_t count_skipped_comparisons(void) {
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        count += world.members[i].is_open ? process_stats(&world.members[i]).repair_failures : 0;
+    }
+    return count;
+}
+
+/* A pass skips an owner that is not up, and a slow storage call can still get its member marked
+ * down after the faults have ended. In a stable topology, one pass must be enough. */
+static void repair_with_all_owners(void) {
+    for (uint32_t i = 0; i < REPAIRS_MAX && failures == 0; i++) {
+        managed_settle();
+        const uint64_t epoch = epochs_latest(), skipped = count_skipped_comparisons();
+        repair_all();
+        if (epochs_latest() == epoch || count_skipped_comparisons() == skipped) {
+            return;
+        }
+    }
+}
+
 /* A tombstone may have been collected on some owners only. */
 static void check_identical(uint32_t key) {
     const member_set owners = view_owners(operator_informant(), key).current;
@@ -304,7 +326,7 @@ static void check_quiescence(void) {
         fail(FAILURE_MEMORY, "an idle member keeps its memory");
     }
     world_run_ticks(4); /* for the owners outside the last quorums */
-    repair_all();
+    repair_with_all_owners();
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         check_identical(key);
     }
