@@ -46,6 +46,9 @@ struct lag {
     uint64_t load;         /* since the last tick */
     counter load_per_s;    /* a moving average */
     uint64_t stream_bytes; /* the shard's total at the last tick */
+    uint64_t reads;        /* that the storage engine has completed since the last tick */
+    counter reads_per_min; /* a moving average; per second would be too coarse */
+    counter reads_running;
     uint64_t ticked_ns;
     uint64_t complaint_ns; /* when another shard last said that a forwarded operation was slow */
     counter commit_ns, committed_ns; /* the duration of the last group commit, and its end */

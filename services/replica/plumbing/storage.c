@@ -334,6 +334,7 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
         call->covered = call->scan.last;
     }
     if (call->kind == STORAGE_GET) {
+        shard->lag.reads++;
         adjust_loads(shard, call);
     }
     if (call->owner != NULL) {

@@ -11,7 +11,8 @@
  * other member may look fast just because it is idle.
  *
  *     probe    a BARRIER with REQUEST_PROBES; the token is the sender's shard and enum probe_flag
- *     answer   u64 nanoseconds that the last group commit took, u64 load per second
+ *     answer   u64 nanoseconds that the last group commit took, u64 load per second,
+ *              u64 reads per minute if that commit has queued behind them, and otherwise 0
  *
  * Earlier releases answer it as a plain barrier, which still measures their link and CPU. */
 #include "base/hash.h"
@@ -54,6 +55,7 @@ static bool is_recent(const struct henge_shard *shard, uint64_t at_ns) {
 struct strain {
     uint64_t commit_ns; /* the longest of their latest commits, if it is recent */
     uint64_t load_per_s;
+    uint64_t reads_per_min, reads_running; /* in the storage engine */
 };
 
 static struct strain own_strain(const struct henge_shard *shard) {
@@ -61,11 +63,21 @@ static struct strain own_strain(const struct henge_shard *shard) {
     for (uint32_t i = 0; i < shard->replica->options.shards; i++) {
         const struct lag *lag = &shard->replica->shards[i]->lag;
         strain.load_per_s += counter_get(&lag->load_per_s);
+        strain.reads_per_min += counter_get(&lag->reads_per_min);
+        strain.reads_running += counter_get(&lag->reads_running);
         if (is_recent(shard, counter_get(&lag->committed_ns))) {
             strain.commit_ns = time_later(strain.commit_ns, counter_get(&lag->commit_ns));
         }
     }
     return strain;
+}
+
+/* A commit passes through the disk's queue several times, and Little's law gives the wait of each
+ * pass. A single read is not a queue, and reads that a cache serves are too fast to explain a slow
+ * commit. */
+static bool is_behind_reads(struct strain strain, uint64_t commit_ns) {
+    return strain.reads_running > 1 &&
+           commit_ns <= RATIO * strain.reads_running * 60 * NS_PER_S / (strain.reads_per_min + 1);
 }
 
 /* --- Gauges --- */
@@ -152,13 +164,16 @@ static void probe_answered(struct henge_shard *shard, void *owner, const struct 
     const uint64_t trip_ns = shard->now_ns - probe->sent_ns;
     const uint64_t commit_ns = time_earlier(bytes_get_u64(&reader), UINT64_MAX / 4 / RATIO);
     const uint64_t load_per_s = bytes_get_u64(&reader);
+    const uint64_t reads_per_min = bytes_get_u64(&reader);
+    const struct strain own = own_strain(shard);
     gauge->sample_ns = time_later(gauge->sample_ns, trip_ns + commit_ns + 1);
     gauge->has_slow_disk = commit_ns > time_later(trip_ns, margin_ns(shard) / 2);
-    /* A hot key would saturate its next primary too. It does not explain a slow disk behind a fast
-     * round trip, because the other owners store the same writes. */
-    gauge->is_busy =
-        load_per_s >= time_later(BUSY_LOAD_PER_S, own_strain(shard).load_per_s * 3 / 2) &&
-        commit_ns <= RATIO * trip_ns && !MUTANT(HOT_KEY_MOVES);
+    /* A hot key would saturate its next primary too. Operations explain a slow round trip, but
+     * only reads explain a slow disk, because the other owners store the same writes. */
+    const bool has_more_load = load_per_s >= time_later(BUSY_LOAD_PER_S, own.load_per_s * 3 / 2);
+    const bool has_more_reads = reads_per_min > own.reads_per_min * 3 / 2;
+    gauge->is_busy = (has_more_load && commit_ns <= RATIO * trip_ns && !MUTANT(HOT_KEY_MOVES)) ||
+                     (has_more_reads && commit_ns > trip_ns && !MUTANT(OWN_READS_IGNORED));
 }
 
 static struct call *probe_send(struct henge_shard *shard, struct peer_link *link, uint32_t flags,
@@ -199,7 +214,9 @@ void lag_receive(struct henge_shard *shard, uint32_t sender, const struct reques
     const struct strain strain = own_strain(shard);
     /* This shard's own time counts however old it is, because it is about to be tested again. */
     const uint64_t commit_ns = time_later(strain.commit_ns, counter_get(&shard->lag.commit_ns));
-    const uint64_t body[] = {htole64(commit_ns), htole64(strain.load_per_s)};
+    const uint64_t body[] = {
+        htole64(commit_ns), htole64(strain.load_per_s),
+        htole64(is_behind_reads(strain, commit_ns) ? strain.reads_per_min : 0)};
     respond(shard, (struct respondent){.id = id},
             &(struct answer){.body = (const uint8_t *)body, .body_bytes = sizeof(body)});
     if (evidence_of(shard)->stall_ns == 0) {
@@ -266,20 +283,24 @@ static void judge(struct henge_shard *shard, struct gauge *gauge) {
 
 /* --- Ticks --- */
 
-/* Copying a range is load too. A burst is spread over several seconds, so that one large value
+/* Averages `count` per second. A burst is spread over several seconds, so that one large value
  * counts for as long as it may take to send. */
+static void update_rate(const struct henge_shard *shard, counter *rate, uint64_t count) {
+    const uint64_t elapsed_ms = (shard->now_ns - shard->lag.ticked_ns) / NS_PER_MS;
+    const uint64_t window_ms = time_later(LOAD_TICKS * tick_ns(shard) / NS_PER_MS, elapsed_ms);
+    counter_set(rate, (counter_get(rate) * (window_ms - elapsed_ms) + count * 1000) / window_ms);
+}
+
+/* Copying a range is load too. */
 static void update_load(struct henge_shard *shard) {
     struct lag *lag = &shard->lag;
     const uint64_t stream_bytes = counter_get(STAT(shard, stream_bytes_sent)) +
                                   counter_get(STAT(shard, stream_bytes_received));
-    const uint64_t elapsed_ms = (shard->now_ns - lag->ticked_ns) / NS_PER_MS;
-    const uint64_t window_ms = time_later(LOAD_TICKS * tick_ns(shard) / NS_PER_MS, elapsed_ms);
     lag->load += stream_bytes - lag->stream_bytes;
-    counter_set(&lag->load_per_s,
-                (counter_get(&lag->load_per_s) * (window_ms - elapsed_ms) + lag->load * 1000) /
-                    window_ms);
-    lag->load = 0;
     lag->stream_bytes = stream_bytes;
+    update_rate(shard, &lag->load_per_s, lag->load);
+    update_rate(shard, &lag->reads_per_min, 60 * lag->reads);
+    lag->load = lag->reads = 0;
 }
 
 /* A slow round may be the fault of either end. If this shard has reason to think that it is slow
@@ -362,6 +383,7 @@ void lag_step(struct henge_shard *shard) {
     if (evidence_of(shard)->stall_ns == 0) {
         return;
     }
+    counter_set(&lag->reads_running, shard->storage.gets_running);
     if (shard->now_ns >= lag->ticked_ns + tick_ns(shard)) {
         tick(shard);
         lag->ticked_ns = shard->now_ns;

@@ -197,7 +197,7 @@ if(TARGET mutant_protocol)
         # and is measured until it is fast.
         LAG_OF_ANY_REFERENCE:slow_majority HOT_KEY_MOVES:saturating_keys
         LAG_WITHOUT_HANDOVER:one_slow_link ASIDE_NOT_MEASURED:one_slow_link
-        SLOW_DISK_NOT_RETESTED:one_slow_disk
+        SLOW_DISK_NOT_RETESTED:one_slow_disk OWN_READS_IGNORED:saturating_reads
         # An owner keeps its promise until it expires, even across a restart, and makes none for
         # an epoch that it has left.
         LEASE_NOT_AWAITED:lease_deposed LEASE_ENDS_WHEN_DOWN:lease_deposed

@@ -513,6 +513,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(slow_majority, 4, 1),
     SCENARIO(distant_member, 3, 1),
     SCENARIO(saturating_keys, 3, 1),
+    SCENARIO(saturating_reads, 3, 1),
     SCENARIO(fast_clock, 3, 1),
     SCENARIO(late_barrier, 3, 1),
     SCENARIO(slow_write, 3, 1),

@@ -9,6 +9,7 @@
 enum { MOVE_MS = 30000, STEADY_MS = 20000, RETURN_MS = 20000 };
 /* The oracle's clock is coarse, so a healthy member already takes up to 0.2 s. */
 enum { SLOW_MS = 1200, DISTANT_MS = 200 };
+enum { LARGE_BYTES = 40000 };
 
 static bool is_starved;
 
@@ -180,21 +181,28 @@ static bool is_first_owner(const struct member *member, uint32_t key) {
     return is_first;
 }
 
-/* All links are equally fast, and the replies for a few hot keys saturate that of their primary. */
-void saturating_keys(void) {
-    enum { LINK_BYTES_PER_S = 150000, LARGE_BYTES = 40000, KEYS_WANTED = 5 };
-    uint32_t keys[KEYS_WANTED], count = 0;
+/* Stores large values in a few keys of the first owner, and returns how many those are. */
+static uint32_t store_hot_keys(uint32_t *keys_out, uint32_t wanted) {
+    uint32_t count = 0;
     stage_erase(); /* so that no stored value changes its size */
     shape.large_value_bytes = LARGE_BYTES;
     shape.large_value_period = 1;
     shape.disk_bytes += UINT64_C(8) * MANAGED_KEYS * LARGE_BYTES;
-    for (uint32_t key = 0; key < MANAGED_KEYS && count < KEYS_WANTED; key++) {
+    for (uint32_t key = 0; key < MANAGED_KEYS && count < wanted; key++) {
         if (is_first_owner(stage.first, key)) {
-            keys[count++] = key;
+            keys_out[count++] = key;
             (void)clients_submit(stage.first, 0, key, ACTION_PUT, 0);
             AWAIT(clients_in_flight() == 0);
         }
     }
+    return count;
+}
+
+/* All links are equally fast, and the replies for a few hot keys saturate that of their primary. */
+void saturating_keys(void) {
+    enum { LINK_BYTES_PER_S = 150000, KEYS_WANTED = 5 };
+    uint32_t keys[KEYS_WANTED];
+    const uint32_t count = store_hot_keys(keys, KEYS_WANTED);
     world.link_bytes_per_s = LINK_BYTES_PER_S;
     const uint64_t epoch = last_status_epoch();
     for (uint32_t tick = 0; tick < STEADY_MS / TICK_MS && count > 0; tick++) {
@@ -206,4 +214,30 @@ void saturating_keys(void) {
     }
     expect_no_change_since(epoch);
     world.link_bytes_per_s = 0;
+}
+
+/* All disks are equally fast, and the reads of a few hot keys saturate that of their primary. Its
+ * commits queue behind them. */
+void saturating_reads(void) {
+    enum { DISK_BYTES_PER_S = 250000, DISK_CALLS_PER_S = 1000, TICKS_PER_WRITE = 1000 / TICK_MS };
+    enum { KEYS_WANTED = 8 };
+    uint32_t keys[KEYS_WANTED];
+    const uint32_t count = store_hot_keys(keys, KEYS_WANTED);
+    shape.disk_bytes_per_s = DISK_BYTES_PER_S;
+    shape.disk_calls_per_s = DISK_CALLS_PER_S;
+    storage_is_limited = true;
+    const uint64_t epoch = last_status_epoch();
+    for (uint32_t tick = 0; tick < STEADY_MS / TICK_MS; tick++) {
+        if (tick % TICKS_PER_WRITE == 0) {
+            (void)stage_submit(stage.first, ACTION_PUT, 0);
+        }
+        for (uint32_t i = 0; i < count; i++) {
+            if (keys[i] != STAGE_KEY && clients_have_few(stage.first, keys[i])) {
+                (void)clients_submit(stage.first, 0, keys[i], ACTION_GET, 0);
+            }
+        }
+        world_run(TICK_MS);
+    }
+    expect_no_change_since(epoch);
+    storage_is_limited = false;
 }

@@ -11,5 +11,6 @@ void one_starved_thread(void);
 void slow_majority(void);
 void distant_member(void);
 void saturating_keys(void);
+void saturating_reads(void);
 
 #endif
