@@ -58,6 +58,15 @@ static bool is_slow(const struct flow *flow, uint64_t now_ns, uint64_t limit_ns)
            since(now_ns, flow->measured_ns) < SLOW_LATENCIES * flow->last_latency_ns;
 }
 
+/* Returns the limit for the rule that counts the whole shard. A latency above delay_ms_max does not
+ * call for that rule, because slow syncs cause it without any queue. A caller that has given up
+ * does. The result is at least twice the delay, of which the rule allows half. */
+static uint64_t ceiling_of_delay(const struct flow *flow, uint64_t now_ns, uint64_t delay_ns) {
+    return since(now_ns, flow->cancelled_ns) < SLOW_LATENCIES * flow->cancelled_wait_ns
+               ? time_later(2 * delay_ns, latency_limit_ns(flow->cancelled_wait_ns))
+               : TIME_NEVER;
+}
+
 /* A flow that completes nothing may be waiting for one long sync, behind which any amount of work
  * could pile up. It may also be waiting for a failover, so that counts only toward the timeout.
  *
@@ -74,9 +83,10 @@ static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t o
     const uint64_t burst =
         is_shedding ? 0 : outstanding - time_earlier(outstanding, flow->before_burst);
     const uint64_t total = shard->budgets.of[BUDGET_SUBMITTED].used;
+    const uint64_t ceiling_ns = is_timeout ? limit_ns : ceiling_of_delay(flow, now_ns, limit_ns);
     if (!((is_shedding || is_standing) && exceeds(shard, flow, outstanding - burst, limit_ns)) &&
-        !(is_timeout && is_slow(flow, now_ns, limit_ns) &&
-          exceeds(shard, &shard->all_flows, total - burst, limit_ns / 2))) {
+        !(is_slow(flow, now_ns, ceiling_ns) &&
+          exceeds(shard, &shard->all_flows, total - burst, ceiling_ns / 2))) {
         return false;
     }
     if (now_ns >= flow->shed_until_ns || limit_ns >= flow->shed_limit_ns) {
@@ -185,5 +195,7 @@ void flow_note_cancellation(struct henge_shard *shard, struct charge charge,
         sample(flow, now_ns, waited_ns, false);
         flow->interval.cancelled++;
         flow->interval.waited_ns += waited_ns;
+        flow->cancelled_ns = now_ns;
+        flow->cancelled_wait_ns = waited_ns;
     }
 }

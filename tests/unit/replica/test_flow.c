@@ -150,17 +150,29 @@ Test(flow, overload_without_a_delay_limit_is_rejected_before_it_times_out) {
               counts_text(&counts));
 }
 
-/* The spare operations of the flows to 48 shards exceed what the disks take within the timeout.
- * That is only seven writes per disk, so even a random burst makes some of them time out. */
-Test(flow, overload_from_many_flows_does_not_collapse) {
+static struct counts measure_overload_from_many_flows(struct client client) {
     enum { SHARDS = 16 };
     traffic_form_with_shards(3, (uint32_t[REPLICAS_MEMBERS]){SHARDS, SHARDS, SHARDS});
     for (uint32_t i = 0; i < 3 * SHARDS; i++) {
         replicas.members[i / SHARDS].tables[i % SHARDS].bytes_per_ms = DISK_BYTES_PER_MS / SHARDS;
     }
-    add_writers(5 * CAPACITY_PER_S, (struct client){.timeouts_ms = {400}});
+    add_writers(5 * CAPACITY_PER_S, client);
     traffic_run(5000);
-    const struct counts counts = traffic_measure(5000);
+    return traffic_measure(5000);
+}
+
+/* The spare operations of the flows to 48 shards exceed what the disks take within the timeout.
+ * That is only seven writes per disk, so even a random burst makes some of them time out. */
+Test(flow, overload_from_many_flows_does_not_collapse) {
+    const struct counts counts =
+        measure_overload_from_many_flows((struct client){.timeouts_ms = {400}});
+    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 3, "%s", counts_text(&counts));
+}
+
+/* Here they exceed the callers' patience, while the timeout is far away. */
+Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows) {
+    const struct counts counts =
+        measure_overload_from_many_flows((struct client){.delay_ms_max = 100, .patience_ms = 500});
     cr_expect(counts.done >= 5 * CAPACITY_PER_S / 3, "%s", counts_text(&counts));
 }
 
