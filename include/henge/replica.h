@@ -39,8 +39,8 @@
  *                    reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. A peer
  *                    that is blocked or slow can hold only a part of that.
- *   Overload         An operation that would wait too long is rejected when it is submitted, so
- *                    those that are accepted still complete in time. */
+ *   Overload         An operation that would wait too long behind others is held back or rejected
+ *                    before it costs anything, so those that start still complete in time. */
 #ifndef HENGE_REPLICA_H
 #define HENGE_REPLICA_H
 
@@ -311,7 +311,7 @@ struct henge_operation {
  *                  There is one, unless the allocator has failed. Operations for other primaries
  *                  may still be accepted.
  *   HENGE_BUSY     Overload: it would exceed delay_ms_max, or most of its timeout. Pass that on to
- *                  the client. Without delay_ms_max, the status is HENGE_FULL instead.
+ *                  the client. Without delay_ms_max, the operation is accepted and waits instead.
  *   HENGE_INVALID  The key or the value is too large, or the operation is malformed.
  *   HENGE_STOPPED  The replica is stopping.
  *

@@ -14,6 +14,7 @@
 #define SERVICES_MESSENGER_SAMPLER_STATE_H
 
 #include "base/clock.h"
+#include <stdbool.h>
 
 #define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
 #define IDLE_CHECK_NS NS_PER_S          /* their interval otherwise, and the longest sleep */

@@ -22,12 +22,23 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     const uint64_t delay_ns =
         given->delay_ms_max != 0 ? given->delay_ms_max * NS_PER_MS : TIME_NEVER;
     const uint64_t hash = options->hash(given->key, given->key_bytes);
-    const struct charge charge =
-        flow_charge(shard, hash, operation_traits(given->kind).may_write,
-                    operations_bytes(1, given->key_bytes + given->value_bytes));
+    struct charge charge = flow_charge(shard, hash, operation_traits(given->kind).may_write,
+                                       operations_bytes(1, given->key_bytes + given->value_bytes));
     const enum henge_status status = flow_check(shard, charge, timeout_ns, delay_ns);
-    if (status != HENGE_OK) {
-        return given->delay_ms_max != 0 ? status : HENGE_FULL;
+    /* A caller without a delay limit prefers waiting, and gets only backpressure. */
+    const bool is_held = status == HENGE_BUSY && given->delay_ms_max == 0;
+    if (status != HENGE_OK && !is_held) {
+        return status;
+    }
+    const struct budget *submitted = &shard->budgets.of[BUDGET_SUBMITTED];
+    const uint64_t held_bytes = shard->budgets.of[BUDGET_HELD].used;
+    if ((is_held || held_bytes > 0) && submitted->used + held_bytes + charge.bytes >
+                                           (is_held ? submitted->shared : submitted->max)) {
+        return HENGE_FULL;
+    }
+    if (is_held) {
+        charge.budget = BUDGET_HELD;
+        shard->queues.held_ns = shard->submitted_ns;
     }
     const uint64_t end_ns = shard->submitted_ns + timeout_ns;
     struct operation *operation =

@@ -18,7 +18,7 @@ static unsigned class_of(size_t bytes) {
                : (unsigned)(64 - __builtin_clzll((bytes - 1) / BLOCK_BYTES_MIN));
 }
 
-static size_t rounded(size_t bytes) {
+size_t blocks_rounded(size_t bytes) {
     const unsigned size_class = class_of(bytes);
     return size_class < BLOCK_CLASSES ? (size_t)BLOCK_BYTES_MIN << size_class : bytes;
 }
@@ -45,7 +45,7 @@ static bool has_space(const struct blocks *blocks, size_t bytes) {
 
 void *blocks_alloc(struct blocks *blocks, size_t bytes) {
     const unsigned size_class = class_of(bytes);
-    bytes = rounded(bytes);
+    bytes = blocks_rounded(bytes);
     if (size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
         blocks->recycled[size_class] != NULL) {
         void *block = blocks->recycled[size_class];
@@ -66,7 +66,7 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes) {
 
 void blocks_release(struct blocks *blocks, void *block, size_t bytes) {
     const unsigned size_class = class_of(bytes);
-    bytes = rounded(bytes);
+    bytes = blocks_rounded(bytes);
     if (block != NULL && size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
         blocks->recycled_bytes + bytes <= RECYCLED_BYTES_MAX(blocks)) {
         *(void **)block = blocks->recycled[size_class];
@@ -94,7 +94,7 @@ uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, s
     const size_t size = buffer->size + more;
     if (size > buffer->capacity || buffer->bytes == NULL) {
         const size_t grown = buffer->capacity + buffer->capacity / 2;
-        const size_t capacity = rounded(size > grown ? size : grown);
+        const size_t capacity = blocks_rounded(size > grown ? size : grown);
         uint8_t *bytes = blocks_alloc(blocks, capacity);
         if (bytes == NULL) {
             return NULL;

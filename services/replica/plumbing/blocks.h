@@ -53,6 +53,8 @@ static inline uint64_t blocks_held(const struct blocks *blocks) {
                                 memory_order_relaxed);
 }
 
+/* Returns the memory that a block of this size occupies. */
+size_t blocks_rounded(size_t bytes);
 /* Returns uninitialized memory, or NULL at the limit. */
 void *blocks_alloc(struct blocks *blocks, size_t bytes);
 /* `bytes` is the size that was requested. NULL is ignored. */

@@ -21,9 +21,10 @@ enum budget_kind {
     BUDGETS_AWAITED,
     /* These reject what they do not admit. */
     BUDGET_SUBMITTED = BUDGETS_AWAITED, /* the application's operations, by flow */
-    BUDGET_FORWARDED,                   /* other shards' operations, by sender */
-    BUDGET_ANSWERS,                     /* that their connection has yet to accept, by sender */
-    BUDGET_CALLS,                       /* requests in flight, by link */
+    BUDGET_HELD,      /* those that their flow has not admitted yet; they count toward the above */
+    BUDGET_FORWARDED, /* other shards' operations, by sender */
+    BUDGET_ANSWERS,   /* that their connection has yet to accept, by sender */
+    BUDGET_CALLS,     /* requests in flight, by link */
     BUDGETS
 };
 

@@ -149,7 +149,8 @@ enum { WHEEL_TICKS = 16 };
 struct queues {
     /* Each queue is in one of these: a timing wheel for its next review, or due for one now. */
     struct list_link wheel[WHEEL_TICKS], due;
-    uint64_t tick; /* the last whose reviews have been made due */
+    uint64_t tick;    /* the last whose reviews have been made due */
+    uint64_t held_ns; /* when a new operation was last held */
     uint32_t count;
     bool has_blocked; /* may be true although none is */
     struct list_link scheduled;

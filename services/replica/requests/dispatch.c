@@ -85,7 +85,7 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
     const bool is_own = queue->primary == shard->self && shard_has(shard, queue->hash);
     if (!queue->is_in_doubt) {
         fail_unwanted(shard, queue, is_own);
-        if (!queue_prune(shard, queue)) {
+        if (!queue_prune(shard, queue) || !queue_unhold(shard, queue)) {
             return;
         }
     }

@@ -147,8 +147,10 @@ static void report(struct henge_shard *shard, struct operation *operation,
     }
     operation->is_completed = true;
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
-    if (!operation->is_forwarded) {
+    if (operation->charge.budget == BUDGET_SUBMITTED) {
         flow_note_end(shard, operation->charge, operation->submitted_ns, result);
+    }
+    if (!operation->is_forwarded) {
         counter_add(result->outcome == HENGE_DONE       ? STAT(shard, operations_done)
                     : result->outcome == HENGE_IN_DOUBT ? STAT(shard, operations_in_doubt)
                                                         : STAT(shard, operations_not_executed),

@@ -218,7 +218,8 @@ static inline bool batch_may_write(const struct queue *queue) {
 
 /* Returns the memory that operations on one key occupy, given the size of their bytes. */
 static inline size_t operations_bytes(uint32_t count, size_t bytes) {
-    return sizeof(struct queue) + count * sizeof(struct operation) + bytes;
+    return blocks_rounded(sizeof(struct queue)) +
+           (count > 0 ? count * blocks_rounded(sizeof(struct operation) + bytes / count) : 0);
 }
 
 static inline bool operation_has_expired(const struct operation *operation, uint64_t now_ns) {
@@ -267,6 +268,8 @@ void queue_retry(struct henge_shard *shard, struct queue *queue);
 bool queue_admit(struct henge_shard *shard, struct queue *queue, struct charge charge);
 /* Like queue_admit, and raises the attempt's charge to this one. */
 bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge charge);
+/* Returns true if the key's flow admits the operations that are held. Otherwise they wait. */
+bool queue_unhold(struct henge_shard *shard, struct queue *queue);
 static inline bool queues_may_unblock(const struct henge_shard *shard) {
     return shard->queues.has_blocked && shard->budgets.has_released;
 }

@@ -3,7 +3,10 @@
  * A key that lacks memory waits in line until its budget is released. Any other obstacle, such as a
  * missing primary or quorum, usually ends with a new epoch, which wakes all keys. For the rest, a
  * key is tried again at each review, and those become rarer the longer it waits. */
+#include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
+
+#define OVERLOAD_NS (100 * NS_PER_MS) /* lasts this long after a new operation was held */
 
 /* The next attempt starts over, and other keys may be waiting for this memory. */
 static void give_up(struct henge_shard *shard, struct queue *queue) {
@@ -48,6 +51,43 @@ bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge
         return false;
     }
     queue->charge = budget_take(&shard->budgets, charge);
+    return true;
+}
+
+static struct charge flow_of(struct henge_shard *shard, const struct operation *operation) {
+    return flow_charge(shard, operation->queue->hash, !operation_is_read(operation),
+                       operation->charge.bytes);
+}
+
+/* While the overload lasts, only fresh operations compete, because those can still succeed. */
+static bool is_admitted(struct henge_shard *shard, const struct operation *operation) {
+    const uint64_t timeout_ns = operation->deadline_ns - operation->submitted_ns;
+    if (shard->now_ns > operation->submitted_ns + timeout_ns / 8 &&
+        shard->now_ns < shard->queues.held_ns + OVERLOAD_NS) {
+        return false;
+    }
+    shard->submitted_ns = time_later(shard->submitted_ns, shard->now_ns);
+    return flow_check(shard, flow_of(shard, operation), timeout_ns, TIME_NEVER) == HENGE_OK;
+}
+
+/* The key's other operations share the first one's batch, so they are admitted with it. */
+bool queue_unhold(struct henge_shard *shard, struct queue *queue) {
+    if (shard->budgets.of[BUDGET_HELD].used == 0) {
+        return true;
+    }
+    if (queue->first->charge.budget == BUDGET_HELD && !is_admitted(shard, queue->first)) {
+        queue_retry(shard, queue);
+        return false;
+    }
+    for (struct operation *operation = queue->first; operation != NULL;
+         operation = operation->next) {
+        if (operation->charge.budget == BUDGET_HELD) {
+            const struct charge charge = flow_of(shard, operation);
+            budget_release(&shard->budgets, &operation->charge);
+            operation->charge = budget_take(&shard->budgets, charge);
+            operation->submitted_ns = shard->now_ns;
+        }
+    }
     return true;
 }
 

@@ -144,9 +144,9 @@ Test(flow, a_delay_limit_keeps_latency_and_throughput_at_five_times_the_capacity
               counts_text(&counts));
 }
 
-Test(flow, overload_without_a_delay_limit_is_rejected_before_it_times_out) {
+Test(flow, overload_without_a_delay_limit_is_held_back_before_it_starts) {
     const struct counts counts = measure_overload((struct client){.timeouts_ms = {2000}});
-    cr_expect(counts.not_executed + counts.in_doubt <= counts.done / 20, "%s",
+    cr_expect(counts.in_doubt <= counts.done / 20 && counts.full + counts.busy == 0, "%s",
               counts_text(&counts));
 }
 

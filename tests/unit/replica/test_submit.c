@@ -236,3 +236,20 @@ Test(submit, a_forwarded_write_may_use_its_whole_timeout) {
     traffic_await(client);
     cr_expect_eq(client->counts.done, 1, "%s", counts_text(&client->counts));
 }
+
+/* Released callers may treat HENGE_FULL under a light load as an error. */
+Test(submit, a_long_outage_causes_no_backpressure_under_a_light_load) {
+    replicas.config.topology_stall_ms = 0;
+    traffic_form(3);
+    struct client *client = traffic_add((struct client){
+        .kind = HENGE_OP_PUT, .value_bytes = 8, .per_s = 200, .timeouts_ms = {2000}});
+    traffic_run(500);
+    replicas.members[1].tables[0].holds_syncs = replicas.members[2].tables[0].holds_syncs = true;
+    struct counts counts = traffic_measure(8000);
+    cr_expect_eq(counts.full + counts.busy, 0, "%s", counts_text(&counts));
+    replicas.members[1].tables[0].holds_syncs = replicas.members[2].tables[0].holds_syncs = false;
+    traffic_run(1000);
+    counts = traffic_measure(1000);
+    cr_expect(counts.done >= client->per_s * 95 / 100 && counts_failed(&counts) == 0, "%s",
+              counts_text(&counts));
+}
