@@ -189,8 +189,8 @@ static bool is_backpressure(const struct client_operation *operation, struct cli
     if (status == HENGE_FULL || status == HENGE_BUSY) {
         tally("flow control", status == HENGE_FULL ? "full" : "busy");
     }
-    /* Even a light load builds a queue during a long outage. */
-    return (status == HENGE_FULL && !operation->must_succeed) ||
+    /* Nothing but a high load can fill a shard's memory. */
+    return (status == HENGE_FULL && shape.load_percent > 0) ||
            (status == HENGE_BUSY && limits.delay_ms_max != 0);
 }
 
