@@ -3,6 +3,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
