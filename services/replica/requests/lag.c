@@ -246,9 +246,8 @@ static uint64_t reference_delay_ns(const struct henge_shard *shard, const struct
 }
 
 /* A member begins to lag only if it is far behind all others, including this one, which shows that
- * they have capacity to spare. Once it has been set aside, it keeps lagging while it is a margin
- * behind any of them. That would always hold for the busiest member of an overloaded cluster, so it
- * does not apply to one that is still a primary. */
+ * they have capacity to spare. Once it has been set aside, it keeps lagging while it is that far
+ * behind any of them, so that a second slow member does not bring it back. */
 static bool is_late(struct henge_shard *shard, const struct gauge *gauge) {
     uint64_t fastest_ns = TIME_NEVER, slowest_ns = own_strain(shard).commit_ns;
     GAUGES_FOR_EACH(other, shard) {
@@ -260,11 +259,10 @@ static bool is_late(struct henge_shard *shard, const struct gauge *gauge) {
     if (gauge->delay_ns < margin_ns(shard) || fastest_ns == TIME_NEVER) {
         return false;
     }
-    const uint64_t limit_ns = gauge->delay_ns - margin_ns(shard);
+    const uint64_t limit_ns =
+        time_earlier(gauge->delay_ns - margin_ns(shard), gauge->delay_ns / RATIO);
     const bool is_aside = gauge->is_lagging && !roster_is_up(shard->view, gauge->link->slot);
-    return is_aside || MUTANT(LAG_OF_ANY_REFERENCE)
-               ? fastest_ns <= limit_ns
-               : slowest_ns <= time_earlier(limit_ns, gauge->delay_ns / RATIO);
+    return (is_aside || MUTANT(LAG_OF_ANY_REFERENCE) ? fastest_ns : slowest_ns) <= limit_ns;
 }
 
 /* Only answers count, so a pause or a partition is a single sample however long it lasts. A
