@@ -35,6 +35,7 @@
 #ifndef SERVICES_MESSENGER_MESSENGER_INTERNAL_H
 #define SERVICES_MESSENGER_MESSENGER_INTERNAL_H
 
+#include "base/assert.h"
 #include "base/caller_struct.h"
 #include "base/clock.h"
 #include "base/heap.h"
@@ -525,6 +526,7 @@ void request_attach(struct request *request, struct connection *connection, enum
                     uint64_t bytes);
 /* Returns true if the receiver may have seen the request, which must not have ended. */
 static inline bool request_may_be_delivered(const struct request *request) {
+    ASSERT(request->connection != NULL);
     return request->block <= request->connection->queues[request->queue].begun;
 }
 /* Returns the request whose ID has this low half, or NULL. */

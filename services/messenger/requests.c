@@ -10,7 +10,6 @@
  * A reply that has arrived takes precedence over the deadline. If the connection has unprocessed
  * input when a request expires, the request becomes overdue, and times out only after that input
  * has been processed. The amount is fixed at that moment, so later traffic cannot extend it. */
-#include "base/assert.h"
 #include "base/clock.h"
 #include "services/messenger/messenger_internal.h"
 
@@ -179,7 +178,6 @@ void requests_end_all(struct henge_messenger *messenger, struct connection *conn
                       enum henge_status status) {
     while (!list_is_empty(&connection->requests)) {
         struct request *request = LIST_ITEM(connection->requests.next, struct request, link);
-        ASSERT(request->connection == connection);
         request_end(messenger, request, status, request_may_be_delivered(request));
     }
 }
