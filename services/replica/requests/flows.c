@@ -71,7 +71,7 @@ static uint64_t ceiling_of_delay(const struct flow *flow, uint64_t now_ns, uint6
  * could pile up. It may also be waiting for a failover, so that counts only toward the timeout.
  *
  * One fast sync does not end an overload. Admitting everything after it would make the next one
- * outlast the timeout, so a flow that has rejected an operation keeps its limit for a while. */
+ * exceed the timeout, so a flow that has rejected an operation keeps its limit for a while. */
 static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t outstanding,
                   uint64_t limit_ns, bool is_timeout) {
     const uint64_t now_ns = shard->submitted_ns;
