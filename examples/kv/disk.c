@@ -321,11 +321,14 @@ void disk_measure(const struct store *store, struct henge_space *space) {
 static void apply(struct store *store, uint64_t hash, const struct record *old,
                   const struct record *record, struct entry *entry) {
     if (record_is_control(record, IDENTITY)) {
+        struct store_identity *identity = &store->state.identity;
         const struct slice value = record_value(record);
-        if (value.size != sizeof(store->state.identity)) {
+        if (value.size != IDENTITY_BYTES || record->key_size > sizeof(identity->words)) {
             files_reject("kv.log has an identity record of the wrong size");
         }
-        memcpy(&store->state.identity, value.bytes, value.size);
+        *identity = (struct store_identity){0};
+        memcpy(identity, value.bytes, value.size);
+        memcpy(identity->words, record->bytes, record->key_size);
         return;
     }
     store_count(&store->state, old, -1);
@@ -517,8 +520,9 @@ bool disk_remove(struct store *store, uint64_t hash, struct slice key) {
 }
 
 bool disk_save(struct store *store, const struct store_identity *identity) {
-    return write_control(store, IDENTITY, 0, (struct slice){"", 0},
-                         (struct slice){(const char *)identity, sizeof(*identity)});
+    return write_control(store, IDENTITY, 0,
+                         (struct slice){(const char *)identity->words, sizeof(identity->words)},
+                         (struct slice){(const char *)identity, IDENTITY_BYTES});
 }
 
 /* --- Opening and closing --- */

@@ -11,6 +11,12 @@
 /* The log and the memtables also hold two kinds of control records, whose `time` is 0. */
 enum control { REMOVAL = 0, IDENTITY = 1 }; /* their `writer` */
 
+/* The parts of the structs that every version of kv reads. An IDENTITY has the rest as its key. */
+enum {
+    IDENTITY_BYTES = offsetof(struct store_identity, words),
+    STATE_BYTES = offsetof(struct store_state, identity) + IDENTITY_BYTES
+};
+
 static inline bool record_is_control(const struct record *record, enum control control) {
     return record->time == 0 && record->writer == control;
 }

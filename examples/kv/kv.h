@@ -66,6 +66,9 @@ struct store_identity {
     bool is_managed;                /* the data belongs to a managed topology */
     bool uses_slots; /* it is indexed by slot_hash; fixed when the files are created */
     char padding[6];
+    /* The `unused` words of struct henge_storage_state. The files keep them apart from the other
+     * fields, where earlier versions of kv ignore them. */
+    uint64_t words[2];
 };
 
 /* Committed together with the records. */

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { SLICE_NS = 250000 };
 /* A write reads the clock after 16 records, or after fewer if they are long. */
@@ -156,6 +157,7 @@ static bool save_state(struct storage *storage, const struct henge_storage_state
     struct store_identity identity = storage->store->state.identity;
     identity.disk_id = state->disk_id; /* the files have no space for the other fields */
     identity.refill_epoch = state->refill_epoch;
+    memcpy(identity.words, state->unused, sizeof(identity.words));
     return store_save(storage->store, &identity);
 }
 
@@ -286,12 +288,14 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
         storage->copier = allocate(sizeof(*storage->copier));
         files_check(worker_open(storage->copier, &storage->write, disk_wake_fd(store->disk)));
     }
+    const struct store_identity *identity = &store->state.identity;
     /* kv always has one shard, so the store does not record that. */
     return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
                                   .context = storage,
-                                  .state = {.disk_id = store->state.identity.disk_id,
-                                            .refill_epoch = store->state.identity.refill_epoch,
-                                            .shards = store->state.identity.disk_id != 0},
+                                  .state = {.disk_id = identity->disk_id,
+                                            .refill_epoch = identity->refill_epoch,
+                                            .shards = identity->disk_id != 0,
+                                            .unused = {identity->words[0], identity->words[1]}},
                                   .get = get,
                                   .scan = scan,
                                   .merge = merge,

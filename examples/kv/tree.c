@@ -153,7 +153,7 @@ static int explain_io_error(const struct tree *tree) {
 /* Commits the change unless there is an error. */
 static int end(struct tree *tree, struct change *change, int error) {
     struct summary *summary = &change->summary;
-    MDB_val state = {sizeof(summary->state), &summary->state}, value = {sizeof(*summary), summary};
+    MDB_val state = {STATE_BYTES, &summary->state}, value = {sizeof(*summary), summary};
     if (error == 0) {
         count_holes(tree, change);
         summary->format = FORMAT;
@@ -336,15 +336,16 @@ static void check_length(const struct tree *tree, const char *path) {
     }
 }
 
+/* Returns false if the key is missing, or its value is shorter. */
 static bool read_value(struct tree *tree, MDB_val key, void *value_out, size_t size) {
     MDB_val value;
     if (!is_found(mdb_cursor_get(tree->reader.cursor, &key, &value, MDB_SET_KEY))) {
         return false;
     }
     pages_check(&tree->pages, &key, &value);
-    files_check(value.mv_size == size ? 0 : MDB_INCOMPATIBLE);
-    memcpy(value_out, value.mv_data, size);
-    return true;
+    files_check(value.mv_size <= size ? 0 : MDB_INCOMPATIBLE);
+    memcpy(value_out, value.mv_data, value.mv_size);
+    return value.mv_size == size;
 }
 
 static void read_summary(struct tree *tree) {
@@ -353,8 +354,8 @@ static void read_summary(struct tree *tree) {
     unsigned flags;
     files_check(mdb_dbi_flags(tree->snapshot, tree->database, &flags));
     files_check(mdb_stat(tree->snapshot, tree->database, &stat));
-    if (flags != 0 || (!read_value(tree, state_key, &tree->summary.state, sizeof(summary.state)) &&
-                       stat.ms_entries > 0)) {
+    if (flags != 0 ||
+        (!read_value(tree, state_key, &tree->summary.state, STATE_BYTES) && stat.ms_entries > 0)) {
         files_check(MDB_CORRUPTED);
     }
     tree->summary.chain.is_linked = tree->summary.state.log_seed == 0; /* a new file */

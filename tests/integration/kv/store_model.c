@@ -177,17 +177,22 @@ static void check_range(uint64_t after, uint64_t until) {
     }
     CHECK(after != until ||
           (listing.totals.keys == store.state.keys && listing.totals.bytes == store.state.bytes));
-    CHECK(store.state.identity.disk_id == current.disk_id);
+    CHECK(store.state.identity.disk_id == current.disk_id &&
+          store.state.identity.words[1] == current.disk_id);
 }
 
 /* --- Runs --- */
+static bool save(uint64_t number) {
+    return store_save(&store, &(struct store_identity){.disk_id = number, .words = {0, number}});
+}
+
 static bool change(void) {
     const uint32_t key = random_below(KEYS);
     const uint64_t version = 1 + current.versions[key] * 9 / 10 + random_below(10000);
     const uint32_t choice = random_below(1000);
     bool is_ok;
     if (choice == 0) {
-        is_ok = store_save(&store, &(struct store_identity){.disk_id = version});
+        is_ok = save(version);
         current.disk_id = is_ok ? version : current.disk_id;
     } else if (choice < 200) {
         is_ok = store_remove(&store, hash_of(key), key_of(&key));
@@ -265,7 +270,7 @@ static void run_with_failing_commits(void) {
 static void run_with_read_only_log(void) {
     open_store(MAP_BYTES);
     log_is_read_only = true;
-    CHECK(store_save(&store, &(struct store_identity){.disk_id = current.disk_id + 1}));
+    CHECK(save(current.disk_id + 1));
     store_commit(&store, true);
     CHECK(store.rollbacks == 1 && disk_has_io_error(store.disk));
     check_range(0, 0);
@@ -409,7 +414,7 @@ static void run_deletion(void) {
 static void run_until_batch_is_written(void) {
     open_store(MAP_BYTES);
     log_kills = true;
-    CHECK(store_save(&store, &(struct store_identity){.disk_id = current.disk_id + 1}));
+    CHECK(save(current.disk_id + 1));
     store_commit(&store, true);
     CHECK(false);
 }
