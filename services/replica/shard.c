@@ -51,6 +51,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
     lists_init(shard);
     queues_init(&shard->queues);
+    unsettled_init(shard);
     tasks_init(shard);
     repair_init(shard);
     sweep_init(shard);
@@ -100,6 +101,7 @@ void shard_destroy(struct henge_shard *shard) {
     handover_free(shard);
     rounds_free(shard);
     serve_free(shard);
+    unsettled_free(shard);
     commit_free(shard);
     storage_free(shard);
     answers_expire(shard, TIME_NEVER);
@@ -163,6 +165,10 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
         break;
+    case REQUEST_CHECK:
+    case REQUEST_SETTLED:
+    case REQUEST_REPORT:
+    case REQUEST_LIST:
     case REQUEST_RELAYED: /* its envelope is invalid */
         respond_with(shard, respondent, ANSWER_REJECTED);
         break;

@@ -27,6 +27,7 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
     const unsigned long service = strtoul(end, NULL, 10);
+    offer.protocol = *end == '+' ? PROTOCOL_LISTS : offer.protocol;
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
         offer.service = (uint16_t)service;
@@ -41,9 +42,11 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_0_2:
         return kind <= REQUEST_RELAYED;
     case PROTOCOL_0_3:
+        return kind <= REQUEST_FORWARD_EXTENDED;
+    case PROTOCOL_LISTS:
         break;
     }
-    return kind <= REQUEST_FORWARD_EXTENDED;
+    return kind <= REQUEST_LIST;
 }
 
 /* --- Copying a range --- */

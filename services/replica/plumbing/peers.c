@@ -99,6 +99,7 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
     list_init(&link->unasked);
     list_init(&link->asked);
     list_init(&link->due);
+    list_init(&link->lists.unsent);
     peers->links[peers->links_count++] = link;
     return link;
 }

@@ -123,6 +123,8 @@ struct peer_link {
     struct detour detour;
     struct link_times times;
     struct lease lease;
+    struct link_lists lists;
+    struct link_floor floor;
 };
 
 /* An outstanding request to another shard, or to this one. */

@@ -15,6 +15,8 @@
  *                 storage.c     calls to the engine
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
+ *   recovery/     trust.c       when a primary may rely on its own copy
+ *                 unsettled.c   the list of keys that may be unsettled
  *   requests/     serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
  *                 lag.c         notices an owner that is much slower than the others
@@ -65,8 +67,10 @@
 #include "services/messenger/extensions.h"
 #include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
+#include "services/replica/plumbing/floor_state.h"
 #include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
+#include "services/replica/plumbing/list_state.h"
 #include "services/replica/plumbing/space_state.h"
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
@@ -282,6 +286,12 @@ struct henge_shard {
     struct storage storage;
     struct commit commit;
     struct shard_space space;
+
+    struct floor floor;
+    struct unsettled unsettled;
+    struct notices notices;
+    struct collection collection;
+    struct settling settling;
 
     struct list_link reads;                /* serve.c */
     struct list_link rounds, ended_rounds; /* round.c; oldest first */

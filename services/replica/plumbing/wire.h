@@ -30,12 +30,16 @@ enum request_kind {
     REQUEST_LEASE,       /* see lease.c */
     REQUEST_RELAY,       /* an envelope that names the target, and the body of another request */
     REQUEST_RELAYED,     /* the same, but it names the original sender */
-    REQUEST_FORWARD_EXTENDED /* a FORWARD that releases up to 0.2.0 must not execute */
+    REQUEST_FORWARD_EXTENDED, /* a FORWARD that releases up to 0.2.0 must not execute */
+    REQUEST_CHECK,   /* fenced; a record without a value, which is compared with the durable one */
+    REQUEST_SETTLED, /* a listing of settled versions */
+    REQUEST_REPORT,  /* a listing of versions that an owner still has in its list */
+    REQUEST_LIST     /* see collect.c */
 };
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_FORWARD_EXTENDED);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_LIST);
 }
 
 enum request_flag {
@@ -90,6 +94,18 @@ struct answer {
 
 static inline uint64_t version_epoch(struct henge_record_version version) {
     return version.high >= VERSION_MANAGED ? version.high - VERSION_MANAGED : 0;
+}
+
+#define VERSION_INFINITE ((struct henge_record_version){UINT64_MAX, UINT64_MAX})
+
+static inline struct henge_record_version version_newer(struct henge_record_version one,
+                                                        struct henge_record_version other) {
+    return henge_record_version_is_newer(one, other) ? one : other;
+}
+
+static inline struct henge_record_version version_older(struct henge_record_version one,
+                                                        struct henge_record_version other) {
+    return henge_record_version_is_newer(one, other) ? other : one;
 }
 
 static inline bool record_has_key(const struct henge_record *record, const void *key,

@@ -104,7 +104,7 @@ bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
 }
 
 bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
-    return peer_at(shard, slot)->protocol == PROTOCOL_0_3;
+    return peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
 }
 
 /* Once the later put is done, each of the batch's has either taken effect before it or never will,

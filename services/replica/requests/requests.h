@@ -4,6 +4,7 @@
 
 #include "services/replica/requests/operation_kinds.h"
 #include "services/replica/plumbing/plumbing.h"
+#include "services/replica/recovery/recovery.h"
 #include "services/replica/space/space.h"
 
 /* --- serve.c --- */

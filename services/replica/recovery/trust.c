@@ -1,0 +1,74 @@
+/* trust.c - when a primary may rely on its own copy of a key without asking the other owners. */
+#include "services/replica/recovery/recovery.h"
+
+bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
+                       struct henge_record_version version, uint64_t token) {
+    /* A restart changes the token, so the sequences of own versions are comparable. */
+    const bool is_own = token <= version_epoch(version) && version_epoch(version) <= shard->epoch;
+    return is_own && henge_record_version_is_newer(version, shard->unsettled.doubt) &&
+           (entry == NULL || entry->uncommitted == 0 || version.low < entry->uncommitted ||
+            MUTANT(FAILED_WRITE_TRUSTED));
+}
+
+static bool has_listed(struct henge_shard *shard, uint32_t slot, uint64_t hash, uint64_t token) {
+    const struct peer_link *link = link_for(shard, slot, hash);
+    if (link != NULL && MUTANT(READY_PER_MEMBER)) {
+        link = link_for(shard, slot, hash & ~(uint64_t)UINT32_MAX);
+    }
+    return link != NULL && link->lists.listed_epoch >= (MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token);
+}
+
+bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash) {
+    if (quorum->since_epoch <= shard->collection.ready_epoch || MUTANT(READY_WITHOUT_LISTS)) {
+        return true;
+    }
+    /* A member that is being refilled lacks settled records, which are in no list. */
+    const struct topology_member *self = roster_at(shard->view, shard->self);
+    struct henge_quorum listed = *quorum;
+    for (uint32_t i = 0; self != NULL && !member_is_empty(self) && i < quorum->count; i++) {
+        const uint32_t slot = quorum->slots[i];
+        if ((slot == shard->self || has_listed(shard, slot, hash, quorum->since_epoch)) &&
+            henge_quorum_add(&listed, slot)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
+                    const struct henge_record *copy) {
+    const struct entry *entry = unsettled_find(shard, copy);
+    const bool is_absent = copy->version.high == 0 && copy->version.low == 0;
+    const bool is_committed = is_committed_here(shard, entry, copy->version, quorum->since_epoch);
+    if (entry == NULL && (is_absent || !gap_has(shard, copy->version) || MUTANT(GAP_TRUSTED)) &&
+        (is_committed || is_ready_for(shard, quorum, copy->hash)) &&
+        !(MUTANT(DOUBT_IS_PERMANENT) && !is_committed &&
+          version_epoch(copy->version) >= quorum->since_epoch)) {
+        return TRUST_SETTLED;
+    }
+    return is_committed ? TRUST_COMMITTED : TRUST_NONE;
+}
+
+/* The gap covers only what this shard stores, but a primary also lists what the others do. */
+bool trust_depends_on(const struct henge_shard *shard, const struct entry *entry) {
+    uint64_t token = 0;
+    return henge_view_primary(shard->view, entry->hash, &token) == shard->self &&
+           !is_committed_here(shard, entry, entry->newest, token);
+}
+
+void trust_forget(struct henge_shard *shard, struct henge_record_version newest) {
+    if (!MUTANT(EVICTION_LEAVES_NO_DOUBT)) {
+        shard->unsettled.doubt = version_newer(shard->unsettled.doubt, newest);
+    }
+    if (MUTANT(EVICTION_KEEPS_READINESS)) {
+        return;
+    }
+    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+        struct link_lists *lists = &shard->peers.links[i]->lists;
+        lists->listed_epoch = 0;
+        if (!MUTANT(EVICTION_KEEPS_TRANSFER)) {
+            call_abandon(&lists->transfer);
+        }
+    }
+    shard->collection.ready_epoch = shard->collection.began_ns = 0;
+}
