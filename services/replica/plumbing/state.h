@@ -181,7 +181,6 @@ struct flow {
     uint64_t shed_limit_ns; /* the highest limit that has caused a rejection lately */
     uint64_t shed_until_ns;
     uint64_t patience_ns, patience_until_ns;
-    uint64_t cancelled_ns, cancelled_wait_ns; /* when a caller last gave up, and after how long */
     uint32_t futile_intervals;
 };
 

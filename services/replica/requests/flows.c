@@ -52,48 +52,54 @@ static bool exceeds(const struct henge_shard *shard, const struct flow *flow, ui
            (double)(ahead - spare) * (double)busy_ns > (double)limit_ns * (double)flow->work;
 }
 
-/* Returns whether the flow has recently been close to the limit, even if it has drained since. */
-static bool is_slow(const struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
-    return flow->last_latency_ns > limit_ns / 2 && !MUTANT(FLOWS_NOT_SUMMED) &&
-           since(now_ns, flow->measured_ns) < SLOW_LATENCIES * flow->last_latency_ns;
+/* Returns the timeout, or the time that callers really wait if that is known to be shorter. */
+static uint64_t patience_of(const struct flow *flow, uint64_t now_ns, uint64_t timeout_ns) {
+    return now_ns < flow->patience_until_ns && !MUTANT(CANCELLATIONS_IGNORED)
+               ? time_earlier(timeout_ns, flow->patience_ns)
+               : timeout_ns;
 }
 
-/* Returns the limit for the rule that counts the whole shard. A latency above delay_ms_max does not
- * call for that rule, because slow syncs cause it without any queue. A caller that has given up
- * does. The result is at least twice the delay, of which the rule allows half. */
-static uint64_t ceiling_of_delay(const struct flow *flow, uint64_t now_ns, uint64_t delay_ns) {
-    return since(now_ns, flow->cancelled_ns) < SLOW_LATENCIES * flow->cancelled_wait_ns
-               ? time_later(2 * delay_ns, latency_limit_ns(flow->cancelled_wait_ns))
-               : TIME_NEVER;
+/* The work that was submitted since the last poll. Under a light load, the measured rate is only
+ * the offered one, so such a burst is accepted whole. */
+static uint64_t burst_of(const struct flow *flow, uint64_t outstanding) {
+    return outstanding - time_earlier(outstanding, flow->before_burst);
 }
 
-/* A flow that completes nothing may be waiting for one long sync, behind which any amount of work
- * could pile up. It may also be waiting for a failover, so that counts only toward the timeout.
- *
- * One fast sync does not end an overload. Admitting everything after it would make the next one
+/* One fast sync does not end an overload. Admitting everything after it would make the next one
  * exceed the timeout, so a flow that has rejected an operation keeps its limit for a while. */
-static bool sheds(const struct henge_shard *shard, struct flow *flow, uint64_t outstanding,
-                  uint64_t limit_ns, bool is_timeout) {
-    const uint64_t now_ns = shard->submitted_ns;
-    const uint64_t stalled_ns =
-        is_timeout && outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
-    const bool is_shedding = now_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns;
-    const bool is_standing = time_later(flow->latency_ns, stalled_ns) > limit_ns / 4;
-    /* Under a light load, the measured rate is only the offered one, so a burst is taken whole. */
-    const uint64_t burst =
-        is_shedding ? 0 : outstanding - time_earlier(outstanding, flow->before_burst);
-    const uint64_t total = shard->budgets.of[BUDGET_SUBMITTED].used;
-    const uint64_t ceiling_ns = is_timeout ? limit_ns : ceiling_of_delay(flow, now_ns, limit_ns);
-    if (!((is_shedding || is_standing) && exceeds(shard, flow, outstanding - burst, limit_ns)) &&
-        !(is_slow(flow, now_ns, ceiling_ns) &&
-          exceeds(shard, &shard->all_flows, total - burst, ceiling_ns / 2))) {
-        return false;
-    }
+static bool is_shedding(const struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
+    return now_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns;
+}
+
+static enum henge_status shed(struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
     if (now_ns >= flow->shed_until_ns || limit_ns >= flow->shed_limit_ns) {
         flow->shed_limit_ns = MUTANT(SHEDDING_FORGOTTEN) ? 0 : limit_ns;
         flow->shed_until_ns = now_ns + limit_ns;
     }
-    return true;
+    return HENGE_BUSY;
+}
+
+/* `latency_ns` is what even the flow's fastest operations take. */
+static bool is_flow_over(const struct henge_shard *shard, const struct flow *flow,
+                         uint64_t outstanding, uint64_t latency_ns, uint64_t limit_ns) {
+    if (is_shedding(flow, shard->submitted_ns, limit_ns)) {
+        return exceeds(shard, flow, outstanding, limit_ns);
+    }
+    return latency_ns > limit_ns / 4 &&
+           exceeds(shard, flow, outstanding - burst_of(flow, outstanding), limit_ns);
+}
+
+/* Applies to a flow that has recently been close to the limit, even if it has drained since. */
+static bool is_shard_over(const struct henge_shard *shard, const struct flow *flow,
+                          uint64_t outstanding, uint64_t limit_ns) {
+    const uint64_t now_ns = shard->submitted_ns;
+    if (flow->last_latency_ns <= limit_ns / 2 || MUTANT(FLOWS_NOT_SUMMED) ||
+        since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns) {
+        return false;
+    }
+    const uint64_t burst = is_shedding(flow, now_ns, limit_ns) ? 0 : burst_of(flow, outstanding);
+    return exceeds(shard, &shard->all_flows, shard->budgets.of[BUDGET_SUBMITTED].used - burst,
+                   limit_ns / 2);
 }
 
 static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
@@ -105,6 +111,12 @@ static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
     flow->interval.admitted++;
 }
 
+uint64_t flow_patience_ns(const struct henge_shard *shard, struct charge charge,
+                          uint64_t timeout_ns) {
+    return patience_of(&shard->flows[charge.user], shard->submitted_ns,
+                       patience_of(&shard->all_flows, shard->submitted_ns, timeout_ns));
+}
+
 enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
                              uint64_t delay_ns) {
     struct flow *flow = &shard->flows[charge.user];
@@ -114,13 +126,17 @@ enum henge_status flow_check(struct henge_shard *shard, struct charge charge, ui
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
     }
-    if (now_ns < flow->patience_until_ns && !MUTANT(CANCELLATIONS_IGNORED)) {
-        timeout_ns = time_earlier(timeout_ns, flow->patience_ns);
+    const uint64_t limit_ns = latency_limit_ns(flow_patience_ns(shard, charge, timeout_ns));
+    if (delay_ns < limit_ns && is_flow_over(shard, flow, outstanding, flow->latency_ns, delay_ns)) {
+        return shed(flow, now_ns, delay_ns);
     }
-    const uint64_t limit_ns = latency_limit_ns(timeout_ns);
-    if ((delay_ns < limit_ns && sheds(shard, flow, outstanding, delay_ns, false)) ||
-        sheds(shard, flow, outstanding, limit_ns, true)) {
-        return HENGE_BUSY;
+    /* A flow that completes nothing may be waiting for one long sync, behind which any amount of
+     * work could pile up. It may also be waiting for a failover, so that counts only here. */
+    const uint64_t stalled_ns = outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
+    if (is_flow_over(shard, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
+                     limit_ns) ||
+        is_shard_over(shard, flow, outstanding, limit_ns)) {
+        return shed(flow, now_ns, limit_ns);
     }
     if (!budget_admits(&shard->budgets, charge)) {
         return HENGE_FULL;
@@ -186,16 +202,18 @@ void flow_note_end(struct henge_shard *shard, struct charge charge, uint64_t sub
              shard->budgets.of[BUDGET_SUBMITTED].used == charge.bytes);
 }
 
+static void note_cancellation(struct flow *flow, uint64_t now_ns, uint64_t waited_ns) {
+    sample(flow, now_ns, waited_ns, false);
+    flow->interval.cancelled++;
+    flow->interval.waited_ns += waited_ns;
+}
+
 void flow_note_cancellation(struct henge_shard *shard, struct charge charge,
                             uint64_t submitted_ns) {
-    struct flow *flow = &shard->flows[charge.user];
     const uint64_t now_ns = runtime_now_ns(shard->replica->node->runtime);
     const uint64_t waited_ns = since(now_ns, submitted_ns);
     if (waited_ns >= PATIENCE_NS_MIN) { /* otherwise the caller has not given up on the queue */
-        sample(flow, now_ns, waited_ns, false);
-        flow->interval.cancelled++;
-        flow->interval.waited_ns += waited_ns;
-        flow->cancelled_ns = now_ns;
-        flow->cancelled_wait_ns = waited_ns;
+        note_cancellation(&shard->flows[charge.user], now_ns, waited_ns);
+        note_cancellation(&shard->all_flows, now_ns, waited_ns);
     }
 }

@@ -20,6 +20,9 @@ static inline uint64_t latency_limit_ns(uint64_t timeout_ns) {
 
 /* Returns the charge for an operation that occupies this much memory. Its user is the flow. */
 struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes);
+/* Returns the timeout, or how long the flow's callers wait if most of them cancel earlier. */
+uint64_t flow_patience_ns(const struct henge_shard *shard, struct charge charge,
+                          uint64_t timeout_ns);
 /* Returns HENGE_OK, HENGE_FULL if the budget is used up, or HENGE_BUSY if the expected latency
  * exceeds delay_ns or most of the timeout. It returns HENGE_OK if no operation is outstanding. */
 enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,

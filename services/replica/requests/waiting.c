@@ -59,36 +59,57 @@ static struct charge flow_of(struct henge_shard *shard, const struct operation *
                        operation->charge.bytes);
 }
 
-/* While the overload lasts, only fresh operations compete, because those can still succeed. */
-static bool is_admitted(struct henge_shard *shard, const struct operation *operation) {
-    const uint64_t timeout_ns = operation->deadline_ns - operation->submitted_ns;
-    if (shard->now_ns > operation->submitted_ns + timeout_ns / 8 &&
-        shard->now_ns < shard->queues.held_ns + OVERLOAD_NS) {
-        return false;
-    }
-    shard->submitted_ns = time_later(shard->submitted_ns, shard->now_ns);
-    return flow_check(shard, flow_of(shard, operation), timeout_ns, TIME_NEVER) == HENGE_OK;
+static bool is_held(const struct operation *operation) {
+    return operation->charge.budget == BUDGET_HELD;
 }
 
-/* The key's other operations share the first one's batch, so they are admitted with it. */
+static uint64_t timeout_of(const struct operation *operation) {
+    return operation->deadline_ns - time_earlier(operation->deadline_ns, operation->submitted_ns);
+}
+
+/* While the overload lasts, only fresh operations compete, because those can still succeed. */
+static bool is_stale(const struct henge_shard *shard, const struct operation *operation) {
+    return shard->now_ns < shard->queues.held_ns + OVERLOAD_NS &&
+           shard->now_ns >
+               operation->submitted_ns +
+                   flow_patience_ns(shard, operation->charge, timeout_of(operation)) / 8;
+}
+
+/* The newest operation decides. The oldest one of a busy key would always be stale. */
+static bool may_start(struct henge_shard *shard, const struct queue *queue) {
+    for (const struct operation *operation = queue->first; operation != NULL;
+         operation = operation->next) {
+        if (!is_held(operation)) {
+            return true;
+        }
+    }
+    const struct operation *newest = queue->last;
+    return !is_stale(shard, newest) &&
+           flow_check(shard, flow_of(shard, newest), timeout_of(newest), TIME_NEVER) == HENGE_OK;
+}
+
+/* A key's operations keep their order, so those that do not join its batch have to fail. */
 bool queue_unhold(struct henge_shard *shard, struct queue *queue) {
     if (shard->budgets.of[BUDGET_HELD].used == 0) {
         return true;
     }
-    if (queue->first->charge.budget == BUDGET_HELD && !is_admitted(shard, queue->first)) {
+    shard->submitted_ns = time_later(shard->submitted_ns, shard->now_ns);
+    if (!may_start(shard, queue)) {
         queue_retry(shard, queue);
         return false;
     }
     for (struct operation *operation = queue->first; operation != NULL;
          operation = operation->next) {
-        if (operation->charge.budget == BUDGET_HELD) {
+        if (is_held(operation) && is_stale(shard, operation)) {
+            operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
+        } else if (is_held(operation)) {
             const struct charge charge = flow_of(shard, operation);
             budget_release(&shard->budgets, &operation->charge);
             operation->charge = budget_take(&shard->budgets, charge);
             operation->submitted_ns = shard->now_ns;
         }
     }
-    return true;
+    return queue_prune(shard, queue);
 }
 
 /* The lines take turns at being first. */

@@ -150,6 +150,20 @@ Test(flow, overload_without_a_delay_limit_is_held_back_before_it_starts) {
               counts_text(&counts));
 }
 
+/* Its old held operations must neither block the newer ones, nor join them and expire in flight. */
+Test(flow, a_busy_key_gets_its_share_of_an_overloaded_flow) {
+    traffic_form(3);
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    add_writers(2 * CAPACITY_PER_S, (struct client){.timeouts_ms = {2000}});
+    traffic_run(5000);
+    const struct client *busy = traffic_add((struct client){
+        .kind = HENGE_OP_PUT, .keys = 1, .value_bytes = 8, .per_s = 100, .timeouts_ms = {2000}});
+    traffic_run(15000);
+    const struct counts counts = busy->counts;
+    cr_expect(counts.done >= counts.offered / 5 && counts.in_doubt <= counts.done / 5, "%s",
+              counts_text(&counts));
+}
+
 static struct counts measure_overload_from_many_flows(struct client client) {
     enum { SHARDS = 16 };
     traffic_form_with_shards(3, (uint32_t[REPLICAS_MEMBERS]){SHARDS, SHARDS, SHARDS});
