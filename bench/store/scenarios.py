@@ -69,24 +69,21 @@ def only(routes: bytes, wanted: Callable[[int], bool], via: Optional[int] = None
                                   for server in range(256)))
 
 
-def measure_capacity(bed: Testbed, workloads: list[Workload], options: Options) -> list[float]:
-    """Runs the closed loops concurrently, and returns the throughput of each."""
+def measure_capacity(bed: Testbed, closed: Workload, options: Options) -> float:
     if options.capacity:
-        return [options.capacity / len(workloads)] * len(workloads)
-    with contextlib.ExitStack() as stack:
-        loads = [stack.enter_context(bed.load(workload)) for workload in workloads]
-        start = time.monotonic() + WARM_UP_S
-        rates = [load.window(start, start + options.seconds).per_s() for load in loads]
-    assert all(rates), "no request succeeded in a healthy cluster"
+        return float(options.capacity)
+    with bed.load(closed) as load:
+        rate = load.measure(options.seconds, WARM_UP_S).per_s()
+    assert rate, "no request succeeded in a healthy cluster"
     bed.settle()
-    return rates
+    return rate
 
 
 def overload(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
     routes = bed.fill(options.keys, options.value_bytes)
     closed = Workload("set", routes, options.value_bytes, clients=1500,
                       connections=6 // len(set(routes)))
-    peak, = measure_capacity(bed, [closed], options)
+    peak = measure_capacity(bed, closed, options)
     for multiple in options.multiples:
         workload = dataclasses.replace(closed, rate=multiple * peak,
                                        timeouts_ms=options.timeouts_ms or [10000])
@@ -110,48 +107,47 @@ def recovery_fault(bed: Testbed, fault: str, hot: Workload) -> Any:
         else bed.partitioned()
 
 
-def seconds_to_recover(loads: list[Load], wanted: float, end: float) -> float:
+def seconds_to_recover(load: Load, wanted: float, end: float) -> float:
     """From how long after `end` all windows of a second had `wanted` successes."""
     recovered_s = math.inf
     for offset_s in (tenths / 10 for tenths in range(10 * RECOVERY_S, -1, -1)):
-        rate = sum(load.window(end + offset_s, end + offset_s + 1).per_s() for load in loads)
-        if not 0 < wanted <= rate:
+        if not 0 < wanted <= load.window(end + offset_s, end + offset_s + 1).per_s():
             break
         recovered_s = offset_s
     return recovered_s
 
 
-def recovery(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
+def recovery(bed: Testbed, connections: str, options: Options) -> Iterator[Row]:
     routes = bed.fill(options.keys, options.value_bytes)
-    base = Workload("set", routes, options.value_bytes, hot_percent=HOT_PERCENT)
-    kinds = {"shared": dataclasses.replace(base, clients=1000, connections=6 // len(set(routes))),
-             "dedicated": dataclasses.replace(base, clients=200, connections=200)}
-    capacities = measure_capacity(bed, [kinds[kind] for kind in options.connections], options)
-    kinds["dedicated"] = dataclasses.replace(base, is_dedicated=True, connections=DEDICATED_POOL)
+    shared = Workload("set", routes, options.value_bytes, hot_percent=HOT_PERCENT, clients=1000,
+                      connections=6 // len(set(routes)))
+    closed = workload = shared
+    if connections == "dedicated":
+        closed = dataclasses.replace(shared, clients=200, connections=200)
+        workload = dataclasses.replace(shared, is_dedicated=True, connections=DEDICATED_POOL)
+    capacity = measure_capacity(bed, closed, options)
     retrying: dict[str, Any] = {"timeouts_ms": options.timeouts_ms or [250, 1000, 4000],
                                 "retries": options.retries}
-    workloads = [dataclasses.replace(kinds[kind], rate=options.share * capacity, **retrying)
-                 for kind, capacity in zip(options.connections, capacities)]
-    hot = dataclasses.replace(kinds["shared"], hot_percent=100, rate=sum(capacities), **retrying)
+    workload = dataclasses.replace(workload, rate=options.share * capacity, **retrying)
+    hot = dataclasses.replace(shared, hot_percent=100, rate=capacity, **retrying)
     for fault in options.faults:
         if (bed.system, fault) == ("etcd", "disks"):  # Go does not call the C library
             continue
-        with contextlib.ExitStack() as stack:
-            loads = [stack.enter_context(bed.load(workload)) for workload in workloads]
+        with bed.load(workload) as load:
             start = time.monotonic() + WARM_UP_S
-            before = [load.window(start, start + options.seconds / 2).per_s() for load in loads]
+            before = load.window(start, start + options.seconds / 2).per_s()
             with recovery_fault(bed, fault, hot):
                 time.sleep(options.fault_seconds)
             end = time.monotonic()
-            after = [load.window(end + RECOVERY_S, end + RECOVERY_S + 1).per_s() for load in loads]
-            recovered_s = seconds_to_recover(loads, 0.95 * sum(before), end)
-            whole = [load.window(start, end + RECOVERY_S + 1) for load in loads]
+            after = load.window(end + RECOVERY_S, end + RECOVERY_S + 1).per_s()
+            recovered_s = seconds_to_recover(load, 0.95 * before, end)
+            whole = load.window(start, end + RECOVERY_S + 1)
         bed.settle()
-        yield fault, [
-            Cell("offered/s", options.share * sum(capacities)), Cell("before/s", sum(before)),
-            *(Cell(kind, ratio(late, early), 2, at_least=0.95)
-              for kind, late, early in zip(options.connections, after, before)),
-            Cell("back in s", recovered_s, 1, at_most=RECOVERY_S), *outcomes(*whole), *memory(bed)]
+        yield f"{connections}, {fault}", [
+            Cell("offered/s", workload.rate),
+            Cell("before", before / workload.rate, 2, at_least=0.95),
+            Cell("after", ratio(after, before), 2, at_least=0.95),
+            Cell("back in s", recovered_s, 1, at_most=RECOVERY_S), *outcomes(whole), *memory(bed)]
 
 
 @contextlib.contextmanager
