@@ -107,6 +107,14 @@ endif()
 add_executable(bench_store_load # for store/run and store/stress
     store/connection.c store/grpc.c store/load.c store/main.c store/resp.c store/tally.c)
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
+if(TARGET example_rocks) # for store/bare and store/preload.py
+    add_executable(bench_rocks rocks/bare.c rocks/bulk.c rocks/main.c
+        ../examples/rocks/database.c ../examples/rocks/logs.c)
+    target_link_libraries(bench_rocks PRIVATE base example_frontend PkgConfig::ROCKSDB Threads::Threads)
+    if(TARGET henge_jemalloc) # like rocks
+        target_link_libraries(bench_rocks PRIVATE PkgConfig::JEMALLOC)
+    endif()
+endif()
 henge_bench(daemon/daemons LINK daemons)
 henge_bench(daemon/metrics LINK crowd henge_static Threads::Threads)
 henge_bench(daemon/daemon LINK control_client tools_common crowd henge_static Threads::Threads)

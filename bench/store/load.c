@@ -8,7 +8,7 @@
 #include <sys/param.h>
 #include <sys/timerfd.h>
 
-enum { READY_MAX = 256, SILENCE_MS = 60000, VALUES = 1 << 17, SLAB_CLIENTS = 4096 };
+enum { READY_MAX = 256, SILENCE_MS = 60000, SLAB_CLIENTS = 4096 };
 /* An open loop begins the requests of one tick together, which saves system calls. */
 enum { TICK_MS_MIN = 1, TICK_MS_MAX = 10 };
 enum { BACKOFF_MS = 100 };          /* before the retry of an attempt that did not time out */
@@ -16,7 +16,7 @@ enum { ENCODED_BYTES = 256 << 10 }; /* an open loop's backlog is not encoded bey
 
 static struct {
     struct workload workload;
-    char values[VALUES + VALUE_BYTES_MAX]; /* a value is a slice of these bytes */
+    struct values values;
     struct connection *connections, *due, *idle[SERVERS_MAX];
     struct client *unused;
     struct timer timeouts[TIMEOUTS_MAX], backoff;
@@ -78,16 +78,13 @@ static struct client *client_allocate(void) {
 }
 
 void client_append_key(const struct client *client, struct bytes *out) {
-    char key[KEY_BYTES] = "key:";
-    uint64_t number = (uint64_t)load.workload.first_key + client->key;
-    for (size_t i = KEY_BYTES; i > 4; i--, number /= 10) {
-        key[i - 1] = (char)('0' + number % 10);
-    }
+    char key[KEY_BYTES];
+    key_of_number((uint64_t)load.workload.first_key + client->key, key);
     bytes_append(out, key, KEY_BYTES);
 }
 
 const char *client_value(const struct client *client) {
-    return &load.values[((uint64_t)load.workload.first_key + client->key) * 7919 % VALUES];
+    return value_of_number(&load.values, (uint64_t)load.workload.first_key + client->key);
 }
 
 static void mark_due(struct connection *connection) {
@@ -369,9 +366,7 @@ static void create_connections(const struct workload *workload) {
 void load_run(const struct workload *workload) {
     load.workload = *workload;
     load.random = workload->seed;
-    for (size_t i = 0; i < VALUES + workload->value_bytes; i++) {
-        load.values[i] = (char)random();
-    }
+    values_fill(&load.values, workload->value_bytes);
     for (size_t i = 0; i <= TIMEOUTS_MAX; i++) {
         struct timer *list = i < TIMEOUTS_MAX ? &load.timeouts[i] : &load.backoff;
         list->previous = list->next = list;

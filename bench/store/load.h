@@ -13,6 +13,8 @@
 #ifndef BENCH_STORE_LOAD_H
 #define BENCH_STORE_LOAD_H
 
+#include "bench/store/records.h"
+
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdbool.h>
@@ -20,7 +22,7 @@
 #include <stdint.h>
 #include <string.h>
 
-enum { KEY_BYTES = 16, VALUE_BYTES_MAX = 16 << 20, SERVERS_MAX = 16, TIMEOUTS_MAX = 8 };
+enum { SERVERS_MAX = 16, TIMEOUTS_MAX = 8 };
 enum { ROUTE_UNUSED = 255, NS_PER_MS = 1000000 };
 
 /* The first five are the outcomes of an attempt. */

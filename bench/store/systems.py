@@ -64,6 +64,10 @@ def key_name(number: int) -> str:
     return f"key:{number:012}"
 
 
+def slots_of_keys(keys: int) -> Iterator[int]:
+    return (binascii.crc_hqx(b"key:%012d" % number, 0) % SLOTS for number in range(keys))
+
+
 def ask_primaries(members: Sequence[KvProcess], keys: int, first_key: int = 0) -> bytes:
     """Returns the index of each key's primary. Parsing each reply would take minutes for millions
     of keys, so this relies on names that differ only in their last character."""
@@ -84,11 +88,23 @@ def count_lmdb_commits(member: Member) -> int:
     return max(int(struct.unpack_from("Q", page, LMDB_TRANSACTION_OFFSET)[0]) for page in pages)
 
 
+def primaries_by_slot(members: Sequence[Member], keys: int) -> bytes:
+    """Like ask_primaries, but faster, for members with a Redis Cluster port."""
+    ports, owners = [member.cluster_port for member in members], bytearray(SLOTS)
+    for first, last, node in members[0].direct("cluster", "slots"):
+        owners[first:last + 1] = bytes([ports.index(node[1])]) * (last + 1 - first)
+    return bytes(owners[slot] for slot in slots_of_keys(keys))
+
+
+def routed_cluster(directory: str, program: str, lease_ms: Optional[int] = None) -> KvCluster:
+    return KvCluster(program, directory, logged=True, variables={"KV_CLUSTER_PORT": "0"},
+                     PRESET="local", TOPOLOGY_PLACEMENT="partitions", TOPOLOGY_STALL_MS=None,
+                     TOPOLOGY_LEASE_MS=lease_ms)
+
+
 @contextlib.contextmanager
 def routed_kv(directory: str, program: str, lease_ms: Optional[int] = None) -> Iterator[Servers]:
-    with KvCluster(program, directory, logged=True, variables={"KV_CLUSTER_PORT": "0"},
-                   PRESET="local", TOPOLOGY_PLACEMENT="partitions", TOPOLOGY_STALL_MS=None,
-                   TOPOLOGY_LEASE_MS=lease_ms) as kv:
+    with routed_cluster(directory, program, lease_ms) as kv:
         yield Servers(directory, kv.members, [member.cluster_port for member in kv.members],
                       find_routes=lambda keys: ask_primaries(kv.members, keys))
 
@@ -115,8 +131,7 @@ def single_redis(directory: str, program: str) -> Iterator[Servers]:
 
 
 def masters_of_keys(keys: int) -> bytes:
-    return bytes(binascii.crc_hqx(b"key:%012d" % number, 0) % SLOTS // MASTER_SLOTS
-                 for number in range(keys))
+    return bytes(slot // MASTER_SLOTS for slot in slots_of_keys(keys))
 
 
 @contextlib.contextmanager

@@ -101,7 +101,7 @@ static void choose_sizes(struct database *database) {
     database->memtable_bytes = bytes < memory ? bytes : memory;
 }
 
-static rocksdb_options_t *create_options(const struct database *database, char **error) {
+rocksdb_options_t *database_options(const struct database *database, char **error) {
     char text[2048];
     snprintf(text, sizeof(text),
              "create_if_missing=true; keep_log_file_num=4; allow_fallocate=false;"
@@ -128,7 +128,7 @@ static rocksdb_options_t *create_options(const struct database *database, char *
              "max_compaction_bytes=%" PRIu64 "; max_manifest_file_size=%" PRIu64 ";"
              "block_based_table_factory={block_cache=%uM; filter_policy=bloomfilter:10:false}",
              database->memtable_bytes, MEMTABLES, database_open_files_max(database->sizing.shards),
-             database->table_bytes, 4 * database->table_bytes,
+             database->table_bytes, BASE_LEVEL_TABLES * database->table_bytes,
              COMPACTION_TABLES * database->table_bytes, 4 * database->table_bytes,
              database_share(database->sizing.cache_mb, database->sizing.shards, SHARD_MB_MIN));
     rocksdb_options_t *defaults = rocksdb_options_create();
@@ -250,7 +250,7 @@ static enum henge_status recover(struct database *database, bool is_writable, bo
         return log_error("Corruption: a write-ahead log or manifest has a damaged record length");
     }
     char *error = NULL;
-    rocksdb_options_t *options = create_options(database, &error);
+    rocksdb_options_t *options = database_options(database, &error);
     enum henge_status status = status_of(error);
     rocksdb_options_set_disable_auto_compactions(options, is_paused);
     if (logs == LOG_TORN) {

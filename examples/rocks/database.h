@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 /* A compaction merges one table with about ten of the next level. */
-enum { COMPACTION_TABLES = 12, MEMTABLES = 3 };
+enum { COMPACTION_TABLES = 12, BASE_LEVEL_TABLES = 4, MEMTABLES = 3 };
 
 /* The memory of a process, which is divided among its shards. */
 enum { CACHE_MB = 256, MEMTABLE_MB = 64 }; /* the defaults */
@@ -47,6 +47,7 @@ enum henge_status malformed(void);
 /* Call database_close even if this fails. */
 bool database_open(struct database *database, const char *directory, struct sizing sizing);
 void database_close(struct database *database);
+rocksdb_options_t *database_options(const struct database *database, char **error);
 uint32_t database_open_files_max(uint32_t shards);
 uint32_t database_share(uint32_t total, uint32_t shards, uint32_t least); /* of one shard */
 

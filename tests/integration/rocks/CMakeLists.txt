@@ -14,6 +14,11 @@ foreach(scenario shutdown descriptors)
         ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})
     henge_waits(20 rocks_${scenario})
 endforeach()
+if(HENGE_SANITIZE STREQUAL "")
+    henge_integration_test(rocks_bench_bare SCRIPT bench_bare.py ARGUMENTS ${PROJECT_BINARY_DIR})
+    add_dependencies(integration_tests bench_rocks bench_store_load)
+    henge_waits(10 rocks_bench_bare)
+endif()
 if(TARGET example_kv)
     henge_integration_test(rolling_restart SCRIPT ${PROJECT_SOURCE_DIR}/bench/growth/run
         ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:example_rocks>:2

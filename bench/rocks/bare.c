@@ -1,0 +1,104 @@
+/* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of examples/rocks.
+ *
+ * A write stores the same entries as rocks does, in a plain batch and without looking up the old
+ * version. A read is one blocking lookup, whose value is checked like that of a client. */
+#include "bench/rocks/dataset.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+
+#include <stdio.h>
+
+struct reader {
+    pthread_t thread;
+    struct dataset *dataset;
+    const struct bare_load *load;
+    uint64_t seed, end_ns, count;
+};
+
+uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
+    const uint64_t end_ns = clock_monotonic_ns() + load->duration_ms * NS_PER_MS;
+    const struct storage_totals totals = totals_of(dataset);
+    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    uint64_t count = 0;
+    while (clock_monotonic_ns() < end_ns) {
+        char *error = NULL;
+        for (uint64_t i = 0; i < load->batch; i++) {
+            const uint64_t number = hash64_pair(load->seed, count++) % dataset->keys;
+            const struct header header = header_of(dataset, clock_monotonic_ns());
+            const char *const parts[] = {(const char *)&header,
+                                         value_of_number(&dataset->values, number)};
+            const size_t sizes[] = {sizeof(header), dataset->value_bytes};
+            struct stored_key key = stored_key_of(dataset, INDEX, number);
+            rocksdb_writebatch_put(batch, key.bytes, sizeof(key), parts[0], sizes[0]);
+            key.bytes[0] = RECORD;
+            rocksdb_writebatch_putv(batch, 1, &(const char *){key.bytes}, &(size_t){sizeof(key)}, 2,
+                                    parts, sizes);
+        }
+        rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&totals, sizeof(totals));
+        rocksdb_write(dataset->database.db, options, batch, &error);
+        exit_if_error(error);
+        rocksdb_flush_wal(dataset->database.db, true, &error);
+        exit_if_error(error);
+        rocksdb_writebatch_clear(batch);
+    }
+    rocksdb_writebatch_destroy(batch);
+    rocksdb_writeoptions_destroy(options);
+    return count;
+}
+
+static void check_value(const struct dataset *dataset, uint64_t number,
+                        const rocksdb_pinnableslice_t *found) {
+    size_t size = 0;
+    const char *entry = found != NULL ? rocksdb_pinnableslice_value(found, &size) : NULL;
+    if (entry == NULL || size != sizeof(struct header) + dataset->value_bytes ||
+        memcmp(entry + sizeof(struct header), value_of_number(&dataset->values, number),
+               dataset->value_bytes) != 0) {
+        fprintf(stderr, "bench_rocks: a key is missing or has the wrong value\n");
+        _Exit(1);
+    }
+}
+
+/* A member reads only the keys of which it is the primary, so its cache holds no others. */
+static void *read_keys(void *context) {
+    struct reader *reader = context;
+    const struct dataset *dataset = reader->dataset;
+    const uint64_t width = UINT64_MAX / reader->load->parts;
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    for (uint64_t draw = 0; draw % 64 != 0 || clock_monotonic_ns() < reader->end_ns; draw++) {
+        const uint64_t number = hash64_pair(reader->seed, draw) % dataset->keys;
+        const struct stored_key key = stored_key_of(dataset, RECORD, number);
+        char *error = NULL;
+        if (hash_of((struct slice){key.bytes, sizeof(key)}) / width == reader->load->part) {
+            rocksdb_pinnableslice_t *found =
+                rocksdb_get_pinned(dataset->database.db, options, key.bytes, sizeof(key), &error);
+            exit_if_error(error);
+            check_value(dataset, number, found);
+            rocksdb_pinnableslice_destroy(found);
+            reader->count++;
+        }
+    }
+    rocksdb_readoptions_destroy(options);
+    return NULL;
+}
+
+uint64_t bare_read(struct dataset *dataset, const struct bare_load *load) {
+    const uint64_t end_ns = clock_monotonic_ns() + load->duration_ms * NS_PER_MS;
+    struct reader *readers = allocate(load->threads * sizeof(*readers));
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < load->threads; i++) {
+        readers[i] = (struct reader){
+            .dataset = dataset, .load = load, .seed = hash64_pair(load->seed, i), .end_ns = end_ns};
+        if (pthread_create(&readers[i].thread, NULL, read_keys, &readers[i]) != 0) {
+            fprintf(stderr, "bench_rocks: cannot start a thread; check the limit on threads\n");
+            _Exit(1);
+        }
+    }
+    for (uint64_t i = 0; i < load->threads; i++) {
+        pthread_join(readers[i].thread, NULL);
+        count += readers[i].count;
+    }
+    free(readers);
+    return count;
+}
