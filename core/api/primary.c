@@ -107,7 +107,12 @@ enum henge_status henge_quorum_begin(const struct henge_view *view, uint64_t has
     }
     *quorum_out = (struct henge_quorum){.epoch = epoch, .since_epoch = since_epoch};
     add_owners(view, hash, HENGE_RING_CURRENT, quorum_out);
-    add_owners(view, hash, HENGE_RING_NEXT, quorum_out);
+    if (view->ring_next->ring != view->ring->ring) {
+        add_owners(view, hash, HENGE_RING_NEXT, quorum_out);
+    } else {
+        quorum_out->voters[HENGE_RING_NEXT] = quorum_out->voters[HENGE_RING_CURRENT];
+        quorum_out->needed[HENGE_RING_NEXT] = quorum_out->needed[HENGE_RING_CURRENT];
+    }
     return HENGE_OK;
 }
 

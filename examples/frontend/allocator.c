@@ -10,7 +10,9 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/types.h>
+#include <unistd.h>
 
 enum { OVERSIZE_BYTES = 8 << 20, DECAY_MS = 2000 };
 
@@ -43,4 +45,11 @@ void allocator_tune(void) {
         (void)set_in_arena(arena, "oversize_threshold", &never, sizeof(never));
     }
     free(block);
+}
+
+void allocator_prefer_huge_pages(void *memory, size_t size) {
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE), skipped = -(uintptr_t)memory % page;
+    if (size > skipped) { /* it fails if the kernel has none */
+        (void)madvise((char *)memory + skipped, (size - skipped) / page * page, MADV_HUGEPAGE);
+    }
 }

@@ -2,6 +2,11 @@
 #ifndef EXAMPLES_FRONTEND_ALLOCATOR_H
 #define EXAMPLES_FRONTEND_ALLOCATOR_H
 
+#include <stddef.h>
+
 /* Call it once, at the start. It has no effect with another allocator. */
 void allocator_tune(void);
+/* For a large table with random accesses, each of which would otherwise miss the TLB. */
+void allocator_prefer_huge_pages(void *memory, size_t size);
+
 #endif

@@ -57,7 +57,8 @@ static bool release_reserve_block(void) {
 
 static void *resize(void *memory, size_t size) {
     void *resized;
-    while ((resized = realloc(memory, size)) == NULL) {
+    /* jemalloc has a fast path for malloc, but not for realloc. */
+    while ((resized = memory == NULL ? malloc(size) : realloc(memory, size)) == NULL) {
         if (!release_reserve_block()) {
             fprintf(stderr, "kv: out of memory: cannot allocate %zu bytes\n", size);
             abort();

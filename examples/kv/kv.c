@@ -153,6 +153,7 @@ int main(int argc, char **argv) {
     }
     server.ports.plain = (uint16_t)port;
     allocator_tune();
+    allocator_prefer_huge_pages(server.cluster.store.tables, sizeof(server.cluster.store.tables));
     if (!start(&server, members)) {
         return 1;
     }

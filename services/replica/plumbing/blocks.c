@@ -50,7 +50,7 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes) {
         blocks->recycled[size_class] != NULL) {
         void *block = blocks->recycled[size_class];
         blocks->recycled[size_class] = *(void **)block;
-        __builtin_prefetch(blocks->recycled[size_class], 1); /* it has probably left the cache */
+        blocks_prefetch(blocks->recycled[size_class], bytes);
         blocks->recycled_bytes -= bytes;
         return block;
     }

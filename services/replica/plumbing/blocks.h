@@ -53,6 +53,15 @@ static inline uint64_t blocks_held(const struct blocks *blocks) {
                                 memory_order_relaxed);
 }
 
+/* Under load, an operation's blocks have left the CPU's cache by its next step. This starts to load
+ * the first `bytes` of one, so that those misses overlap. The address need not be valid. */
+static inline void blocks_prefetch(const void *block, size_t bytes) {
+    enum { LINE_BYTES = 64, PREFETCHED_BYTES_MAX = 6 * LINE_BYTES };
+    for (size_t at = 0; at < bytes && at < PREFETCHED_BYTES_MAX; at += LINE_BYTES) {
+        __builtin_prefetch((const void *)((uintptr_t)block + at), 1);
+    }
+}
+
 /* Returns the memory that a block of this size occupies. */
 size_t blocks_rounded(size_t bytes);
 /* Returns uninitialized memory, or NULL at the limit. */

@@ -41,10 +41,14 @@ void queue_review_at(struct henge_shard *shard, struct queue *queue, uint64_t ns
 void queues_turn(struct queues *queues, uint64_t now_ns) {
     const uint64_t tick = now_ns / TICK_NS;
     for (uint64_t i = queues->tick + 1; i <= time_earlier(tick, queues->tick + WHEEL_TICKS); i++) {
-        LIST_FOR_EACH(link, &queues->wheel[i % WHEEL_TICKS]) {
-            list_remove(link);
-            list_insert_last(&queues->due, link);
-        }
+        struct list_link *slot = &queues->wheel[i % WHEEL_TICKS];
+        /* This joins the two rings and then drops the slot's head, without visiting the queues. */
+        struct list_link *last = slot->previous, *last_due = queues->due.previous;
+        last_due->next = slot;
+        slot->previous = last_due;
+        last->next = &queues->due;
+        queues->due.previous = last;
+        list_remove(slot);
     }
     queues->tick = tick;
 }
@@ -109,6 +113,7 @@ static void queue_free(struct henge_shard *shard, struct queue *queue) {
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
                             const struct henge_operation *given, uint64_t cutoff_ns) {
     const size_t size = sizeof(struct operation) + given->value_bytes;
+    __builtin_prefetch(bucket_of(shard, hash));
     struct operation *operation = blocks_alloc(&shard->blocks, size);
     struct queue *queue =
         operation != NULL ? queue_for(shard, hash, given->key, given->key_bytes) : NULL;
@@ -166,6 +171,10 @@ static void report(struct henge_shard *shard, struct operation *operation,
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result) {
     const struct henge_result doubt = {HENGE_IN_DOUBT, .status = HENGE_GONE};
+    blocks_prefetch(operation, sizeof(*operation));
+    blocks_prefetch(result->value, result->value_bytes);
+    __builtin_prefetch(operation->context);
+    __builtin_prefetch(bucket_of(shard, operation->queue->hash)); /* for queue_free */
     if (operation->is_superseded) {
         report(shard, operation, &doubt);
         return;
