@@ -127,9 +127,10 @@ struct henge_replica_options {
      * (32 MiB, and at least 1 KiB per shard). It uses as little as a sixteenth while that work
      * slows requests down. Raise it to rebalance faster, at the cost of the requests' latency. */
     uint64_t stream_bytes_per_s;
-    /* The pause between two repair passes, each of which reads all of this member's keys (3600),
-     * and also its values if the storage can report damage.
-     * Writes that it is known to have missed are repaired sooner. UINT32_MAX: only on request. */
+    /* The pause between two repair passes (3600), each of which reads all of this member's keys,
+     * and also its values if the storage can report damage. A pass also pauses for this long after
+     * each minute of work, so by default it takes at most 2% of the time. Lower it to find damage
+     * sooner. Missed writes do not wait for a pass. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
     /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower
      * to read once its tombstone is gone. While an owner is short of disk space, a few seconds are

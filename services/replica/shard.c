@@ -53,6 +53,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     queues_init(&shard->queues);
     unsettled_init(shard);
     tasks_init(shard);
+    scrub_init(shard);
     repair_init(shard);
     sweep_init(shard);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
@@ -93,7 +94,7 @@ void shard_destroy(struct henge_shard *shard) {
     jobs_free(shard);
     copy_destroy(shard, shard->repair.copy);
     copy_destroy(shard, shard->restore.copy);
-    byte_buffer_free(&shard->blocks, &shard->scrub.listing);
+    scrub_free(shard);
     sweep_free(shard);
     source_free(shard);
     forward_free(shard);
@@ -335,6 +336,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
         sweep_hurry(shard);
     }
     jobs_step(shard);
+    scrub_step(shard);
     restore_step(shard);
     repair_step(shard);
     shard_wake_at(shard, messenger_ns);

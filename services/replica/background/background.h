@@ -116,8 +116,11 @@ void restore_step(struct henge_shard *shard);
 
 /* --- scrub.c --- */
 
-/* Begins a scrub if one has been requested, or if `is_periodic` and the last is long enough ago. */
-void scrub_step(struct henge_shard *shard, bool is_periodic);
+void scrub_init(struct henge_shard *shard);
+void scrub_step(struct henge_shard *shard);
+/* Compares a range with its other owners within seconds, even while the periodic pass is paused. */
+void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last);
+void scrub_free(struct henge_shard *shard);
 
 /* --- repair.c --- */
 

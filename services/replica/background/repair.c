@@ -1,12 +1,9 @@
 /* repair.c - anti-entropy: copies what this shard lacks from the other owners.
  *
  * A write needs only a quorum, so an owner can miss it without being marked down. The primary
- * remembers in which regions that has happened and notifies the owner, which repairs those soon. A
- * periodic pass over all regions finds the rest, such as records that the storage has lost. */
-#include "base/hash.h"
+ * remembers in which regions that has happened and notifies the owner, which repairs those soon. */
 #include "services/replica/background/background.h"
 
-#define ALL_REGIONS UINT64_MAX
 #define REPORT_NS NS_PER_S
 #define POSTPONE_NS NS_PER_S
 /* The pause between passes for missed writes. If a pass took longer than this, the pause is as long
@@ -53,29 +50,12 @@ void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id) {
 
 /* --- A pass --- */
 
-static uint64_t interval_ns(const struct henge_shard *shard) {
-    return shard->replica->options.repair_interval_s * NS_PER_S;
-}
-
-static void schedule_periodic(struct henge_shard *shard, uint64_t delay_ns) {
-    shard->repair.periodic_ns = shard->replica->options.repair_interval_s == UINT32_MAX
-                                    ? TIME_NEVER
-                                    : shard->now_ns + delay_ns;
-}
-
 static void pass_end(struct henge_shard *shard) {
     struct repair *repair = &shard->repair;
     absence_end_pass(shard);
     repair->regions = 0;
-    counter_set(&repair->has_failed, repair->has_failures);
-    repair->has_failures = false;
     repair->missed_ns =
         shard->now_ns + time_later(MISSED_PAUSE_NS, shard->now_ns - repair->began_ns);
-    if (repair->is_full) {
-        COUNT(shard, repair_passes, 1);
-        repair->passed_request = repair->request;
-        schedule_periodic(shard, interval_ns(shard));
-    }
 }
 
 /* Returns the last hash of the range that starts at the cursor. All hashes in that range have the
@@ -95,7 +75,6 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
     struct repair *repair = owner;
     if (!is_complete && repair->rings_epoch == shard->view->topology->record.rings_epoch) {
         COUNT(shard, repair_failures, 1);
-        repair->has_failures = true;
         /* Mark all regions from the cursor to the end of the range. */
         repair->missed_regions |=
             2 * region_bit(range_last(shard, repair->cursor)) - region_bit(repair->cursor);
@@ -175,31 +154,16 @@ void repair_step(struct henge_shard *shard) {
     if (shard->peers.has_missed && !task_is_scheduled(&repair->report_task)) {
         task_schedule(shard, &repair->report_task, shard->now_ns + REPORT_NS);
     }
-    if (shard->epoch == 0) {
+    if (shard->epoch == 0 || repair->regions != 0) {
         return;
     }
-    scrub_step(shard, repair->regions == 0 && repair->periodic_ns != 0 &&
-                          shard->now_ns >= repair->periodic_ns);
-    counter_set(&repair->served_request,
-                time_earlier(repair->passed_request, shard->scrub.served_request));
-    if (repair->regions != 0) {
-        return;
-    }
-    if (repair->periodic_ns == 0) { /* members that start together should not repair together */
-        const uint64_t spread = hash64_text(henge_node_name(shard->replica->node));
-        schedule_periodic(shard, interval_ns(shard) / 2 + spread % (interval_ns(shard) / 2));
-    }
-    const uint64_t request = counter_get(&shard->replica->repair_requests);
-    repair->is_full = request != repair->request || shard->now_ns >= repair->periodic_ns;
-    if (repair->is_full || (repair->missed_regions != 0 && shard->now_ns >= repair->missed_ns)) {
-        repair->regions = repair->is_full ? ALL_REGIONS : repair->missed_regions;
+    if (repair->missed_regions != 0 && shard->now_ns >= repair->missed_ns) {
+        repair->regions = repair->missed_regions;
         repair->missed_regions = 0;
-        repair->request = request;
         repair->began_ns = shard->now_ns;
         absence_begin_pass(shard);
         task_schedule(shard, &repair->task, 0);
         return;
     }
-    shard_wake_at(shard, repair->periodic_ns);
     shard_wake_at(shard, repair->missed_regions != 0 ? repair->missed_ns : TIME_NEVER);
 }

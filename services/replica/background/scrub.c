@@ -1,87 +1,331 @@
-/* scrub.c - reads every value, so that the engine verifies its checksums.
+/* scrub.c - finds what no other mechanism notices: records that a storage has lost or damaged.
  *
- * A comparison looks only at keys and versions, so the damage in a value that no client reads would
- * stay hidden until its other copies were damaged too. storage.c handles what the engine reports.
- * A scrub runs alongside the repair passes, so that missed writes do not wait for it. */
+ * A pass walks the hashes that this shard owns, one piece at a time:
+ *
+ *     list      scan a page of local keys, which sets the end of the piece
+ *     compare   copy what this shard lacks from each other owner
+ *     verify    read each value, so that the engine checks it; storage.c handles its reports
+ *
+ * A requested pass runs to its end. A periodic one also pauses for repair_interval_s after each
+ * minute of work, so its share of the time does not grow with the data. Work is measured from the
+ * start of a step to its completion. That includes the time that the engine and the other owner
+ * spend on it, but not the wait for this shard's budget. */
+#include "base/hash.h"
 #include "services/replica/background/background.h"
 
-/* Periodic scrubs use at most one part in this many of stream_bytes_per_s. */
+#define WORK_NS (60 * NS_PER_S)
+#define POSTPONE_NS NS_PER_S
+/* The pause between retries. If one took longer than this, the pause is as long as the retry. */
+#define RETRY_PAUSE_NS (5 * NS_PER_S)
+/* Periodic passes read values with at most one part in this many of stream_bytes_per_s. */
 enum { BUDGET_PARTS = 10 };
+enum { RANGES_PER_STEP = 1024 };
 
-static void step(struct henge_shard *shard, struct task *task);
+static bool is_empty(struct hash_range range) {
+    return range.first > range.last;
+}
 
-static void scrub_end(struct henge_shard *shard) {
+static uint64_t rings_epoch(const struct henge_shard *shard) {
+    return shard->view->topology->record.rings_epoch;
+}
+
+/* --- Scheduling --- */
+
+static bool is_requested(const struct scrub *scrub) {
+    return scrub->request != counter_get(&scrub->served_request);
+}
+
+static bool has_worked_enough(const struct henge_shard *shard) {
+    const struct scrub *scrub = &shard->scrub;
+    return !is_requested(scrub) && (scrub->worked_ns >= WORK_NS ||
+                                    BUDGET_PARTS * scrub->read_bytes / pacer_ceiling(shard) >=
+                                        shard->replica->options.repair_interval_s);
+}
+
+static void pass_pause(struct henge_shard *shard, uint64_t pause_ns) {
     struct scrub *scrub = &shard->scrub;
-    scrub->last_began_ns = scrub->began_ns;
-    scrub->served_request = scrub->request;
-    scrub->began_ns = 0;
+    const bool is_periodic = shard->replica->options.repair_interval_s != UINT32_MAX;
+    scrub->pass.due_ns = is_periodic ? shard->now_ns + pause_ns : TIME_NEVER;
+    scrub->worked_ns = scrub->read_bytes = 0;
 }
 
-static void schedule(struct henge_shard *shard, uint64_t bytes) {
-    shard->scrub.bytes += bytes;
-    pacer_charge(shard, &shard->receiving, bytes);
-    task_schedule_paced(shard, &shard->scrub.task, 0, &shard->receiving, 0);
+static uint64_t interval_ns(const struct henge_shard *shard) {
+    return shard->replica->options.repair_interval_s * NS_PER_S;
 }
 
-static void got(struct henge_shard *shard, struct henge_storage_call *call) {
-    COUNT(shard, records_verified, call->status == HENGE_OK);
-    schedule(shard, SCAN_COST_BYTES + call->output.size);
+/* A pass can take longer than a process lives, so periodic ones start at a random hash. */
+static uint64_t random_hash(const struct henge_shard *shard) {
+    return hash64_pair(hash64_text(henge_node_name(shard->replica->node)), shard_steady_ns(shard));
 }
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct scrub *scrub = call->owner;
-    if (call->status != HENGE_OK) {
-        COUNT(shard, repair_failures, 1);
-        scrub_end(shard);
-        return;
+static void pass_begin(struct henge_shard *shard, uint64_t origin) {
+    shard->scrub.pass =
+        (struct walk){.now = {origin, UINT64_MAX},
+                      .next = origin == 0 ? NO_HASHES : (struct hash_range){0, origin - 1},
+                      .due_ns = shard->now_ns};
+}
+
+static void pass_advanced(struct henge_shard *shard) {
+    struct scrub *scrub = &shard->scrub;
+    if (is_empty(scrub->pass.now)) {
+        scrub->pass.now = scrub->pass.next;
+        scrub->pass.next = NO_HASHES;
     }
-    byte_buffer_move(&shard->blocks, &scrub->listing, &call->output);
-    scrub->unread = bytes_reader_of(scrub->listing.bytes, scrub->listing.size);
-    scrub->cursor = call->covered + 1;
-    scrub->is_at_end = scrub->cursor == 0;
-    schedule(shard, 0);
+    if (is_empty(scrub->pass.now)) {
+        COUNT(shard, repair_passes, 1);
+        counter_set(&scrub->served_request, scrub->request);
+    }
+    if (is_empty(scrub->pass.now) || has_worked_enough(shard)) {
+        pass_pause(shard, interval_ns(shard));
+    }
+}
+
+void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last) {
+    struct walk *retry = &shard->scrub.retry;
+    if (is_empty(retry->next)) { /* wait, so that one retry covers the whole outage */
+        retry->due_ns = time_later(retry->due_ns, shard->now_ns + POSTPONE_NS);
+    }
+    retry->next = (struct hash_range){time_earlier(retry->next.first, first),
+                                      time_later(retry->next.last, last)};
+}
+
+/* A retry stops at its first failure, so a lasting fault costs one piece per pause. */
+static void retry_advanced(struct henge_shard *shard, bool has_failed) {
+    struct scrub *scrub = &shard->scrub;
+    struct walk *retry = &scrub->retry;
+    counter_set(&scrub->has_failed, has_failed);
+    if (has_failed && !is_empty(retry->now)) {
+        scrub_repair_soon(shard, retry->now.first, retry->now.last);
+        retry->now = NO_HASHES;
+    }
+    if (is_empty(retry->now)) {
+        retry->due_ns =
+            shard->now_ns + time_later(RETRY_PAUSE_NS, shard->now_ns - scrub->retry_began_ns);
+    }
+}
+
+/* Begins what has become due. Returns the walk that takes the next piece, or NULL. */
+static struct walk *due_walk(struct henge_shard *shard) {
+    struct scrub *scrub = &shard->scrub;
+    struct walk *pass = &scrub->pass, *retry = &scrub->retry;
+    const uint64_t request = counter_get(&shard->replica->repair_requests);
+    if (request != scrub->request && !is_requested(scrub)) { /* it replaces a periodic pass */
+        scrub->request = request;
+        pass_begin(shard, 0);
+    } else if (is_empty(pass->now) && shard->now_ns >= pass->due_ns) {
+        pass_begin(shard, random_hash(shard));
+    }
+    if (is_empty(retry->now) && !is_empty(retry->next) && shard->now_ns >= retry->due_ns) {
+        retry->now = retry->next;
+        retry->next = NO_HASHES;
+        scrub->retry_began_ns = shard->now_ns;
+    }
+    return !is_empty(retry->now) ? retry : shard->now_ns >= pass->due_ns ? pass : NULL;
+}
+
+/* --- A piece --- */
+
+static void piece_drop(struct henge_shard *shard) {
+    byte_buffer_free(&shard->blocks, &shard->scrub.piece.listing);
+    shard->scrub.piece = (struct piece){.walk = NULL};
+}
+
+static void piece_end(struct henge_shard *shard) {
+    struct scrub *scrub = &shard->scrub;
+    const struct piece *piece = &scrub->piece;
+    struct hash_range *left = &piece->walk->now;
+    if (piece->has_failed) {
+        scrub_repair_soon(shard, left->first, piece->last);
+    }
+    *left =
+        piece->last == left->last ? NO_HASHES : (struct hash_range){piece->last + 1, left->last};
+    if (piece->walk == &scrub->pass) {
+        pass_advanced(shard);
+    } else {
+        retry_advanced(shard, piece->has_failed);
+    }
+    piece_drop(shard);
+}
+
+static void piece_fail(struct henge_shard *shard) {
+    if (shard->scrub.piece.rings_epoch == rings_epoch(shard)) {
+        COUNT(shard, repair_failures, 1);
+        shard->scrub.piece.has_failed = true;
+    }
+}
+
+/* The step has occupied a thread for `weight` times its duration. */
+static void step_end(struct henge_shard *shard, uint32_t weight) {
+    struct scrub *scrub = &shard->scrub;
+    if (scrub->piece.walk == &scrub->pass) {
+        scrub->worked_ns += weight * (slice_begin(shard) - scrub->step_began_ns);
+    }
+    task_schedule_paced(shard, &scrub->task, 0, &shard->receiving, 0);
+}
+
+static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct piece *piece = call->owner;
+    /* An engine without `discard` cannot report damage. */
+    const bool verifies = piece->walk == &shard->scrub.pass &&
+                          shard->storage.engine.discard != NULL && !MUTANT(VALUES_NOT_VERIFIED);
+    if (call->status != HENGE_OK) {
+        piece_fail(shard);
+        piece->owner = piece->route.owners_count;
+    } else {
+        piece->last = call->covered;
+    }
+    if (call->status == HENGE_OK && verifies) {
+        byte_buffer_move(&shard->blocks, &piece->listing, &call->output);
+        piece->unread = bytes_reader_of(piece->listing.bytes, piece->listing.size);
+    }
+    step_end(shard, 1);
+}
+
+/* Skips the ranges of other members. Returns false if it has begun no scan. */
+static bool list_next(struct henge_shard *shard) {
+    struct piece *piece = &shard->scrub.piece;
+    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
+    struct walk *walk;
+    for (uint32_t i = 0; i < RANGES_PER_STEP && (walk = due_walk(shard)) != NULL; i++) {
+        const uint64_t first = walk->now.first;
+        *piece = (struct piece){.walk = walk,
+                                .last = time_earlier(ring_range_last(ring, first), walk->now.last),
+                                .route = current_owners(shard->view, first),
+                                .rings_epoch = rings_epoch(shard)};
+        if (henge_route_has(&piece->route, shard->self)) {
+            const struct scan scan = {first, piece->last, LANE_ALL,
+                                      page_scaled(shard, PAGE_RECORDS)};
+            if (storage_scan(shard, &scan, 0, listed, piece) != NULL) {
+                return true;
+            }
+            piece_drop(shard);
+            return false;
+        }
+        piece_end(shard);
+    }
+    return false;
+}
+
+static void compared(struct henge_shard *shard, void *owner, bool is_complete) {
+    struct piece *piece = owner;
+    const uint32_t own = shard->replica->options.shards;
+    const uint32_t other = peer_at(shard, piece->route.owners[piece->owner++].slot)->shards;
+    if (!is_complete) {
+        piece_fail(shard);
+    }
+    /* If the other owner has fewer shards, each of them serves several of this member's. A timeout
+     * is not work, and counting it would let one failing link stop the whole pass. */
+    step_end(shard, is_complete && other != 0 ? (own + other - 1) / other : 0);
+}
+
+static bool compare_next(struct henge_shard *shard) {
+    struct scrub *scrub = &shard->scrub;
+    struct piece *piece = &scrub->piece;
+    for (; piece->owner < piece->route.owners_count; piece->owner++) {
+        const uint32_t slot = piece->route.owners[piece->owner].slot;
+        const struct copy_options options = {.source = slot,
+                                             .first = piece->walk->now.first,
+                                             .last = piece->last,
+                                             .is_repair = true,
+                                             .ended = compared,
+                                             .owner = piece};
+        if (slot == shard->self) {
+            continue;
+        }
+        /* Without digests, every pass would transfer all keys. */
+        if (roster_is_up(shard->view, slot) && peer_understands(shard, slot, REQUEST_COMPARE) &&
+            (scrub->copy = copy_create(shard, &options)) != NULL) {
+            copy_run(shard, scrub->copy);
+            return true;
+        }
+        COUNT(shard, repair_failures, 1);
+    }
+    return false;
+}
+
+/* A page of large values may be more than a minute of work, so the piece can end after any hash. */
+static void verified(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct piece *piece = call->owner;
+    const uint64_t bytes = SCAN_COST_BYTES + call->output.size;
+    COUNT(shard, records_verified, call->status == HENGE_OK);
+    shard->scrub.read_bytes += bytes;
+    pacer_charge(shard, &shard->receiving, bytes);
+    step_end(shard, 1);
+    piece->last = has_worked_enough(shard) ? call->key.hash : piece->last;
+}
+
+static bool verify_next(struct henge_shard *shard) {
+    struct piece *piece = &shard->scrub.piece;
+    struct bytes_reader ahead = piece->unread;
+    struct henge_record key;
+    if (piece->listing.size == 0 || !listing_next(&ahead, &key) || key.hash > piece->last) {
+        return false;
+    }
+    if (storage_get(shard, &key, 0, verified, piece) != NULL) {
+        piece->unread = ahead;
+    } else {
+        task_schedule(shard, &shard->scrub.task, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+    return true;
+}
+
+/* Fetches are more urgent, and so is restoring what has been found already. A member that is not
+ * up is about to catch up. */
+static bool must_wait(struct henge_shard *shard) {
+    return !list_is_empty(&shard->jobs) || fence_ready_epoch(shard) == 0 ||
+           damage_count(&shard->storage.damage) >= DAMAGED_RANGES_MAX / 16 ||
+           (roster_at(shard->view, shard->self) != NULL && !roster_is_up(shard->view, shard->self));
 }
 
 static void step(struct henge_shard *shard, struct task *task) {
-    struct scrub *scrub = (struct scrub *)task;
-    const struct scan scan = {scrub->cursor, UINT64_MAX, LANE_ALL,
-                              page_scaled(shard, PAGE_RECORDS)};
-    struct henge_record key;
-    bool is_begun = false;
-    if (!list_is_empty(&shard->jobs) ||
-        damage_count(&shard->storage.damage) >= DAMAGED_RANGES_MAX / 16) {
-        /* Fetches are more urgent, and so is restoring what has been found already. */
-    } else if (scrub->listing.size > 0 && listing_next(&scrub->unread, &key)) {
-        is_begun = storage_get(shard, &key, 0, got, scrub) != NULL;
-    } else if (scrub->is_at_end) {
-        byte_buffer_free(&shard->blocks, &scrub->listing);
-        scrub_end(shard);
+    struct scrub *scrub = &shard->scrub;
+    copy_destroy(shard, scrub->copy);
+    scrub->copy = NULL;
+    scrub->step_began_ns = slice_begin(shard);
+    if (must_wait(shard)) {
+        task_schedule(shard, task, shard->now_ns + POSTPONE_NS);
         return;
-    } else {
-        byte_buffer_free(&shard->blocks, &scrub->listing);
-        is_begun = storage_scan(shard, &scan, 0, scanned, scrub) != NULL;
     }
-    if (!is_begun) {
+    if (scrub->piece.rings_epoch != rings_epoch(shard)) { /* it may have other owners now */
+        piece_drop(shard);
+    }
+    if (scrub->piece.walk != NULL) {
+        if (compare_next(shard) || verify_next(shard)) {
+            return;
+        }
+        piece_end(shard);
+    }
+    if (!list_next(shard) && due_walk(shard) != NULL) {
         task_schedule(shard, task, shard->now_ns + BACKGROUND_RETRY_NS);
     }
 }
 
-static bool has_rested(const struct henge_shard *shard) {
-    const struct scrub *scrub = &shard->scrub;
-    return (shard->now_ns - scrub->last_began_ns) / NS_PER_S >=
-           BUDGET_PARTS * scrub->bytes / pacer_ceiling(shard);
+/* --- The shard's entry points --- */
+
+void scrub_init(struct henge_shard *shard) {
+    struct scrub *scrub = &shard->scrub;
+    task_init(&scrub->task, step);
+    scrub->pass = scrub->retry = (struct walk){.now = NO_HASHES, .next = NO_HASHES};
 }
 
-void scrub_step(struct henge_shard *shard, bool is_periodic) {
+void scrub_step(struct henge_shard *shard) {
     struct scrub *scrub = &shard->scrub;
-    const uint64_t request = counter_get(&shard->replica->repair_requests);
-    if (shard->storage.engine.discard == NULL || MUTANT(VALUES_NOT_VERIFIED)) {
-        scrub->served_request = request; /* such an engine cannot report damage */
-    } else if (scrub->began_ns == 0 &&
-               (request != scrub->served_request || (is_periodic && has_rested(shard)))) {
-        *scrub = (struct scrub){
-            .began_ns = shard->now_ns, .request = request, .served_request = scrub->served_request};
-        task_init(&scrub->task, step);
-        schedule(shard, 0);
+    if (shard->epoch == 0 || scrub->piece.walk != NULL || task_is_scheduled(&scrub->task)) {
+        return;
     }
+    if (scrub->pass.due_ns == 0) { /* members that start together should not scrub together */
+        const uint64_t spread = hash64_text(henge_node_name(shard->replica->node));
+        pass_pause(shard, interval_ns(shard) / 2 + spread % (interval_ns(shard) / 2));
+    }
+    if (due_walk(shard) != NULL) {
+        task_schedule(shard, &scrub->task, 0);
+        return;
+    }
+    shard_wake_at(shard, scrub->pass.due_ns);
+    shard_wake_at(shard, is_empty(scrub->retry.next) ? TIME_NEVER : scrub->retry.due_ns);
+}
+
+void scrub_free(struct henge_shard *shard) {
+    copy_destroy(shard, shard->scrub.copy);
+    piece_drop(shard);
 }

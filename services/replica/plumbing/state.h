@@ -35,8 +35,8 @@
  *                 digest.c      sums up the records from before replication
  *                 jobs.c        carries out this shard's part of an order
  *                 restore.c     restores the damaged ranges
- *                 scrub.c       has the engine verify its values
- *                 repair.c      anti-entropy
+ *                 scrub.c       periodic and requested repair passes
+ *                 repair.c      repairs missed writes
  *                 tombstones.c  collects tombstones
  *   member/       orders.c      work that shard 0 hands to all shards
  *                 epoch_file.c  an epoch that all storages have saved
@@ -71,6 +71,7 @@
 #include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/list_state.h"
+#include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
@@ -196,19 +197,13 @@ struct doubts {
 struct repair {
     struct task task, report_task;
     struct copy *copy;
-    uint64_t regions;        /* of the pass in progress; 0: there is none */
-    uint64_t missed_regions; /* for the next one */
-    uint64_t cursor;         /* the first hash that has not been compared with all owners */
-    uint32_t owner;          /* the next one to compare with */
-    uint32_t compared;       /* the earlier owners that were compared successfully */
-    uint64_t rings_epoch;    /* to which `owner` refers */
-    bool is_full;            /* the pass was periodic or requested */
-    uint64_t request;        /* the value of replica->repair_requests when it began */
-    uint64_t began_ns, periodic_ns, missed_ns; /* the last two: when such a pass may begin */
-    bool has_failures;                         /* in this pass */
-    counter has_failed;                        /* in the last one */
-    uint64_t passed_request;                   /* `request` of the last completed pass */
-    counter served_request;                    /* the last that a scrub has served too */
+    uint64_t regions;             /* of the pass in progress; 0: there is none */
+    uint64_t missed_regions;      /* for the next one */
+    uint64_t cursor;              /* the first hash that has not been compared with all owners */
+    uint32_t owner;               /* the next one to compare with */
+    uint32_t compared;            /* the earlier owners that were compared successfully */
+    uint64_t rings_epoch;         /* to which `owner` refers */
+    uint64_t began_ns, missed_ns; /* the latter: when the next pass may begin */
 };
 
 /* A walk over the damaged ranges. */
@@ -226,18 +221,6 @@ struct restore {
     uint64_t rings_epoch, failures;
     bool are_all_intact, has_intact, has_current; /* of the other owners so far */
     struct copy *copy;
-};
-
-struct scrub {
-    struct task task;                 /* must be first */
-    uint64_t began_ns;                /* 0: none is running */
-    uint64_t last_began_ns;           /* of the last one that has ended */
-    uint64_t request, served_request; /* as in struct repair */
-    uint64_t cursor;
-    uint64_t bytes; /* that it has charged to the budget */
-    bool is_at_end;
-    struct byte_buffer listing;
-    struct bytes_reader unread;
 };
 
 enum { MISSES_PER_PASS = 250 }; /* reads of absent keys in a region, after which it is repaired */
