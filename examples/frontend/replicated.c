@@ -157,6 +157,7 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"repairs_pending", stats.repairs_pending},
                   {"repair_failures", stats.repair_failures},
                   {"keys_repaired", stats.records_repaired},
+                  {"keys_unsettled", stats.keys_unsettled},
                   {"records_verified", stats.records_verified},
                   {"damage_reports", stats.damage_reports},
                   {"ranges_damaged", stats.ranges_damaged},

@@ -3,8 +3,8 @@ henge_room(replica
     SOURCES
         replica.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
-        background/repair.c background/restore.c background/scrub.c background/source.c
-        background/tombstones.c
+        background/restore.c background/scrub.c background/source.c
+        background/settle.c background/tombstones.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/rules.c
         check/simulate.c check/world.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
@@ -12,9 +12,9 @@ henge_room(replica
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
         plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
         plumbing/tasks.c plumbing/throttle.c
-        recovery/trust.c recovery/unsettled.c
-        requests/absence.c requests/dispatch.c requests/flows.c requests/forward.c
+        recovery/collect.c recovery/notices.c recovery/trust.c recovery/unsettled.c
+        requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
-        requests/round.c requests/serve.c requests/waiting.c
+        requests/round.c requests/serve.c requests/turns.c requests/waiting.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -88,7 +88,7 @@ static enum henge_status shards_create(struct henge_replica *replica,
 
 static enum henge_status advertise(struct henge_replica *replica, char *reason) {
     char text[32];
-    (void)snprintf(text, sizeof(text), "%u %d", replica->options.shards,
+    (void)snprintf(text, sizeof(text), "%u+%d", replica->options.shards,
                    replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS);
     const enum henge_status status =
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, text);

@@ -52,9 +52,11 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     lists_init(shard);
     queues_init(&shard->queues);
     unsettled_init(shard);
+    notices_init(shard);
+    collect_init(shard);
+    settle_init(shard);
     tasks_init(shard);
     scrub_init(shard);
-    repair_init(shard);
     sweep_init(shard);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
         return HENGE_NO_MEMORY;
@@ -92,7 +94,6 @@ void shard_destroy(struct henge_shard *shard) {
         shard_close(shard, HENGE_OK);
     }
     jobs_free(shard);
-    copy_destroy(shard, shard->repair.copy);
     copy_destroy(shard, shard->restore.copy);
     scrub_free(shard);
     sweep_free(shard);
@@ -102,6 +103,8 @@ void shard_destroy(struct henge_shard *shard) {
     handover_free(shard);
     rounds_free(shard);
     serve_free(shard);
+    settle_free(shard);
+    notices_free(shard);
     unsettled_free(shard);
     commit_free(shard);
     storage_free(shard);
@@ -128,6 +131,15 @@ uint32_t henge_shard_of(uint64_t hash, uint32_t shards) {
 
 /* --- Messages --- */
 
+/* A primary without lists reports missed writes with a bit for each sixty-fourth of the hashes. */
+static void repair_missed(struct henge_shard *shard, uint64_t regions) {
+    enum { REGION_SHIFT = 58 };
+    if (regions != 0) {
+        scrub_repair_soon(shard, (uint64_t)__builtin_ctzll(regions) << REGION_SHIFT,
+                          UINT64_MAX - ((uint64_t)__builtin_clzll(regions) << REGION_SHIFT));
+    }
+}
+
 static void serve(struct henge_shard *shard, const struct henge_message_event *event,
                   struct request request) {
     const struct respondent respondent = {.id = event->id};
@@ -135,6 +147,7 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         request.kind == REQUEST_RELAYED ? relay_unwrap(shard, &request) : event->slot;
     switch (request.kind) {
     case REQUEST_READ:
+    case REQUEST_CHECK:
     case REQUEST_WRITE:
     case REQUEST_FORGET:
         serve_received(shard, sender, &request, event->id);
@@ -158,7 +171,8 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         handover_receive(shard, &request, event->id);
         break;
     case REQUEST_MISSED:
-        repair_receive(shard, request.token, event->id);
+        repair_missed(shard, request.token);
+        respond_with(shard, respondent, ANSWER_DONE);
         break;
     case REQUEST_LEASE:
         lease_receive(shard, event->slot, &request, event->id);
@@ -166,10 +180,13 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
         break;
-    case REQUEST_CHECK:
     case REQUEST_SETTLED:
     case REQUEST_REPORT:
+        notices_receive(shard, &request, event->id);
+        break;
     case REQUEST_LIST:
+        collect_receive(shard, event->slot, &request, event->id);
+        break;
     case REQUEST_RELAYED: /* its envelope is invalid */
         respond_with(shard, respondent, ANSWER_REJECTED);
         break;
@@ -242,6 +259,7 @@ static void follow_view(struct henge_shard *shard) {
     if (henge_view_epoch(view) != shard->epoch) {
         handover_begin(shard, view);
         leases_end_epoch(shard);
+        collect_end_epoch(shard);
         dispatch_wake_all(shard); /* operations may be waiting for a new primary */
     }
     fence_switch(shard, view);
@@ -337,8 +355,9 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     }
     jobs_step(shard);
     scrub_step(shard);
+    collect_step(shard);
+    settle_step(shard);
     restore_step(shard);
-    repair_step(shard);
     shard_wake_at(shard, messenger_ns);
 }
 

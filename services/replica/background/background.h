@@ -122,12 +122,11 @@ void scrub_step(struct henge_shard *shard);
 void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last);
 void scrub_free(struct henge_shard *shard);
 
-/* --- repair.c --- */
+/* --- settle.c --- */
 
-void repair_init(struct henge_shard *shard);
-/* Call this when another shard reports writes that this one has missed. */
-void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id);
-void repair_step(struct henge_shard *shard);
+void settle_init(struct henge_shard *shard);
+void settle_step(struct henge_shard *shard);
+void settle_free(struct henge_shard *shard);
 
 /* --- tombstones.c --- */
 

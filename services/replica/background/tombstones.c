@@ -1,26 +1,27 @@
 /* services/replica/background/tombstones.c - collects old tombstones.
  *
- * Age alone is not enough, because an owner that missed the deletion would bring the key back. So
- * the key's primary first writes the tombstone to every owner, and only then, under the same token,
- * asks them to purge it. An owner refuses while it is copying that key (serve.c). After any failure
- * the tombstone remains on some owner, and a later sweep tries again.
+ * Age alone is not enough, because an owner that missed the deletion would bring the key back. And
+ * removing a tombstone exposes its deletion, so that must have committed. The key's primary
+ * therefore asks the owners to remove only a tombstone that is settled. An owner refuses while it
+ * is copying that key (serve.c). After any failure the tombstone remains on some owner, and a later
+ * sweep tries again.
  *
- * Removing a tombstone exposes its deletion, so that must be final. Suppose that a deletion fails
- * on owner A, and a later increment of the old value fails on B. If A removed its tombstone, one
- * read would find nothing and the next the old value plus one. So the primary first reads such a
- * key, which rewrites it under a version that is newer than both. */
+ * A list that overflows, as it does next to an older release or on a full disk, cannot show that a
+ * tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
+ * it to all owners first. */
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 
 enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
 
 struct expiry {
+    struct turn turn; /* must be first */
     struct list_link link;
-    struct henge_shard *shard;
     struct henge_quorum quorum;
     uint64_t hash;
     struct byte_buffer record;
     bool is_old; /* otherwise it is only rewritten, because its time is implausible */
+    bool is_rewritten;
 };
 
 static uint64_t age_ns(const struct henge_shard *shard) {
@@ -74,17 +75,9 @@ static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
     return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
 }
 
-static bool is_final(const struct henge_shard *shard, const struct henge_record *tombstone,
-                     uint64_t hash, const struct henge_quorum *quorum) {
-    return version_is_final(shard, hash, tombstone->version, quorum->since_epoch) ||
-           MUTANT(FORGETS_ORPHAN);
-}
-
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
     const struct expiry *expiry = owner;
-    const struct henge_record tombstone = record_in(&expiry->record);
     if (result->status != HENGE_OK || is_in_use(shard, expiry->hash) ||
-        !is_final(shard, &tombstone, expiry->hash, &expiry->quorum) ||
         !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
         expiry_end(shard, owner);
     }
@@ -107,48 +100,57 @@ static bool are_all_up(struct henge_shard *shard, const struct henge_quorum *quo
     return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
-static bool may_collect(struct henge_shard *shard, const struct henge_record *tombstone,
-                        uint64_t hash, struct henge_quorum *quorum_out) {
-    return shard_has(shard, hash) &&
-           henge_quorum_begin(shard->view, hash, quorum_out) == HENGE_OK &&
-           version_epoch(tombstone->version) <= quorum_out->epoch && are_all_up(shard, quorum_out);
+/* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */
+static bool may_collect(struct henge_shard *shard, uint64_t hash) {
+    struct henge_quorum quorum;
+    return shard_has(shard, hash) && henge_quorum_begin(shard->view, hash, &quorum) == HENGE_OK &&
+           shard->view->topology->record.change_epoch == 0 && are_all_up(shard, &quorum);
 }
 
+static bool take_turn(struct henge_shard *shard, struct expiry *expiry, enum duty duty,
+                      turn_ended *ended) {
+    struct henge_record key = record_in(&expiry->record);
+    key.hash = expiry->hash;
+    return turn_take(shard, &expiry->turn, &key, duty, ended);
+}
+
+static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue);
+
 /* The rewritten tombstone is not left to age again, because the token may change once more. */
-static void reloaded(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct expiry *expiry = call->owner;
-    byte_buffer_move(&shard->blocks, &expiry->record, &call->output);
-    const struct henge_record record = record_in(&expiry->record);
-    if (call->status != HENGE_OK || expiry->record.size == 0 || !record.is_deleted ||
-        !may_collect(shard, &record, expiry->hash, &expiry->quorum) ||
-        !send_round(shard, expiry, REQUEST_WRITE, written)) {
+static void rewritten(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+    struct expiry *expiry = (struct expiry *)turn;
+    expiry->is_rewritten = true;
+    if (queue == NULL || !expiry->is_old || !take_turn(shard, expiry, DUTY_LOAD, loaded)) {
         expiry_end(shard, expiry);
     }
 }
 
-static void rewritten(void *context, const struct henge_result *result) {
-    struct expiry *expiry = context;
-    struct henge_record key = record_in(&expiry->record);
-    key.hash = expiry->hash;
-    if (result->outcome != HENGE_DONE || result->existed || !expiry->is_old ||
-        storage_get(expiry->shard, &key, 0, reloaded, expiry) == NULL) {
-        expiry_end(expiry->shard, expiry);
+/* Returns false if the tombstone is left to a later sweep. */
+static bool collect(struct henge_shard *shard, struct expiry *expiry, const struct queue *queue) {
+    const struct henge_record copy = queue_copy(queue);
+    const bool is_replaced =
+        henge_record_version_is_newer(copy.version, record_in(&expiry->record).version);
+    if (queue->base.size == 0 || !record_in(&queue->base).is_deleted ||
+        (is_replaced && !expiry->is_rewritten) || !may_collect(shard, expiry->hash)) {
+        return false;
     }
+    const enum trust trust = trust_of(shard, &queue->quorum, &copy);
+    if (trust == TRUST_NONE && !MUTANT(FORGETS_ORPHAN)) {
+        return !expiry->is_rewritten && take_turn(shard, expiry, DUTY_REWRITE, rewritten);
+    }
+    expiry->quorum = queue->quorum;
+    expiry->record.size = 0;
+    return wire_put_record(&shard->blocks, &expiry->record, &copy) &&
+           (trust == TRUST_SETTLED || MUTANT(COLLECTS_UNSETTLED)
+                ? send_round(shard, expiry, REQUEST_FORGET, forgotten)
+                : send_round(shard, expiry, REQUEST_WRITE, written));
 }
 
-static bool rewrite(struct henge_shard *shard, struct expiry *expiry) {
-    const struct henge_record key = record_in(&expiry->record);
-    const struct henge_operation read = {.kind = HENGE_OP_EXISTS,
-                                         .key = key.key,
-                                         .key_bytes = key.key_bytes,
-                                         .done = rewritten,
-                                         .context = expiry};
-    struct operation *operation =
-        queue_add(shard, expiry->hash, &read, shard->now_ns + EXPIRY_MS * NS_PER_MS);
-    if (operation != NULL) {
-        operation->is_forwarded = true; /* so it is neither counted nor sent to another primary */
+static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+    struct expiry *expiry = (struct expiry *)turn;
+    if (queue == NULL || !collect(shard, expiry, queue)) {
+        expiry_end(shard, expiry);
     }
-    return operation != NULL;
 }
 
 static void examine(struct henge_shard *shard, const struct henge_record *tombstone) {
@@ -156,24 +158,23 @@ static void examine(struct henge_shard *shard, const struct henge_record *tombst
     const uint64_t written_ns = version.high >= VERSION_MANAGED ? version.low : version.high;
     const uint64_t now_ns = shard_steady_ns(shard);
     const bool is_old = written_ns <= now_ns && now_ns - written_ns >= age_ns(shard);
-    struct henge_quorum quorum;
-    if ((!is_old && written_ns <= now_ns) ||
-        !may_collect(shard, tombstone, tombstone->hash, &quorum)) {
+    uint64_t token = 0;
+    if ((!is_old && written_ns <= now_ns) || !may_collect(shard, tombstone->hash)) {
         return;
     }
-    /* A time in the future is from another process's clock, so the rewrite starts its age. */
-    const bool needs_rewrite = !is_final(shard, tombstone, tombstone->hash, &quorum);
-    struct expiry *expiry =
-        is_old || needs_rewrite ? blocks_alloc(&shard->blocks, sizeof(*expiry)) : NULL;
+    /* A time in the future is from another process's clock, so a rewrite starts its age. */
+    (void)henge_view_primary(shard->view, tombstone->hash, &token);
+    struct expiry *expiry = is_old || version_epoch(version) < token
+                                ? blocks_alloc(&shard->blocks, sizeof(*expiry))
+                                : NULL;
     if (expiry == NULL) {
         return;
     }
-    *expiry = (struct expiry){
-        .shard = shard, .quorum = quorum, .hash = tombstone->hash, .is_old = is_old};
+    *expiry = (struct expiry){.hash = tombstone->hash, .is_old = is_old};
     list_insert_last(&shard->sweep.expiries, &expiry->link);
     if (!wire_put_record(&shard->blocks, &expiry->record, tombstone) ||
-        !(needs_rewrite ? rewrite(shard, expiry)
-                        : send_round(shard, expiry, REQUEST_WRITE, written))) {
+        !(is_old ? take_turn(shard, expiry, DUTY_LOAD, loaded)
+                 : take_turn(shard, expiry, DUTY_REWRITE, rewritten))) {
         expiry_free(shard, expiry);
     }
 }
@@ -204,7 +205,6 @@ static void scan_page(struct henge_shard *shard, struct task *task) {
                               page_scaled(shard, PAGE_RECORDS)};
     (void)task;
     const bool is_needed = sweep->cursor != 0 || shard->commit.may_have_tombstones;
-    /* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */
     sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
                         shard->view->topology != NULL &&
                         shard->view->topology->record.change_epoch == 0 &&

@@ -48,6 +48,7 @@ struct link_lists {
     struct list_link unsent;       /* in notices.unsent */
     uint64_t listed_epoch;         /* in which the peer last sent a complete list */
     uint64_t answered_epoch;       /* in which it last answered a LIST to the end */
+    uint64_t authoritative_epoch;  /* in which it last sent only authoritative pages */
     struct call *transfer;         /* the LIST in flight */
     bool is_authoritative;         /* all pages of that transfer so far */
 };
@@ -61,7 +62,8 @@ struct notices {
 /* A walk over the ring that requests the lists which the shard lacks as a primary. */
 struct collection {
     struct task task;
-    uint64_t began_ns; /* when the epoch or the readiness last changed */
+    uint64_t began_ns; /* when the epoch last changed */
+    uint64_t resets;   /* of the readiness, by evictions */
     uint64_t cursor;
     bool is_ready, is_done; /* for the ranges so far */
     uint64_t ready_epoch;   /* in which the shard was ready for all of its keys */
@@ -69,8 +71,8 @@ struct collection {
 
 struct settling {
     struct task task;
-    struct list_link turns;
-    uint32_t running;
+    struct list_link attempts;
+    uint32_t running; /* of those */
     uint64_t epoch, unpark_ns;
 };
 

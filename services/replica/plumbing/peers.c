@@ -32,7 +32,8 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     return peer;
 }
 
-const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
+__attribute__((noinline)) static const struct peer *peer_refresh(struct henge_shard *shard,
+                                                                 uint32_t slot) {
     static const struct peer none;
     struct peers *peers = &shard->peers;
     while (slot >= peers->slots_capacity) {
@@ -43,11 +44,16 @@ const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
             return &none;
         }
     }
-    struct peer *peer = &peers->by_slot[slot];
-    if (peer->view_number != shard->view->number) {
-        *peer = peer_look_up(shard, slot);
-    }
-    return peer;
+    peers->by_slot[slot] = peer_look_up(shard, slot);
+    return &peers->by_slot[slot];
+}
+
+/* Each operation calls this about ten times, so it is kept small enough to be inlined. */
+const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
+    const struct peers *peers = &shard->peers;
+    return slot < peers->slots_capacity && peers->by_slot[slot].view_number == shard->view->number
+               ? &peers->by_slot[slot]
+               : peer_refresh(shard, slot);
 }
 
 static bool is_reported_silent(const struct henge_view *view, const char *name) {
@@ -222,7 +228,8 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
     call->sent_ns = shard->now_ns;
     call->timed_kind = lag_times_request(request) ? request->kind : 0;
-    if (request->kind == REQUEST_WRITE) {
+    call->is_write = request->kind == REQUEST_WRITE;
+    if (call->is_write) {
         list_remove(&call->link);
         list_insert_last(&target->writes, &call->link);
     }
@@ -233,6 +240,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
 }
 
 void call_end(struct henge_shard *shard, struct call *call, const struct answer *answer) {
+    __builtin_prefetch(call->owner);
     const struct call ended = *call;
     call_free(shard, call);
     if (ended.target != NULL) {
@@ -244,11 +252,7 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
             lag_note_answer(&ended.target->times, ended.timed_kind, answer, ended.sent_ns,
                             shard->now_ns);
         }
-        if (ended.regions != 0 && answer->status != ANSWER_DONE) {
-            ended.target->missed |= ended.regions;
-            shard->peers.has_missed = true;
-            COUNT(shard, writes_missed, 1);
-        }
+        COUNT(shard, writes_missed, ended.is_write && answer->status != ANSWER_DONE);
     }
     if (ended.owner != NULL) {
         ended.ended(shard, ended.owner, answer);

@@ -110,7 +110,6 @@ struct peer_link {
     uint32_t calls;          /* in flight */
     struct list_link writes; /* those that are a WRITE, oldest first */
     uint64_t served_ns;      /* when it last sent a request as a primary */
-    uint64_t missed;         /* the regions in which it has missed this shard's writes */
     uint64_t reached_epoch;  /* of the last join or return in which it accepted a connection */
     /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
     struct list_link unasked, asked;
@@ -136,7 +135,7 @@ struct call {
     uint32_t next_hop; /* the slot of the target, or of a relay */
     uint32_t bytes;    /* of the request */
     uint64_t sent_ns;
-    uint64_t regions;             /* marked as missed unless the target answers DONE */
+    bool is_write;
     enum request_kind timed_kind; /* the request's kind if lag_times_request, and otherwise 0 */
 };
 

@@ -17,15 +17,18 @@
  *   space/        space*.c      disk space
  *   recovery/     trust.c       when a primary may rely on its own copy
  *                 unsettled.c   the list of keys that may be unsettled
+ *                 notices.c     settles acknowledged writes, and notifies the other owners
+ *                 collect.c     a new primary collects the owners' lists
  *   requests/     serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
  *                 lag.c         notices an owner that is much slower than the others
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
- *                 absence.c     extends that to absent keys
  *                 flows.c       rejects operations that would wait too long
  *                 queue.c       the operations on one key
  *                 waiting.c     keys that wait for memory or for a retry
+ *                 turns.c       lets background work use a key's queue
+ *                 apply.c       applies operations to a value
  *                 primary.c     executes them: the linearizability protocol
  *                 forward.c     sends them to another primary
  *                 dispatch.c    chooses between the two, and enforces deadlines
@@ -36,7 +39,7 @@
  *                 jobs.c        carries out this shard's part of an order
  *                 restore.c     restores the damaged ranges
  *                 scrub.c       periodic and requested repair passes
- *                 repair.c      repairs missed writes
+ *                 settle.c      settles the other entries, which repairs missed writes
  *                 tombstones.c  collects tombstones
  *   member/       orders.c      work that shard 0 hands to all shards
  *                 epoch_file.c  an epoch that all storages have saved
@@ -77,7 +80,7 @@
 #include "services/replica/plumbing/wire.h"
 #include "services/topology/member/extensions.h"
 
-enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 << 12 };
+enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 };
 enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
 
 struct fence {
@@ -98,7 +101,6 @@ struct peers {
     struct list_link unsent;    /* answers that await HENGE_MESSAGE_WRITABLE */
     uint64_t unsent_expiry_ns;  /* a lower bound on their deadlines */
     bool has_unflushed;
-    bool has_missed; /* some link has `missed` regions */
 };
 
 struct relaying {
@@ -185,27 +187,6 @@ struct flow {
     uint32_t futile_intervals;
 };
 
-/* What the failed writes of some keys imply for their versions under the current token. */
-struct doubts {
-    uint64_t last; /* the highest sequence that has failed; a copy above it is on a quorum */
-    /* A failed write was computed from a version that was older than an earlier failed write. If it
-     * became visible after the earlier one had been read, it would undo that one. A version with a
-     * sequence between these two is therefore rewritten before it is exposed. */
-    uint64_t fork_base, fork_last;
-};
-
-struct repair {
-    struct task task, report_task;
-    struct copy *copy;
-    uint64_t regions;             /* of the pass in progress; 0: there is none */
-    uint64_t missed_regions;      /* for the next one */
-    uint64_t cursor;              /* the first hash that has not been compared with all owners */
-    uint32_t owner;               /* the next one to compare with */
-    uint32_t compared;            /* the earlier owners that were compared successfully */
-    uint64_t rings_epoch;         /* to which `owner` refers */
-    uint64_t began_ns, missed_ns; /* the latter: when the next pass may begin */
-};
-
 /* A walk over the damaged ranges. */
 struct restore {
     struct task task;   /* must be first */
@@ -221,17 +202,6 @@ struct restore {
     uint64_t rings_epoch, failures;
     bool are_all_intact, has_intact, has_current; /* of the other owners so far */
     struct copy *copy;
-};
-
-enum { MISSES_PER_PASS = 250 }; /* reads of absent keys in a region, after which it is repaired */
-
-struct absence {
-    uint64_t epochs[REGIONS]; /* up to this token, a key that the shard lacks has no value */
-    uint8_t misses[REGIONS];
-    uint64_t last_call; /* the last storage call that began before `epochs` changed */
-    /* The latest repair pass: the regions that it can still prove, and the state at its start. */
-    uint64_t pass_regions, pass_epoch, pass_failures;
-    struct call *sync;
 };
 
 struct sweep {
@@ -286,7 +256,6 @@ struct henge_shard {
     uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
     counter overdue_ns;       /* when an attempt last took a second or more */
     uint64_t sequence;        /* of the last version */
-    uint64_t last_doubt;      /* the highest `last` in `doubts` */
 
     struct list_link servings; /* source.c */
     uint64_t servings_bytes;   /* of their requests */
@@ -297,10 +266,8 @@ struct henge_shard {
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
-    struct repair repair;
     struct restore restore;
     struct scrub scrub;
-    struct absence absence;
     struct sweep sweep;
 
     bool is_stopping, is_closed;
@@ -311,7 +278,10 @@ struct henge_shard {
     struct budgets budgets;
     struct flow flows[BUDGET_USERS], all_flows;
     struct queues queues;
-    struct doubts doubts[DOUBT_STRIPES]; /* by hash */
+    uint64_t last_doubt;
+    struct doubts {
+        uint64_t last, fork_base, fork_last;
+    } doubts[DOUBT_STRIPES]; /* no longer read */
 };
 
 struct last_change {

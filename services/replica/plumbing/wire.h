@@ -26,14 +26,14 @@ enum request_kind {
     REQUEST_COPY,        /* a page and keys; likewise */
     REQUEST_BARRIER,     /* `next` of the answer is the epoch in which the member admits requests */
     REQUEST_HANDOVER,    /* answered once no write from before the token's epoch is in flight */
-    REQUEST_MISSED,      /* the token has a bit for each region in which writes were missed */
+    REQUEST_MISSED,      /* from a primary without lists; see shard.c */
     REQUEST_LEASE,       /* see lease.c */
     REQUEST_RELAY,       /* an envelope that names the target, and the body of another request */
     REQUEST_RELAYED,     /* the same, but it names the original sender */
     REQUEST_FORWARD_EXTENDED, /* a FORWARD that releases up to 0.2.0 must not execute */
     REQUEST_CHECK,   /* fenced; a record without a value, which is compared with the durable one */
-    REQUEST_SETTLED, /* a listing of settled versions */
-    REQUEST_REPORT,  /* a listing of versions that an owner still has in its list */
+    REQUEST_SETTLED, /* records without values, whose versions are settled */
+    REQUEST_REPORT,  /* the same, for entries that an owner still has in its list */
     REQUEST_LIST     /* see collect.c */
 };
 
@@ -230,13 +230,6 @@ static inline struct page wire_get_page(struct bytes_reader *reader) {
     page.bytes_max = bytes_get_u32(reader);
     page.is_probe = bytes_get_u32(reader) != 0;
     return page;
-}
-
-/* Repair divides the hashes into 64 regions. */
-enum { REGIONS = 64, REGION_SHIFT = 58 };
-
-static inline uint64_t region_bit(uint64_t hash) {
-    return UINT64_C(1) << (hash >> REGION_SHIFT);
 }
 
 #endif

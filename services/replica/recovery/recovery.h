@@ -10,6 +10,21 @@
 
 #include "services/replica/recovery/gap.h"
 
+/* The owners of a key in both rings. */
+struct owners {
+    uint32_t count;
+    uint16_t slots[HENGE_QUORUM_SLOTS_MAX];
+};
+
+static inline bool owners_have(const struct owners *owners, uint32_t slot) {
+    for (uint32_t i = 0; i < owners->count; i++) {
+        if (owners->slots[i] == slot) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* --- unsettled.c --- */
 
 /* Most writes are settled long before this. */
@@ -28,6 +43,8 @@ void unsettled_settle(struct henge_shard *shard, struct entry *entry,
                       struct henge_record_version version);
 /* Moves the entry to the end of a line. */
 void unsettled_move(struct henge_shard *shard, struct entry *entry, enum line line);
+/* Appends the parked entries to LINE_DUE in O(1) time. They keep their due time of TIME_NEVER. */
+void unsettled_unpark(struct henge_shard *shard);
 /* Returns VERSION_INFINITE if the list is empty. It takes O(entries) time. */
 struct henge_record_version unsettled_oldest(const struct henge_shard *shard);
 /* Returns the chain of entries at the cursor, and advances it. It starts at 0, and is 0 again at
@@ -51,6 +68,8 @@ static inline struct henge_record entry_record(const struct entry *entry) {
 
 /* --- trust.c --- */
 
+/* The view must have a topology. */
+struct owners all_owners(const struct henge_view *view, uint64_t hash);
 /* Returns whether this shard has written the version as the primary with this token, and knows that
  * it has committed. `entry` is the key's, or NULL. */
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
@@ -71,5 +90,43 @@ enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum
 bool trust_depends_on(const struct henge_shard *shard, const struct entry *entry);
 /* Rule 6: call this when such an entry is evicted. */
 void trust_forget(struct henge_shard *shard, struct henge_record_version newest);
+
+/* --- notices.c --- */
+
+/* The acknowledgments of a committed write, which are counted beyond the end of its round. */
+struct tally {
+    struct list_link link;
+    uint64_t hash, entry_id;
+    struct henge_record_version version;
+    uint8_t count, acks, awaited; /* owners; `awaited` are those whose calls are in flight */
+    uint16_t owners[HENGE_QUORUM_SLOTS_MAX];
+};
+
+void notices_init(struct henge_shard *shard);
+/* Adds a record without a value to the next SETTLED or REPORT for that member. It may be lost. */
+void notice_send(struct henge_shard *shard, uint32_t slot, enum request_kind kind,
+                 const struct henge_record *record);
+/* Sends SETTLED to the other owners. */
+void notify_settled(struct henge_shard *shard, const struct henge_record *record,
+                    const uint16_t *owners, uint32_t count);
+void notices_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+/* Settles the version once all owners have acknowledged it. Returns the owner for the awaited
+ * calls, whose callback is tally_count, or NULL if there are none or if out of memory. */
+struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields);
+void tally_count(struct henge_shard *shard, void *owner, const struct answer *answer);
+void notices_free(struct henge_shard *shard);
+
+/* --- collect.c --- */
+
+void collect_init(struct henge_shard *shard);
+/* Requests the peer's entries of the keys whose primary is this shard, unless a transfer is in
+ * progress. With `is_catching_up` it also requests those of the peer's keys, which can then set the
+ * link's authoritative_epoch. A transfer that fails is not repeated. */
+void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up);
+void collect_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                     uint64_t id);
+/* Call this before the shard switches to a view with another epoch. */
+void collect_end_epoch(struct henge_shard *shard);
+void collect_step(struct henge_shard *shard);
 
 #endif

@@ -1,6 +1,22 @@
 /* trust.c - when a primary may rely on its own copy of a key without asking the other owners. */
 #include "services/replica/recovery/recovery.h"
 
+struct owners all_owners(const struct henge_view *view, uint64_t hash) {
+    const struct topology_record *record = &view->topology->record;
+    struct owners owners = {.count = 0};
+    struct henge_route route;
+    for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+        const bool has_route = henge_ring_owners(henge_view_ring(view, which), hash,
+                                                 record->replicas, &route) == HENGE_OK;
+        for (uint32_t i = 0; has_route && i < route.owners_count; i++) {
+            if (!owners_have(&owners, route.owners[i].slot)) {
+                owners.slots[owners.count++] = route.owners[i].slot;
+            }
+        }
+    }
+    return owners;
+}
+
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
                        struct henge_record_version version, uint64_t token) {
     /* A restart changes the token, so the sequences of own versions are comparable. */
@@ -70,5 +86,7 @@ void trust_forget(struct henge_shard *shard, struct henge_record_version newest)
             call_abandon(&lists->transfer);
         }
     }
-    shard->collection.ready_epoch = shard->collection.began_ns = 0;
+    shard->collection.resets++;
+    shard->collection.ready_epoch = 0;
+    shard->collection.is_ready = shard->collection.is_done = false;
 }

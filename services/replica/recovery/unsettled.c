@@ -99,6 +99,18 @@ void unsettled_move(struct henge_shard *shard, struct entry *entry, enum line li
                                          : TIME_NEVER;
 }
 
+void unsettled_unpark(struct henge_shard *shard) {
+    struct list_link *parked = &shard->unsettled.lines[LINE_PARKED];
+    struct list_link *due = &shard->unsettled.lines[LINE_DUE];
+    if (!list_is_empty(parked)) {
+        parked->next->previous = due->previous;
+        due->previous->next = parked->next;
+        parked->previous->next = due;
+        due->previous = parked->previous;
+        list_init(parked);
+    }
+}
+
 static void drop(struct henge_shard *shard, struct entry *entry) {
     struct unsettled *list = &shard->unsettled;
     struct entry **link = bucket_of(list, entry->hash);

@@ -3,239 +3,20 @@
  * The batch is applied to a base value, and the result is written to a quorum as one version. No
  * operation completes before that, so no result exposes a value that could still be lost.
  *
- * The local copy is a valid base if this shard wrote it under the current fencing token, even if
- * that write failed: the new version then makes it take effect. A batch that starts with a put
- * needs no base. Otherwise the base is the newest version on a quorum, which a READ round finds.
+ * The local copy is a valid base if it is trusted (trust.c), or if this shard wrote it under the
+ * current fencing token, even if that write failed: the new version then makes it take effect. A
+ * batch that starts with a put needs no base. Otherwise the base is the newest version on a quorum,
+ * which a READ round finds.
  *
- * A batch that changes nothing needs only a barrier, if its base is known to be on a quorum, and
- * otherwise a READ round. If an owner differs, or the base is from an earlier token, the base is
- * rewritten under a new version, so that no failed write can supersede it later. All rounds of one
- * attempt use the same token. Leases can take the place of the barrier (leases.h). */
-#include "services/replica/plumbing/call_handler.h"
+ * A batch that changes nothing needs only a barrier or a lease (leases.h) if its base is trusted.
+ * Any other base is rewritten under a new version, so that no failed write can supersede it later.
+ * All rounds of one attempt use the same token. */
 #include "services/replica/requests/requests.h"
 
-/* The size limit for a batch's results. Only its last operation may exceed it. */
-enum { RESULTS_BYTES = 1 << 20 };
 /* What an attempt is charged in addition to its values, and for values until it knows them. */
 enum { ROUND_BYTES = 512, GUESSED_BYTES = 512 };
 /* How long a deletion waits for the last owner before it writes a tombstone instead. */
 enum { ALL_OWNERS_MS = 250 };
-
-struct value {
-    const void *bytes; /* NULL: the key is absent */
-    size_t size;
-};
-
-/* A key that a quorum lacks may need one too: see delete_unknown. */
-static bool needs_tombstone(const struct queue *queue, const struct value *value) {
-    return value->bytes != NULL || queue->base.size == 0;
-}
-
-/* --- The update function --- */
-
-struct update {
-    struct update_call call; /* must be first */
-    struct henge_shard *shard;
-    struct operation *operation;
-    enum { UPDATE_KEEPS = 0, UPDATE_SETS, UPDATE_DELETES } effect;
-    enum henge_status status;
-};
-
-static void update_copy(struct update *update, struct byte_buffer *to, const void *bytes,
-                        size_t size) {
-    struct blocks *blocks = &update->shard->blocks;
-    struct byte_buffer copy = {0};
-    if (size > update->shard->replica->options.value_bytes_max) {
-        update->status = HENGE_INVALID;
-    } else if (!byte_buffer_append(blocks, &copy, bytes, size)) {
-        update->status = HENGE_NO_MEMORY;
-    }
-    byte_buffer_move(blocks, to, &copy);
-}
-
-static void update_act(struct update_call *call, enum update_action action, const void *bytes,
-                       size_t size) {
-    struct update *update = (struct update *)call;
-    if (action == UPDATE_SET) {
-        update_copy(update, &update->operation->value, bytes, size);
-        update->effect = UPDATE_SETS;
-    } else if (action == UPDATE_DELETE) {
-        update->effect = UPDATE_DELETES;
-    } else {
-        update_copy(update, &update->operation->reply, bytes, size);
-    }
-}
-
-void henge_update_set(struct henge_update *update, const void *value, size_t value_bytes) {
-    struct update_call *call = (struct update_call *)update;
-    call->act(call, UPDATE_SET, value, value_bytes);
-}
-
-void henge_update_delete(struct henge_update *update) {
-    struct update_call *call = (struct update_call *)update;
-    call->act(call, UPDATE_DELETE, NULL, 0);
-}
-
-void henge_update_reply(struct henge_update *update, const void *reply, size_t reply_bytes) {
-    struct update_call *call = (struct update_call *)update;
-    call->act(call, UPDATE_REPLY, reply, reply_bytes);
-}
-
-static enum henge_status run_update(struct henge_shard *shard, const struct queue *queue,
-                                    struct operation *operation, struct value *value) {
-    const struct henge_replica_options *options = &shard->replica->options;
-    struct update update = {.call.act = update_act,
-                            .call.input = {.command = operation->command,
-                                           .argument = operation->argument,
-                                           .argument_bytes = operation->argument_bytes,
-                                           .key = queue->key,
-                                           .key_bytes = queue->key_bytes,
-                                           .value = value->bytes,
-                                           .value_bytes = value->size},
-                            .shard = shard,
-                            .operation = operation};
-    if (options->update == NULL) {
-        return HENGE_UNSUPPORTED;
-    }
-    if (value->size > options->value_bytes_max) { /* written under a higher limit */
-        return HENGE_INVALID;
-    }
-    byte_buffer_free(&shard->blocks, &operation->reply);
-    operation->result.code = options->update(options->context, &update.call.input);
-    if (update.status != HENGE_OK) {
-        return update.status;
-    }
-    if (update.effect == UPDATE_SETS &&
-        (value->bytes == NULL || operation->value.size > value->size) &&
-        space_rejects_put(shard, &queue->quorum, queue->hash, operation->value.size)) {
-        return HENGE_FULL;
-    }
-    operation->result.value = operation->reply.bytes;
-    operation->result.value_bytes = operation->reply.size;
-    operation->changes = update.effect == UPDATE_SETS ||
-                         (update.effect == UPDATE_DELETES && needs_tombstone(queue, value));
-    if (operation->changes) {
-        *value = update.effect == UPDATE_SETS
-                     ? (struct value){operation->value.bytes, operation->value.size}
-                     : (struct value){0};
-    }
-    return HENGE_OK;
-}
-
-/* --- Applying the batch --- */
-
-/* Returns why an operation is rejected whatever the key's value, or HENGE_OK. */
-static enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
-                                      const struct operation *operation) {
-    const struct henge_replica_options *options = &shard->replica->options;
-    if (operation->is_cancelled) {
-        return HENGE_TIMEOUT;
-    }
-    if (queue->key_bytes > options->key_bytes_max ||
-        operation->argument_bytes > options->value_bytes_max) {
-        return HENGE_INVALID;
-    }
-    return operation->kind == HENGE_OP_PUT &&
-                   space_rejects_put(shard, &queue->quorum, queue->hash, operation->argument_bytes)
-               ? HENGE_FULL
-               : HENGE_OK;
-}
-
-static enum henge_status apply_kind(struct henge_shard *shard, const struct queue *queue,
-                                    struct operation *operation, struct value *value) {
-    switch (operation->kind) {
-    case HENGE_OP_GET:
-        operation->result.value = value->bytes;
-        operation->result.value_bytes = value->size;
-        return HENGE_OK;
-    case HENGE_OP_EXISTS:
-        return HENGE_OK;
-    case HENGE_OP_PUT:
-        operation->result.existed = false;
-        operation->changes = true;
-        *value = (struct value){operation->argument, operation->argument_bytes};
-        return HENGE_OK;
-    case HENGE_OP_DELETE:
-        operation->changes = needs_tombstone(queue, value);
-        *value = (struct value){0};
-        return HENGE_OK;
-    case HENGE_OP_UPDATE:
-        return run_update(shard, queue, operation, value);
-    }
-    return HENGE_UNSUPPORTED; /* forwarded by a later release */
-}
-
-/* A rejected operation leaves the value as it was. */
-static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
-                                   struct operation *operation, struct value *value) {
-    struct value next = *value;
-    enum henge_status status = check_limits(shard, queue, operation);
-    status = status == HENGE_OK ? apply_kind(shard, queue, operation, &next) : status;
-    if (operation->changes && next.size > shard->replica->options.value_bytes_max) {
-        operation->changes = false;
-        return HENGE_INVALID;
-    }
-    *value = next;
-    return status;
-}
-
-enum effect {
-    EFFECT_NONE,
-    EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
-    EFFECT_CHANGES,
-    EFFECT_NO_MEMORY
-};
-
-/* Ends the batch after `last`. All results of a forwarded request share one answer, so the rest of
- * such a request goes back to its sender, which submits it again. */
-static void shorten_batch(struct queue *queue, struct operation *last) {
-    while (last != queue->batch_last && last->is_forwarded && last->next->is_forwarded &&
-           last->next->context == last->context) {
-        last = last->next;
-        last->changes = false;
-        last->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = HENGE_BUSY};
-    }
-    queue->batch_last = last;
-}
-
-/* Prepares the results of the operations, and finds the final value. */
-static enum effect apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
-    const struct henge_record base = record_in(&queue->base);
-    struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
-    const void *returned = NULL;
-    const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
-    size_t results_bytes = 0, arguments_bytes = 0;
-    bool changes = false, has_existed = value.bytes != NULL;
-    BATCH_FOR_EACH(operation, queue) {
-        operation->changes = false;
-        operation->result = (struct henge_result){.existed = value.bytes != NULL};
-        const enum henge_status status =
-            operation->is_completed ? HENGE_OK : apply_one(shard, queue, operation, &value);
-        if (status == HENGE_NO_MEMORY) {
-            return EFFECT_NO_MEMORY;
-        }
-        if (status != HENGE_OK) {
-            operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
-        }
-        changes |= operation->changes;
-        has_existed |= value.bytes != NULL;
-        /* Consecutive gets of one value share its bytes. */
-        if (operation->result.value != NULL && operation->result.value != returned) {
-            results_bytes += operation->result.value_bytes;
-            returned = operation->result.value;
-        }
-        results_bytes += operation->value.size;
-        arguments_bytes += operation->argument_bytes;
-        if (operation != queue->batch_last &&
-            (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max) &&
-            !(operation_is_read(operation->next) && value.bytes == returned)) {
-            shorten_batch(queue, operation);
-            break;
-        }
-    }
-    *value_out = value;
-    return !changes ? EFFECT_NONE : has_existed ? EFFECT_CHANGES : EFFECT_TOMBSTONE;
-}
 
 static void complete(struct henge_shard *shard, struct queue *queue) {
     BATCH_FOR_EACH(operation, queue) {
@@ -367,11 +148,9 @@ static bool is_base_current(const struct queue *queue) {
     return version_epoch(record_in(&queue->base).version) >= queue->quorum.since_epoch;
 }
 
-bool version_is_final(const struct henge_shard *shard, uint64_t hash,
-                      struct henge_record_version version, uint64_t token) {
-    const struct doubts *doubts = &shard->doubts[hash % DOUBT_STRIPES];
-    const bool may_be_undone = doubts->fork_base < version.low && version.low < doubts->fork_last;
-    return version_epoch(version) >= token && (!may_be_undone || MUTANT(FORK_TRUSTED));
+static bool is_base_trusted(struct henge_shard *shard, const struct queue *queue) {
+    const struct henge_record copy = queue_copy(queue);
+    return trust_of(shard, &queue->quorum, &copy) != TRUST_NONE;
 }
 
 /* Such a version was written by a later primary that this one does not know about yet. */
@@ -451,18 +230,16 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     if (result->newer.size > 0) {
         byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
     }
-    const enum effect effect = apply(shard, queue, &value);
+    const enum effect effect = batch_apply(shard, queue, &value);
     /* If a whole quorum lacks the key, it has never had a visible value. */
-    const bool is_settled =
-        result->is_same && (queue->base.size == 0 ||
-                            (result->is_own_same &&
-                             version_is_final(shard, queue->hash, record_in(&queue->base).version,
-                                              queue->quorum.since_epoch)));
+    const bool is_final =
+        result->is_same &&
+        (queue->base.size == 0 || (result->is_own_same && is_base_trusted(shard, queue)));
     if (effect == EFFECT_NO_MEMORY || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
-    } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
+    } else if (effect == EFFECT_NONE && (is_final || MUTANT(RECOVERY_NOT_WRITTEN))) {
         complete(shard, queue);
-    } else if (effect == EFFECT_TOMBSTONE && is_settled) {
+    } else if (effect == EFFECT_TOMBSTONE && is_final) {
         delete_unknown(shard, queue);
     } else {
         write_version(shard, queue, value, effect == EFFECT_CHANGES);
@@ -484,24 +261,16 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
 
 /* --- Beginning an attempt --- */
 
-/* Returns whether the base may be a write that has failed. Checking the shard's maximum first saves
- * most reads a cache miss. */
-static bool may_lack_quorum(const struct henge_shard *shard, const struct queue *queue) {
-    const uint64_t sequence = record_in(&queue->base).version.low;
-    return queue->base.size > 0 && sequence <= shard->last_doubt &&
-           sequence <= shard->doubts[queue->hash % DOUBT_STRIPES].last;
-}
-
-static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) {
+static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, bool is_trusted) {
     struct value value;
-    const enum effect effect = apply(shard, queue, &value);
+    const enum effect effect = batch_apply(shard, queue, &value);
     if (effect == EFFECT_NO_MEMORY) {
         queue_retry(shard, queue);
     } else if (effect != EFFECT_NONE) {
-        write_version(shard, queue, value, true);
+        write_version(shard, queue, value, effect != EFFECT_REWRITE);
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);
-    } else if (may_lack_quorum(shard, queue)) {
+    } else if (!is_trusted) {
         read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
     } else if (leases_cover(shard, &queue->quorum, queue->hash)) {
         COUNT(shard, leased_reads, 1);
@@ -514,12 +283,6 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
     }
 }
 
-static bool is_known_absent(struct henge_shard *shard, const struct queue *queue,
-                            uint64_t load_number) {
-    return queue->base.size == 0 && !batch_may_write(queue) &&
-           absence_is_proven(shard, queue->hash, queue->quorum.since_epoch, load_number);
-}
-
 /* In a damaged range, only a version that this shard has written since is sure to be the newest. */
 static bool may_have_lost_newer(const struct henge_shard *shard, const struct queue *queue,
                                 const struct henge_storage_call *load) {
@@ -528,25 +291,39 @@ static bool may_have_lost_newer(const struct henge_shard *shard, const struct qu
              record_in(&queue->base).version.low > shard->storage.damage_sequence);
 }
 
+static void choose_base(struct henge_shard *shard, struct queue *queue) {
+    const bool is_absent = queue->base.size == 0;
+    /* If the storage has silently lost the record, a write would make that loss permanent. */
+    const bool is_trusted =
+        (!(is_absent && batch_may_write(queue)) && is_base_trusted(shard, queue)) ||
+        (is_absent ? MUTANT(ABSENCE_TRUSTED) : MUTANT(RECOVERY_SKIPPED));
+    if (is_trusted || is_base_current(queue)) {
+        execute_on_own_copy(shard, queue, is_trusted);
+    } else {
+        read_versions(shard, queue, &queue->base,
+                      (struct round_options){.has_own_vote = true, .ended = read_ended});
+    }
+}
+
 static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     struct queue *queue = call->owner;
+    /* Rule 2: a failure of the storage may have rolled the copy back. */
+    const bool is_outdated =
+        queue->failures != (uint32_t)shard->commit.failures && !MUTANT(LOAD_SURVIVES_FAILURE);
     queue->load = NULL;
     byte_buffer_move(&shard->blocks, &queue->base, &call->output);
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
-    } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
+    } else if (call->status != HENGE_OK || is_outdated || is_from_the_future(queue, &queue->base)) {
         queue->wanted_bytes =
             (uint32_t)time_later(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
         queue_retry(shard, queue);
+    } else if (!turns_end_loads(shard, queue, call->is_incomplete)) {
+        queue_advance(shard, queue);
     } else if (may_have_lost_newer(shard, queue, call)) {
         read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
-    } else if (is_base_current(queue) || is_known_absent(shard, queue, call->number) ||
-               (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED)) ||
-               (queue->base.size == 0 && MUTANT(ABSENCE_TRUSTED))) {
-        execute_on_own_copy(shard, queue);
     } else {
-        read_versions(shard, queue, &queue->base,
-                      (struct round_options){.has_own_vote = true, .ended = read_ended});
+        choose_base(shard, queue);
     }
 }
 
@@ -584,10 +361,11 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
         }
     } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
                check_limits(shard, queue, first) == HENGE_OK) {
-        execute_on_own_copy(shard, queue);
+        execute_on_own_copy(shard, queue, false);
     } else if (queue_admit(shard, queue, load_charge())) {
         const struct get get = {.reserved_bytes = queue->charge.bytes, .charge = load_charge()};
         queue->state = QUEUE_LOADING;
+        queue->failures = (uint32_t)shard->commit.failures;
         queue->load = storage_get_with(shard, &key, get, shard->epoch, loaded, queue);
         if (queue->load == NULL) {
             queue_retry(shard, queue);

@@ -21,7 +21,7 @@ static inline struct charge serve_charge(uint64_t id, size_t bytes) {
     return charge_of(BUDGET_SERVED, sender_id(id),
                      bytes + sizeof(struct henge_record) + sizeof(struct respondent));
 }
-/* Executes a READ, WRITE or FORGET from a primary, which may be this shard. */
+/* Executes a READ, CHECK, WRITE or FORGET from a primary, which may be this shard. */
 void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
                   uint64_t hash, const struct henge_record *record, struct respondent respondent);
 /* The same, for a request that has arrived from another member. */
@@ -38,16 +38,16 @@ struct round_result {
      * caller should retry, and HENGE_FULL or HENGE_SYSTEM if storage failures have prevented a
      * quorum. */
     enum henge_status status;
-    bool is_same;     /* READ: every owner that voted has exactly the request's version */
-    bool is_own_same; /* READ: this shard has that version too */
-    uint32_t fenced;  /* the other owners that have not admitted the request */
+    bool is_same;                /* READ, CHECK: every owner that voted has the request's version */
+    bool is_own_same;            /* READ: this shard has that version too */
+    uint32_t fenced;             /* the other owners that have not admitted the request */
     const struct call *own_call; /* NULL once this shard's own request has been answered */
     /* READ: the newest version above the request's, if any. The caller may take the buffer. */
     struct byte_buffer newer;
 };
 
 struct round_options {
-    enum request_kind kind; /* READ, WRITE, FORGET or BARRIER */
+    enum request_kind kind; /* READ, CHECK, WRITE, FORGET or BARRIER */
     const struct henge_quorum *quorum;
     uint64_t hash;
     const struct byte_buffer *record; /* unless it is a BARRIER; it must outlive the round */
@@ -104,21 +104,13 @@ bool handover_is_deposed(const struct henge_shard *shard);
 void handover_step(struct henge_shard *shard);
 void handover_free(struct henge_shard *shard);
 
-/* --- absence.c --- */
-
-/* Returns true if a key that this load did not find needs only a barrier or a lease. */
-bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
-                       uint64_t load_number);
-/* The repair calls these at the start of a pass, for each of its ranges, and at its end. */
-void absence_begin_pass(struct henge_shard *shard);
-void absence_note_range(struct henge_shard *shard, uint64_t first, uint64_t last,
-                        uint32_t compared);
-void absence_end_pass(struct henge_shard *shard);
-
 /* --- queue.c --- */
 
 /* An operation does not start within this time of its deadline, or an eighth of its timeout. */
 #define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
+
+/* What background work needs from its turn in a key's queue. */
+enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE };
 
 struct operation {
     struct operation *next;
@@ -133,6 +125,7 @@ struct operation {
     /* A put that a former primary has not answered, and that now follows the put which overwrites
      * it. Its kind is EXISTS, and it shares that put's fate. See forward_supersede. */
     bool is_superseded;
+    uint8_t duty;   /* enum duty; its kind is then EXISTS */
     uint64_t token; /* a forwarded write is executed only under this one; 0: under any */
     /* It fails at the cutoff or when it is cancelled, unless it is in flight by then. In that case
      * it has until the deadline, so that its outcome is usually exact. */
@@ -193,8 +186,9 @@ struct queue {
     struct byte_buffer write;    /* the result */
     struct byte_buffer question; /* the key and version that a READ asks about */
     uint64_t write_token;
-    uint32_t stalls;  /* requests of this batch that were abandoned on a failing link */
-    bool is_in_doubt; /* `write` changes the value, and has been sent */
+    uint32_t failures; /* the low bits of the storage's count, when the load began */
+    uint32_t stalls;   /* requests of this batch that were abandoned on a failing link */
+    bool is_in_doubt;  /* `write` changes the value, and has been sent */
 
     size_t key_bytes;
     uint8_t key[];
@@ -203,6 +197,15 @@ struct queue {
 #define BATCH_FOR_EACH(operation, queue)                                                           \
     for (struct operation *operation = (queue)->batch_last != NULL ? (queue)->first : NULL;        \
          operation != NULL; operation = operation == (queue)->batch_last ? NULL : operation->next)
+
+/* Returns the key with the version of its base, and no value. */
+static inline struct henge_record queue_copy(const struct queue *queue) {
+    return (struct henge_record){.hash = queue->hash,
+                                 .version = record_in(&queue->base).version,
+                                 .key = queue->key,
+                                 .key_bytes = queue->key_bytes,
+                                 .is_deleted = true};
+}
 
 static inline bool operation_is_read(const struct operation *operation) {
     return !operation_traits(operation->kind).may_write;
@@ -278,12 +281,50 @@ static inline bool queues_may_unblock(const struct henge_shard *shard) {
 bool queues_unblock(struct henge_shard *shard,
                     void (*begin)(struct henge_shard *shard, struct queue *queue));
 
+/* --- turns.c --- */
+
+struct turn;
+/* `queue` is NULL if the turn has failed. After a load, it has the copy and the quorum. */
+typedef void turn_ended(struct henge_shard *shard, struct turn *turn, const struct queue *queue);
+
+/* Embedded in its owner. */
+struct turn {
+    struct henge_shard *shard;
+    const struct queue *queue;
+    turn_ended *ended;
+    enum henge_status status; /* why it has failed */
+};
+
+/* Returns false if out of memory, or if the shard is stopping. Otherwise a later poll calls
+ * `ended`, unless the shard is destroyed first. The turn fails unless this shard is the primary. */
+bool turn_take(struct henge_shard *shard, struct turn *turn, const struct henge_record *key,
+               enum duty duty, turn_ended *ended);
+/* Completes the batch's loads. Returns whether it has other operations. */
+bool turns_end_loads(struct henge_shard *shard, struct queue *queue, bool is_damaged);
+
+/* --- apply.c --- */
+
+struct value {
+    const void *bytes; /* NULL: the key is absent */
+    size_t size;
+};
+
+enum effect {
+    EFFECT_NONE,
+    EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
+    EFFECT_REWRITE,   /* it changes nothing, but needs a new version */
+    EFFECT_CHANGES,
+    EFFECT_NO_MEMORY
+};
+
+/* Returns why an operation is rejected whatever the key's value, or HENGE_OK. */
+enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
+                               const struct operation *operation);
+/* Prepares the results of the operations, and finds the final value. It may shorten the batch. */
+enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct value *value_out);
+
 /* --- primary.c --- */
 
-/* Returns whether this shard, as the primary with this token, may expose a version once a quorum
- * has it. Otherwise a failed write that is newer, but was not derived from it, could undo it. */
-bool version_is_final(const struct henge_shard *shard, uint64_t hash,
-                      struct henge_record_version version, uint64_t token);
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct queue *queue);
 

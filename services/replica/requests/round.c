@@ -15,7 +15,7 @@
 
 enum { BARRIER_MS = 2000 };
 /* An owner with an unanswered write of this age gets only the requests that a quorum needs, so that
- * it builds no backlog of writes which have already committed. Repair covers the others. */
+ * it builds no backlog of writes which have already committed. settle.c repairs the others. */
 #define BEHIND_NS NS_PER_S
 /* A round that has taken this long no longer counts on the owners that it is waiting for. */
 #define STALLED_NS (500 * NS_PER_MS)
@@ -33,8 +33,11 @@ struct round {
     struct henge_quorum quorum;
     struct request request;
     uint32_t open_count; /* of the ballots that are open or skipped */
+    uint32_t acks;       /* the ballots that were answered with DONE, also after the decision */
     uint64_t hash;
-    uint64_t asked_ns, deadline_ns; /* asked_ns: when it began, or last asked an owner again */
+    uint64_t entry_id;                   /* WRITE: the key's entry in the list, or 0 */
+    struct henge_record_version version; /* WRITE */
+    uint64_t asked_ns, deadline_ns;      /* asked_ns: when it began, or last asked an owner again */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
     struct round_result result;
@@ -54,6 +57,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
         round->storage_status != HENGE_OK && (round->has_own_failure || !round->has_rejection);
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
     round->is_decided = true;
+    blocks_prefetch(round->owner, sizeof(struct queue));
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
     COUNT(shard, rounds_failed, !is_ok);
@@ -102,12 +106,21 @@ static bool may_repeat(const struct round *round) {
            round->result.fenced + 1 < round->quorum.count;
 }
 
+/* Only for a mutant. */
+static void unlist_write(struct henge_shard *shard, const struct round *round) {
+    struct entry *entry = unsettled_find_id(shard, round->hash, round->entry_id);
+    if (entry != NULL) {
+        unsettled_settle(shard, entry, round->version);
+    }
+}
+
 static void count(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct ballot *ballot = owner;
     struct round *round = ballot->round;
     const bool is_own = ballot->slot == shard->self;
     ballot->call = NULL;
     round->open_count--;
+    round->acks += answer->status == ANSWER_DONE;
     round->result.own_call = is_own ? NULL : round->result.own_call;
     round->result.fenced +=
         !is_own && !round->was_repeated && answer->status == ANSWER_REJECTED && answer->next == 1;
@@ -125,6 +138,9 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
             return;
         }
     } else {
+        if (MUTANT(LISTED_ONLY_IF_STORED) && is_own) {
+            unlist_write(shard, round);
+        }
         count_failure(round, is_own, answer);
         round->is_persistent &= !is_own || !round->needs_own_vote;
     }
@@ -210,16 +226,7 @@ static void ask_self(struct henge_shard *shard, const struct round_options *opti
 }
 
 static void note_missed(struct henge_shard *shard, const struct ballot *ballot) {
-    const struct round *round = ballot->round;
-    if (round->request.kind != REQUEST_WRITE) {
-        return;
-    }
-    struct peer_link *target = link_for(shard, ballot->slot, round->hash);
-    if (target != NULL) {
-        target->missed |= region_bit(round->hash);
-        shard->peers.has_missed = true;
-    }
-    COUNT(shard, writes_missed, 1);
+    COUNT(shard, writes_missed, ballot->round->request.kind == REQUEST_WRITE);
 }
 
 static bool is_blocked(const struct ballot *ballot) {
@@ -248,9 +255,7 @@ static bool ask(struct henge_shard *shard, struct ballot *ballot, struct peer_li
         return false;
     }
     list_remove(&ballot->link);
-    if (ballot->call != NULL) {
-        ballot->call->regions = round->request.kind == REQUEST_WRITE ? region_bit(round->hash) : 0;
-    } else {
+    if (ballot->call == NULL) {
         note_missed(shard, ballot);
         count_status(shard, ballot, ANSWER_NONE);
     }
@@ -288,6 +293,21 @@ static bool is_required(const struct henge_shard *shard, const struct round_opti
            (options->kind != REQUEST_READ || owner == NULL || owner->status != TOPOLOGY_DOWN);
 }
 
+/* Rule 1: the other owners may store a write that this shard's storage rejects or drops. */
+static void list_write(struct henge_shard *shard, struct round *round,
+                       const struct byte_buffer *write) {
+    struct henge_record record = record_in(write);
+    record.hash = round->hash;
+    round->version = record.version;
+    struct entry *entry = unsettled_add(shard, &record, LINE_WAITING);
+    if (entry != NULL) {
+        round->entry_id = entry->id;
+        entry->uncommitted = entry->uncommitted != 0 ? entry->uncommitted : record.version.low;
+        entry->is_sent = true;
+        entry->acks = 0;
+    }
+}
+
 static size_t round_bytes(uint32_t ballots) {
     return sizeof(struct round) + ballots * sizeof(struct ballot);
 }
@@ -322,6 +342,9 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
         if (is_required(shard, options, slot)) {
             (void)henge_quorum_require(&round->quorum, slot);
         }
+    }
+    if (options->kind == REQUEST_WRITE) {
+        list_write(shard, round, options->record);
     }
     if (options->record != NULL) {
         round->request.body = options->record->bytes;
@@ -437,7 +460,47 @@ bool rounds_unblock(struct henge_shard *shard) {
 
 /* --- Ending --- */
 
+/* Hands the calls in flight over to a tally. */
+static void tally_write(struct henge_shard *shard, struct round *round) {
+    struct tally fields = {.hash = round->hash,
+                           .entry_id = round->entry_id,
+                           .version = round->version,
+                           .count = (uint8_t)round->quorum.count,
+                           .acks = (uint8_t)round->acks};
+    memcpy(fields.owners, round->quorum.slots, sizeof(fields.owners));
+    for (uint32_t i = 0; i < round->quorum.count; i++) {
+        if (round->ballots[i].call != NULL) {
+            fields.awaited++;
+        }
+    }
+    struct tally *tally = tally_begin(shard, &fields);
+    for (uint32_t i = 0; tally != NULL && i < round->quorum.count; i++) {
+        struct call *call = round->ballots[i].call;
+        if (call != NULL) {
+            call->ended = tally_count;
+            call->owner = tally;
+            round->ballots[i].call = NULL;
+        }
+    }
+    round->entry_id = 0;
+}
+
+/* Rule 3: only a committed write is tallied, since an owner that has a fork acknowledges it too. */
+static void commit_write_round(struct henge_shard *shard, struct round *round) {
+    struct entry *entry = unsettled_find_id(shard, round->hash, round->entry_id);
+    if (entry != NULL) {
+        /* The resent write of a tombstone may be followed by one that is still in flight. */
+        if (!henge_record_version_is_newer(entry->newest, round->version)) {
+            entry->uncommitted = 0;
+        }
+        tally_write(shard, round);
+    }
+}
+
 void round_abandon(struct henge_shard *shard, struct round *round) {
+    if (MUTANT(ABANDONED_WRITE_SETTLES) && round->entry_id != 0) {
+        tally_write(shard, round);
+    }
     for (uint32_t i = 0; i < round->quorum.count; i++) {
         struct ballot *ballot = &round->ballots[i];
         if (ballot->state == BALLOT_SKIPPED || is_blocked(ballot)) {
@@ -465,6 +528,9 @@ bool rounds_complete(struct henge_shard *shard) {
     const bool has_any = !list_is_empty(&shard->ended_rounds);
     while (!list_is_empty(&shard->ended_rounds)) {
         struct round *round = LIST_ITEM(shard->ended_rounds.next, struct round, link);
+        if (round->entry_id != 0 && round->result.status == HENGE_OK) {
+            commit_write_round(shard, round);
+        }
         round->ended(shard, round->owner, &round->result);
         round_abandon(shard, round);
     }

@@ -2,59 +2,121 @@
  * local copy. */
 #include "services/replica/requests/requests.h"
 
+/* A READ or a CHECK. */
 struct read {
     struct list_link link;
     struct respondent respondent;
     struct henge_record_version known; /* the version that the primary has */
-    uint64_t token, failures;
-    bool is_current_owner;
+    uint64_t hash, token, failures;
+    uint32_t sender;
+    bool is_check, is_current_owner;
+    struct byte_buffer record; /* the key of a CHECK, or the answer to a READ */
 };
-
-/* A record is sent only if it is newer than the primary's. `next` indicates whether the two
- * versions differ. */
-static void answer_read(struct henge_shard *shard, const struct read *read,
-                        const struct byte_buffer *output) {
-    const struct henge_record_version own = record_in(output).version;
-    const bool is_newer = henge_record_version_is_newer(own, read->known);
-    struct answer answer = {.next = is_newer || henge_record_version_is_newer(read->known, own),
-                            .is_repeatable = true};
-    /* If a quorum has the primary's version, the primary returns it without a rewrite, so it must
-     * be durable here. */
-    if (answer.next == 0 && version_epoch(own) >= read->token && !MUTANT(CONFIRMS_UNSYNCED)) {
-        if (read->failures != shard->commit.failures || !commit_confirm(shard, read->respondent)) {
-            respond_with(shard, read->respondent, ANSWER_REJECTED);
-        }
-        return;
-    }
-    /* A future owner may still have stale records. The current owners have every acknowledged
-     * write. */
-    if (is_newer && (read->is_current_owner || MUTANT(LEFTOVERS_ARE_READ))) {
-        answer.body = output->bytes;
-        answer.body_bytes = output->size;
-        answer.shared = byte_buffer_shared(output);
-    }
-    respond(shard, read->respondent, &answer);
-}
 
 static void read_free(struct henge_shard *shard, struct read *read) {
     list_remove(&read->link);
+    byte_buffer_free(&shard->blocks, &read->record);
     blocks_release(&shard->blocks, read, sizeof(*read));
+}
+
+static void read_fail(struct henge_shard *shard, struct read *read, enum answer_status status) {
+    respond_with(shard, read->respondent, status);
+    read_free(shard, read);
+}
+
+/* Calls `ended` when the batch is durable or, without a batch, everything that is visible now. */
+static bool read_wait(struct henge_shard *shard, struct read *read, struct batch *batch,
+                      void (*ended)(struct henge_shard *, void *, const struct answer *)) {
+    const struct respondent waiter = {.call = call_create(shard, ended, read),
+                                      .deadline_ns = read->respondent.deadline_ns};
+    if (waiter.call == NULL) {
+        return false;
+    }
+    if (batch != NULL ? commit_wait(shard, batch, waiter) : commit_confirm(shard, waiter)) {
+        return true;
+    }
+    waiter.call->owner = NULL;
+    respond_with(shard, waiter, ANSWER_REJECTED);
+    return false;
+}
+
+static void send_newer(struct henge_shard *shard, void *owner, const struct answer *synced) {
+    struct read *read = owner;
+    const struct answer answer = {.next = 1,
+                                  .body = read->record.bytes,
+                                  .body_bytes = read->record.size,
+                                  .shared = byte_buffer_shared(&read->record),
+                                  .is_repeatable = true};
+    respond(shard, read->respondent, synced->status == ANSWER_DONE ? &answer : synced);
+    read_free(shard, read);
+}
+
+/* `next` indicates whether the two versions differ, and a READ gets a record that is newer than the
+ * primary's. Rule 1: whatever the primary will rely on must be durable here. */
+static void answer_read(struct henge_shard *shard, struct read *read, struct byte_buffer *output) {
+    const struct henge_record_version own = record_in(output).version;
+    const bool is_newer = henge_record_version_is_newer(own, read->known);
+    const bool is_older = henge_record_version_is_newer(read->known, own);
+    const bool is_intact = read->failures == shard->commit.failures;
+    /* A future owner may still have stale records. The current owners have every acknowledged
+     * write. */
+    if (is_newer && !read->is_check && (read->is_current_owner || MUTANT(LEFTOVERS_ARE_READ))) {
+        byte_buffer_move(&shard->blocks, &read->record, output);
+        if (MUTANT(READ_OF_UNSYNCED)) {
+            send_newer(shard, read, &(struct answer){.status = ANSWER_DONE});
+        } else if (!is_intact || !read_wait(shard, read, NULL, send_newer)) {
+            read_fail(shard, read, ANSWER_REJECTED);
+        }
+        return;
+    }
+    /* A primary of an older release returns its failed write once a quorum has it. */
+    const bool is_relied_on = !is_newer && !is_older && !MUTANT(CONFIRMS_UNSYNCED) &&
+                              (read->is_check || version_epoch(own) >= read->token);
+    COUNT(shard, records_repaired, read->is_check && is_older); /* by the rewrite that follows */
+    if (!is_relied_on) {
+        respond(shard, read->respondent, &(struct answer){.next = is_newer || is_older});
+    } else if (!is_intact || !commit_confirm(shard, read->respondent)) {
+        respond_with(shard, read->respondent, ANSWER_REJECTED);
+    }
+    read_free(shard, read);
 }
 
 static void read_ended(struct henge_shard *shard, struct henge_storage_call *call) {
     struct read *read = call->owner;
     if (call->status == HENGE_OK && call->is_incomplete && !MUTANT(DAMAGED_COPY_VOTES)) {
-        respond_with(shard, read->respondent, ANSWER_STORAGE_ERROR);
+        read_fail(shard, read, ANSWER_STORAGE_ERROR);
     } else if (call->status == HENGE_OK) {
         answer_read(shard, read, &call->output);
     } else {
-        respond_with(shard, read->respondent, answer_of(call->status));
+        read_fail(shard, read, answer_of(call->status));
     }
-    read_free(shard, read);
 }
 
-static bool begin_read(struct henge_shard *shard, uint64_t token, const struct henge_record *key,
-                       struct respondent respondent) {
+static bool load(struct henge_shard *shard, struct read *read, struct henge_record key) {
+    key.hash = read->hash;
+    key.version = read->is_check ? VERSION_INFINITE : key.version; /* it needs no value */
+    return storage_get_with(shard, &key, (struct get){.wants_newer_only = true}, shard->epoch,
+                            read_ended, read) != NULL;
+}
+
+static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct read *read = owner;
+    if (answer->status != ANSWER_DONE ||
+        fence_admit(shard, read->hash, read->sender, read->token, false) == 0 ||
+        !load(shard, read, record_in(&read->record))) {
+        read_fail(shard, read, ANSWER_REJECTED);
+    }
+}
+
+/* Rule 3: a CHECK first waits for the queued merges, since one may bring a newer version. */
+static bool flush(struct henge_shard *shard, struct read *read, const struct henge_record *key) {
+    struct batch *batch = commit_open(shard, BATCH_WAIT, 0);
+    return batch != NULL && wire_put_record(&shard->blocks, &read->record, key) &&
+           read_wait(shard, read, batch, flushed);
+}
+
+static bool begin_read(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                       const struct henge_record *key, struct respondent respondent) {
     struct read *read = blocks_alloc(&shard->blocks, sizeof(*read));
     if (read == NULL) {
         return false;
@@ -62,23 +124,35 @@ static bool begin_read(struct henge_shard *shard, uint64_t token, const struct h
     const struct henge_route owners = current_owners(shard->view, key->hash);
     *read = (struct read){.respondent = respondent,
                           .known = key->version,
-                          .token = token,
+                          .hash = key->hash,
+                          .token = request->token,
                           .failures = shard->commit.failures,
+                          .sender = sender,
+                          .is_check = request->kind == REQUEST_CHECK,
                           .is_current_owner = henge_route_has(&owners, shard->self)};
     list_insert_last(&shard->reads, &read->link);
-    if (storage_get_with(shard, key, (struct get){.wants_newer_only = true}, shard->epoch,
-                         read_ended, read) == NULL) {
+    const bool is_begun = read->is_check && !MUTANT(CHECK_BEFORE_MERGE) ? flush(shard, read, key)
+                                                                        : load(shard, read, *key);
+    if (!is_begun) {
         read_free(shard, read);
-        return false;
     }
-    return true;
+    return is_begun;
+}
+
+static bool begin_write(struct henge_shard *shard, uint64_t epoch, const struct request *request,
+                        const struct henge_record *record, struct respondent respondent) {
+    /* Rule 1: a version is listed before it can be stored. */
+    if (!MUTANT(WRITES_NOT_LISTED)) {
+        (void)unsettled_add(shard, record, LINE_WAITING);
+    }
+    return commit_wait(shard, commit_write(shard, epoch, record, request->shared), respondent);
 }
 
 static bool is_being_pulled(const struct henge_shard *shard, uint64_t hash) {
     LIST_FOR_EACH(link, &shard->pulls) {
         const struct pull_window *window = LIST_ITEM(link, struct pull_window, link);
         if (window->first <= hash && hash <= window->last) {
-            return !MUTANT(FORGETS_DURING_COPY);
+            return true;
         }
     }
     return false;
@@ -95,12 +169,14 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
     respondent.charge =
         budget_take(&shard->budgets, serve_charge(respondent.id, request->body_bytes));
     if (epoch != 0 && request->kind == REQUEST_READ) {
-        is_begun = begin_read(shard, request->token, &hashed, respondent);
+        is_begun = begin_read(shard, sender, request, &hashed, respondent);
+    } else if (epoch != 0 && request->kind == REQUEST_CHECK) {
+        is_begun = (!is_being_pulled(shard, hash) || MUTANT(CHECK_DURING_PULL)) &&
+                   begin_read(shard, sender, request, &hashed, respondent);
     } else if (epoch != 0 && is_write) {
-        is_begun =
-            space_accept_write(shard, sender, &hashed) &&
-            commit_wait(shard, commit_write(shard, epoch, &hashed, request->shared), respondent);
-    } else if (epoch != 0 && !is_being_pulled(shard, hash)) {
+        is_begun = space_accept_write(shard, sender, &hashed) &&
+                   begin_write(shard, epoch, request, &hashed, respondent);
+    } else if (epoch != 0 && (!is_being_pulled(shard, hash) || MUTANT(FORGETS_DURING_COPY))) {
         if (henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
             shard->relaying.forgotten = record->version;
         }

@@ -5,8 +5,8 @@
 
 #include "henge/topology.h"
 
-/* The value is "SHARDS SERVICE": the number of shards, and the messenger service of the first
- * one. */
+/* The value is "SHARDS+SERVICE": the number of shards, and the messenger service of the first
+ * one. Older releases write a space, and read either. */
 #define REPLICA_METADATA_KEY "henge.replica"
 
 /* The value is "ID PARTITIONS_MAX". A member that uses henge_ring_hash has no such pair. */

@@ -69,10 +69,9 @@ Test(leases, are_not_granted_by_members_that_have_them_off) {
     cr_expect_eq(leased_reads(), 0);
 }
 
-Test(leases, cover_absent_keys_once_frequent_misses_have_caused_a_repair) {
+Test(leases, cover_absent_keys) {
     form(LEASE_MS, LEASE_MS);
     first_key = KEYS;
-    cr_expect_eq(leased_reads(), 0);
     REPLICAS_AWAIT(leased_reads() == KEYS);
 }
 

@@ -1,0 +1,271 @@
+/* collect.c - transfers a list from one shard to another, so that a new primary becomes ready.
+ *
+ * A write that committed under an earlier token, and that the primary lacks, is not settled. So it
+ * is in the complete list of some member of every quorum. In each epoch, a shard walks over the
+ * ring, and asks the owners of its keys whose lists predate the key's token. It repeats the walk,
+ * ever more slowly, until it is ready for all keys.
+ *
+ *     request  the token is the epoch; u32 the sender's shard, u32 its number of shards, u32 that
+ *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor
+ *     answer   `next` is the next cursor, or 0 at the end; u64 flags, and records without values */
+#include "services/replica/recovery/recovery.h"
+
+enum { PAGE_IS_COMPLETE = 1 << 0, PAGE_IS_AUTHORITATIVE = 1 << 1 };
+enum { LIST_MS = 2000, PAGE_BYTES = 64 << 10, PAGE_BUCKETS = 4096, RANGES_PER_STEP = 1024 };
+#define RETRY_NS_MIN (5 * NS_PER_MS)
+#define RETRY_NS_MAX (8 * NS_PER_S)
+
+/* --- Serving --- */
+
+struct requester {
+    uint32_t slot, index, shards;
+    bool is_catching_up;
+};
+
+static bool is_wanted(const struct henge_shard *shard, const struct requester *requester,
+                      uint64_t hash) {
+    if (lane_index(hash, requester->shards) != requester->index) {
+        return false;
+    }
+    const uint32_t primary = henge_view_primary(shard->view, hash, NULL);
+    if (primary != shard->self || !requester->is_catching_up) {
+        return primary == requester->slot;
+    }
+    const struct owners owners = all_owners(shard->view, hash);
+    return owners_have(&owners, requester->slot);
+}
+
+/* A damaged range may have had a committed write, which no rescan can find. */
+static uint64_t page_flags(const struct henge_shard *shard) {
+    const struct topology_member *self = roster_at(shard->view, shard->self);
+    const bool is_complete =
+        (shard->floor.is_complete || MUTANT(INCOMPLETE_LIST_COUNTS)) && self != NULL &&
+        !member_is_empty(self) &&
+        (damage_count(&shard->storage.damage) == 0 || MUTANT(DAMAGED_LIST_COUNTS));
+    const bool is_ready = shard->collection.ready_epoch == shard->epoch;
+    if (MUTANT(LIST_OF_ANY_PRIMARY)) {
+        return (is_complete ? PAGE_IS_COMPLETE : 0) | PAGE_IS_AUTHORITATIVE;
+    }
+    return !is_complete ? 0 : PAGE_IS_COMPLETE | (is_ready ? PAGE_IS_AUTHORITATIVE : 0);
+}
+
+/* Returns false if out of memory. */
+static bool put_entries(struct henge_shard *shard, const struct requester *requester,
+                        uint64_t *cursor, struct byte_buffer *body) {
+    uint32_t buckets = 0;
+    do {
+        for (const struct entry *entry = unsettled_next_bucket(shard, cursor); entry != NULL;
+             entry = entry->next_in_bucket) {
+            const struct henge_record record = entry_record(entry);
+            if (is_wanted(shard, requester, entry->hash) &&
+                !wire_put_record(&shard->blocks, body, &record)) {
+                return false;
+            }
+        }
+    } while (*cursor != 0 && ++buckets < PAGE_BUCKETS && body->size < PAGE_BYTES);
+    return true;
+}
+
+void collect_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                     uint64_t id) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct requester requester = {.slot = sender};
+    requester.index = bytes_get_u32(&reader);
+    requester.shards = bytes_get_u32(&reader);
+    const uint32_t own_shards = bytes_get_u32(&reader);
+    requester.is_catching_up = bytes_get_u32(&reader) != 0;
+    uint64_t cursor = bytes_get_u64(&reader);
+    const uint64_t flags = page_flags(shard);
+    const uint64_t header = htole64(flags);
+    struct byte_buffer body = {0};
+    struct answer answer = {.status = ANSWER_REJECTED};
+    /* Until the member is ready in the epoch, it may still admit writes under older tokens. */
+    if (!reader.failed && own_shards == shard->replica->options.shards &&
+        request->token == shard->epoch &&
+        (fence_ready_epoch(shard) == shard->epoch || MUTANT(LIST_DURING_HANDOVER)) &&
+        byte_buffer_append(&shard->blocks, &body, &header, sizeof(header)) &&
+        (flags == 0 || put_entries(shard, &requester, &cursor, &body))) {
+        answer = (struct answer){.next = flags != 0 ? cursor : 0,
+                                 .body = body.bytes,
+                                 .body_bytes = body.size,
+                                 .is_repeatable = true};
+    }
+    respond(shard, (struct respondent){.id = id, .deadline_ns = deadline_of(shard, request)},
+            &answer);
+    byte_buffer_free(&shard->blocks, &body);
+}
+
+/* --- Requesting --- */
+
+static void page_received(struct henge_shard *shard, void *owner, const struct answer *answer);
+
+static void request_page(struct henge_shard *shard, struct peer_link *link, uint64_t cursor) {
+    uint8_t body[24];
+    struct bytes_writer writer = bytes_writer_of(body, sizeof(body));
+    bytes_put_u32(&writer, shard->index);
+    bytes_put_u32(&writer, shard->replica->options.shards);
+    bytes_put_u32(&writer, peer_at(shard, link->slot)->shards);
+    bytes_put_u32(&writer, link->lists.is_authoritative);
+    bytes_put_u64(&writer, cursor);
+    const struct request request = {.kind = REQUEST_LIST,
+                                    .token = shard->epoch,
+                                    .body = body,
+                                    .body_bytes = sizeof(body),
+                                    .timeout_ms = LIST_MS};
+    link->lists.transfer = call_send(shard, link, &request, page_received, link);
+}
+
+static void transfer_ended(struct henge_shard *shard, struct peer_link *link, bool is_complete) {
+    struct collection *collection = &shard->collection;
+    link->lists.answered_epoch = shard->epoch;
+    link->lists.listed_epoch = is_complete ? shard->epoch : link->lists.listed_epoch;
+    link->lists.authoritative_epoch =
+        link->lists.is_authoritative ? shard->epoch : link->lists.authoritative_epoch;
+    if (is_complete && !collection->is_done &&
+        collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
+        task_schedule(shard, &collection->task, shard->now_ns + RETRY_NS_MIN);
+    }
+}
+
+static void page_received(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct peer_link *link = owner;
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_record record;
+    const uint64_t flags = bytes_get_u64(&reader);
+    const uint64_t resets = shard->collection.resets;
+    link->lists.transfer = NULL;
+    if (answer->status != ANSWER_DONE || reader.failed) {
+        return;
+    }
+    link->lists.is_authoritative &= (flags & PAGE_IS_AUTHORITATIVE) != 0;
+    while (wire_get_record(&reader, &record)) {
+        record.hash = key_hash(shard, &record);
+        const bool is_own = henge_view_primary(shard->view, record.hash, NULL) == shard->self;
+        if (shard_has(shard, record.hash)) {
+            (void)unsettled_add(shard, &record, is_own ? LINE_DUE : LINE_WAITING);
+        }
+    }
+    /* Rule 6: the page may have evicted a part of the transfer. */
+    if (resets != shard->collection.resets && !MUTANT(EVICTION_KEEPS_TRANSFER)) {
+        return;
+    }
+    if (answer->next != 0) {
+        request_page(shard, link, answer->next);
+    } else {
+        transfer_ended(shard, link, (flags & PAGE_IS_COMPLETE) != 0);
+    }
+}
+
+void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up) {
+    if (link->lists.transfer == NULL) {
+        link->lists.is_authoritative = is_catching_up;
+        request_page(shard, link, 0);
+    }
+}
+
+/* --- The walk --- */
+
+/* Returns whether every shard of the owner that shares keys with this one has sent its list since
+ * the token. If `asks`, it requests the others, which are optional once the shard is ready. */
+static bool visit_owner(struct henge_shard *shard, uint32_t slot, uint64_t token, bool asks,
+                        bool is_ready) {
+    const struct lane own = lane_of(shard->index, shard->replica->options.shards);
+    const uint32_t shards = peer_at(shard, slot)->shards;
+    bool has_all = shards > 0;
+    for (uint32_t i = lane_index(own.first, shards); i <= lane_index(own.last, shards); i++) {
+        struct peer_link *link = link_at(shard, slot, i);
+        if (link != NULL &&
+            link->lists.listed_epoch >= (MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token)) {
+            continue;
+        }
+        has_all = false;
+        if (link != NULL && asks && (!is_ready || link->lists.answered_epoch != shard->epoch)) {
+            shard->collection.is_done = false;
+            collect_from(shard, link, false);
+        }
+    }
+    return has_all;
+}
+
+/* A member that is marked down may be stopping, or may have been set aside. Then it answers. */
+static bool may_ask(struct henge_shard *shard, uint32_t slot, bool is_ready) {
+    return slot != shard->self && peer_understands(shard, slot, REQUEST_LIST) &&
+           (is_ready ? roster_is_up(shard->view, slot) : henge_view_is_up(shard->view, slot));
+}
+
+/* Returns whether the shard is ready for the range, or is not its primary. */
+static bool visit_range(struct henge_shard *shard, uint64_t hash) {
+    struct henge_quorum quorum;
+    const enum henge_status status = henge_quorum_begin(shard->view, hash, &quorum);
+    if (status != HENGE_OK) {
+        return status == HENGE_STALE;
+    }
+    bool is_ready = quorum.since_epoch <= shard->collection.ready_epoch;
+    for (uint32_t i = 0; i < quorum.count; i++) {
+        const uint32_t slot = quorum.slots[i];
+        if (slot == shard->self || visit_owner(shard, slot, quorum.since_epoch, false, false)) {
+            is_ready |= henge_quorum_add(&quorum, slot);
+        }
+    }
+    for (uint32_t i = 0; i < quorum.count; i++) {
+        if (may_ask(shard, quorum.slots[i], is_ready)) {
+            (void)visit_owner(shard, quorum.slots[i], quorum.since_epoch, true, is_ready);
+        }
+    }
+    return is_ready;
+}
+
+/* The keys of a range have the same owners in both rings, and the same token. */
+static void walk(struct henge_shard *shard, struct task *task) {
+    struct collection *collection = &shard->collection;
+    const struct topology_record *record = &shard->view->topology->record;
+    const struct topology_member *self = roster_at(shard->view, shard->self);
+    uint32_t fence = 0;
+    if (collection->cursor == 0) {
+        collection->is_ready = self != NULL && !member_is_empty(self);
+        collection->is_done = true;
+    }
+    for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
+        const uint64_t first = collection->cursor;
+        while (fence < record->fences_count && record->fences[fence].until < first) {
+            fence++;
+        }
+        uint64_t last = fence < record->fences_count ? record->fences[fence].until : UINT64_MAX;
+        for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+            last = time_earlier(last, ring_range_last(henge_view_ring(shard->view, which), first));
+        }
+        const bool is_ready = visit_range(shard, first);
+        collection->is_ready &= is_ready;
+        collection->is_done &= is_ready;
+        collection->cursor = last + 1;
+        if (last == UINT64_MAX) {
+            collection->ready_epoch = collection->is_ready ? shard->epoch : collection->ready_epoch;
+            return;
+        }
+    }
+    task_schedule(shard, task, 0);
+}
+
+void collect_init(struct henge_shard *shard) {
+    task_init(&shard->collection.task, walk);
+}
+
+void collect_end_epoch(struct henge_shard *shard) {
+    struct collection *collection = &shard->collection;
+    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+        call_abandon(&shard->peers.links[i]->lists.transfer);
+    }
+    task_cancel(&collection->task);
+    collection->began_ns = shard->now_ns;
+    collection->cursor = 0;
+    collection->is_done = false;
+}
+
+void collect_step(struct henge_shard *shard) {
+    struct collection *collection = &shard->collection;
+    if (!collection->is_done && shard->epoch != 0 && !task_is_scheduled(&collection->task)) {
+        const uint64_t pause_ns = RETRY_NS_MIN + (shard->now_ns - collection->began_ns) / 4;
+        task_schedule(shard, &collection->task,
+                      shard->now_ns + time_earlier(pause_ns, RETRY_NS_MAX));
+    }
+}

@@ -1,0 +1,145 @@
+/* notices.c - counts the acknowledgments of committed writes, and batches SETTLED and REPORT.
+ *
+ * Both are a series of records without values. Neither is fenced or repeated: an entry that remains
+ * is reviewed again (settle.c). */
+#include "services/replica/recovery/recovery.h"
+
+/* A key that was written this shortly before its primary failed is rewritten by its next read. */
+#define BATCH_NS (50 * NS_PER_MS)
+enum { BATCH_BYTES = 7 << 10 /* so that its buffer is recycled */, NOTICE_MS = 2000 };
+
+/* --- Sending --- */
+
+static void send_batch(struct henge_shard *shard, struct peer_link *link, enum request_kind kind) {
+    struct byte_buffer *body = &link->lists.notices[kind == REQUEST_REPORT];
+    const struct request request = {
+        .kind = kind, .body = body->bytes, .body_bytes = body->size, .timeout_ms = NOTICE_MS};
+    if (body->size > 0) {
+        (void)call_send(shard, link, &request, NULL, NULL);
+    }
+    byte_buffer_free(&shard->blocks, body);
+}
+
+static void send_all(struct henge_shard *shard, struct task *task) {
+    (void)task;
+    LIST_FOR_EACH(item, &shard->notices.unsent) {
+        struct peer_link *link = LIST_ITEM(item, struct peer_link, lists.unsent);
+        list_remove(item);
+        send_batch(shard, link, REQUEST_SETTLED);
+        send_batch(shard, link, REQUEST_REPORT);
+    }
+}
+
+void notice_send(struct henge_shard *shard, uint32_t slot, enum request_kind kind,
+                 const struct henge_record *record) {
+    struct notices *notices = &shard->notices;
+    struct peer_link *link = link_for(shard, slot, record->hash);
+    if (link == NULL || !peer_understands(shard, slot, kind)) {
+        return;
+    }
+    struct byte_buffer *body = &link->lists.notices[kind == REQUEST_REPORT];
+    if (wire_put_record(&shard->blocks, body, record) && body->size >= BATCH_BYTES) {
+        send_batch(shard, link, kind);
+    } else if (list_is_empty(&link->lists.unsent)) {
+        list_insert_last(&notices->unsent, &link->lists.unsent);
+        if (!task_is_scheduled(&notices->task)) {
+            task_schedule(shard, &notices->task, shard->is_stopping ? 0 : shard->now_ns + BATCH_NS);
+        }
+    }
+}
+
+void notify_settled(struct henge_shard *shard, const struct henge_record *record,
+                    const uint16_t *owners, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        if (owners[i] != shard->self) {
+            notice_send(shard, owners[i], REQUEST_SETTLED, record);
+        }
+    }
+}
+
+/* --- Receiving --- */
+
+/* A report can wait, so it leaves space for the writes in flight. */
+static bool may_list_report(const struct henge_shard *shard, uint64_t hash) {
+    return shard_has(shard, hash) && henge_view_primary(shard->view, hash, NULL) == shard->self &&
+           shard->unsettled.bytes <= shard->unsettled.bytes_max / 4 * 3;
+}
+
+void notices_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct henge_record record;
+    struct entry *entry;
+    while (wire_get_record(&reader, &record)) {
+        record.hash = key_hash(shard, &record);
+        if (request->kind == REQUEST_REPORT) {
+            if (may_list_report(shard, record.hash)) {
+                (void)unsettled_add(shard, &record, LINE_DUE);
+            }
+        } else if ((entry = unsettled_find(shard, &record)) != NULL) {
+            unsettled_settle(shard, entry, record.version);
+        }
+    }
+    respond_with(shard, (struct respondent){.id = id}, ANSWER_DONE);
+}
+
+/* --- Tallies --- */
+
+static void tally_free(struct henge_shard *shard, struct tally *tally) {
+    list_remove(&tally->link);
+    blocks_release(&shard->blocks, tally, sizeof(*tally));
+}
+
+/* If the entry has been evicted, the owners will report theirs. */
+static void tally_update(struct henge_shard *shard, const struct tally *tally) {
+    struct entry *entry = unsettled_find_id(shard, tally->hash, tally->entry_id);
+    if (entry == NULL) {
+        return;
+    }
+    const bool is_newest = !henge_record_version_is_newer(entry->newest, tally->version);
+    entry->acks = is_newest ? tally->acks : entry->acks;
+    if ((tally->acks == tally->count || MUTANT(SETTLED_BY_QUORUM)) &&
+        (is_newest || !MUTANT(ACKS_OF_NEWEST_ONLY))) {
+        struct henge_record record = entry_record(entry);
+        record.version = tally->version;
+        notify_settled(shard, &record, tally->owners, tally->count);
+        unsettled_settle(shard, entry, tally->version);
+    }
+}
+
+struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields) {
+    struct tally *tally = fields->awaited > 0 ? blocks_alloc(&shard->blocks, sizeof(*tally)) : NULL;
+    tally_update(shard, fields);
+    if (tally != NULL) {
+        *tally = *fields;
+        list_insert_last(&shard->notices.tallies, &tally->link);
+    }
+    return tally;
+}
+
+void tally_count(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct tally *tally = owner;
+    if (answer->status == ANSWER_DONE) {
+        tally->acks++;
+        tally_update(shard, tally);
+    }
+    if (--tally->awaited == 0) {
+        tally_free(shard, tally);
+    }
+}
+
+void notices_init(struct henge_shard *shard) {
+    task_init(&shard->notices.task, send_all);
+    list_init(&shard->notices.unsent);
+    list_init(&shard->notices.tallies);
+}
+
+void notices_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(item, &shard->notices.unsent) {
+        struct link_lists *lists = LIST_ITEM(item, struct link_lists, unsent);
+        byte_buffer_free(&shard->blocks, &lists->notices[0]);
+        byte_buffer_free(&shard->blocks, &lists->notices[1]);
+    }
+    LIST_FOR_EACH(link, &shard->notices.tallies) {
+        tally_free(shard, LIST_ITEM(link, struct tally, link));
+    }
+}
