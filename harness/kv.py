@@ -73,7 +73,7 @@ class Member(KvProcess):
         self.address: Optional[str] = None
         self.variables = {"HENGE_CONTROL": self.control} if cluster.is_controlled else {}
         super().__init__(name, self.directory + ".log" if cluster.is_logged else None)
-        os.mkdir(self.directory)
+        os.makedirs(self.directory, exist_ok=True)
 
     def command(self) -> list[object]:
         return [*self.cluster.wrapper, self.cluster.program, 0, self.cluster.size]

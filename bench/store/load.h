@@ -94,6 +94,7 @@ struct connection {
 struct workload {
     const struct protocol *protocol;
     bool is_read, fills;
+    bool misses; /* the keys that it reads must be absent */
     size_t value_bytes;
     size_t keys, first_key;
     size_t hot_percent; /* of the requests go to the first key */

@@ -39,7 +39,7 @@ def find_load_generator(build: Path) -> Path:
 @dataclasses.dataclass
 class Workload:
     """An open loop if it has a `rate`, and otherwise a closed loop of `clients`."""
-    operation: str  # get, set, or fill to write each key once
+    operation: str  # get, set, miss to read absent keys, or fill to write each key once
     routes: bytes  # for each key, the index of the server that receives it first, or UNUSED
     value_bytes: int
     first_key: int = 0

@@ -10,12 +10,12 @@
 enum { FIXED_ARGUMENTS = 8 };
 
 static const char usage[] =
-    "usage: bench_store_load [OPTION]... resp|waitaof|grpc get|set|fill CLIENTS CONNECTIONS KEYS\n"
-    "                        VALUE_BYTES MILLISECONDS SEED [IP:]PORT... < ROUTES\n"
+    "usage: bench_store_load [OPTION]... resp|waitaof|grpc get|miss|set|fill CLIENTS CONNECTIONS\n"
+    "                        KEYS VALUE_BYTES MILLISECONDS SEED [IP:]PORT... < ROUTES\n"
     "The scripts in bench/store call this program. CONNECTIONS is per server. ROUTES has one byte\n"
     "for each key: the index of its server, or 255 to leave it out. If it is empty, CONNECTIONS\n"
     "is the total, and each client sends all keys over one of them. `fill` writes every key once,\n"
-    "and ignores MILLISECONDS.\n"
+    "and ignores MILLISECONDS. `miss` reads keys that must be absent, and needs `resp`.\n"
     "  -f NUMBER   the number of the first key\n"
     "  -h PERCENT  send this share of the requests to the first key\n"
     "  -i MS       report at this interval, and count failures instead of exiting\n"
@@ -91,7 +91,8 @@ static void parse_arguments(struct workload *workload, size_t count, char **word
             workload->protocol = protocols[i];
         }
     }
-    workload->is_read = strcmp(words[1], "get") == 0;
+    workload->misses = strcmp(words[1], "miss") == 0 && workload->protocol == &protocol_resp;
+    workload->is_read = strcmp(words[1], "get") == 0 || workload->misses;
     workload->fills = strcmp(words[1], "fill") == 0;
     require(workload->protocol != NULL &&
             (workload->is_read ? workload->protocol != &protocol_waitaof

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char acknowledgment[] = "+OK\r\n";
+static const char acknowledgment[] = "+OK\r\n", absence[] = "$-1\r\n";
 
 /* The line that precedes the value, in a SET and in the reply to a GET. */
 static const struct bytes *length_line(const struct workload *workload) {
@@ -66,15 +66,16 @@ static size_t decode(struct connection *connection, const struct workload *workl
         return decode_error(connection, workload, data, size);
     }
     const struct bytes *line = length_line(workload);
-    const size_t used =
-        workload->is_read ? line->size + workload->value_bytes + 2 : strlen(acknowledgment);
-    const bool has_start = workload->is_read ? expect(data, size, line->data, line->size)
-                                             : expect(data, size, acknowledgment, used);
+    const bool has_value = workload->is_read && !workload->misses;
+    const char *status = workload->misses ? absence : acknowledgment;
+    const size_t used = has_value ? line->size + workload->value_bytes + 2 : strlen(status);
+    const bool has_start =
+        has_value ? expect(data, size, line->data, line->size) : expect(data, size, status, used);
     if (!has_start || size < used) {
         return 0;
     }
     struct client *client = clients_take(&connection->sent, NULL);
-    if (workload->is_read) {
+    if (has_value) {
         expect(data + line->size, size - line->size, client_value(client), workload->value_bytes);
     }
     client_complete(client, SUCCEEDED);

@@ -25,7 +25,7 @@ add_dependencies(integration_tests example_kv example_kv_unfenced kv_adverse kv_
 if(HENGE_SANITIZE STREQUAL "") # the benchmark needs the preloaded library of tests/nemesis
     henge_integration_test(bench_store SCRIPT bench_store.py ARGUMENTS ${PROJECT_BINARY_DIR})
     add_dependencies(integration_tests bench_store_load)
-    henge_waits(10 bench_store)
+    henge_waits(30 bench_store)
 endif()
 
 function(henge_kv_test scenario program)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """bench_store.py BUILD: the open-loop generator counts each outcome exactly, against a scripted
-server, and bench/store/stress runs to its end on kv."""
+server, and bench/store/stress and restarts run to their end on kv."""
 import collections
 import json
 import socketserver
@@ -70,3 +70,12 @@ row, = json.loads(done.stdout)["rows"]
 cells = {cell["title"]: cell["value"] for cell in row["cells"]}
 assert (row["system"], row["case"], cells["peak/s"]) == ("kv", "2x", 200), row
 assert 0 < cells["of limit"] < 1, row
+
+done = subprocess.run(
+    [ROOT / "bench/store/restarts", "all", "--json", "--build", BUILD, "--directory", BUILD,
+     *"--engines kv --keys 400 --writes 20 --runs 1 --clients 1 --seconds 0.2".split()],
+    stdout=subprocess.PIPE, check=True)
+rows = {(row["scenario"], row["case"]): {cell["title"]: cell["value"] for cell in row["cells"]}
+        for row in json.loads(done.stdout)["rows"]}
+assert len(rows) == 7, rows
+assert rows["return", "kill -9"]["up s"] > 0 and "slowest" in rows["missed", "one write"], rows
