@@ -3,16 +3,17 @@ henge_room(replica
     SOURCES
         replica.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
-        background/restore.c background/scrub.c background/source.c
+        background/rescan.c background/restore.c background/scrub.c background/source.c
         background/settle.c background/tombstones.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/rules.c
         check/simulate.c check/world.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
-        member/member.c member/monitor.c member/orders.c member/stop.c
+        member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
         plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
-        plumbing/tasks.c plumbing/throttle.c
-        recovery/collect.c recovery/notices.c recovery/trust.c recovery/unsettled.c
+        plumbing/floor.c plumbing/tasks.c plumbing/throttle.c
+        recovery/checkpoint.c recovery/collect.c recovery/notices.c recovery/trust.c
+        recovery/unsettled.c
         requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
         requests/round.c requests/serve.c requests/turns.c requests/waiting.c

@@ -117,6 +117,7 @@ static enum henge_status replica_open(struct henge_replica *replica,
         topology->store = NULL;
     }
     if (status == HENGE_OK) {
+        stamp_open(replica);
         status = lease_file_open(replica, reason);
     }
     if (status == HENGE_OK) {

@@ -177,6 +177,9 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_LEASE:
         lease_receive(shard, event->slot, &request, event->id);
         break;
+    case REQUEST_SERIAL:
+        serial_receive(shard, event->slot, &request, event->id);
+        break;
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
         break;
@@ -357,6 +360,8 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     scrub_step(shard);
     collect_step(shard);
     settle_step(shard);
+    checkpoint_step(shard);
+    rescan_step(shard);
     restore_step(shard);
     shard_wake_at(shard, messenger_ns);
 }

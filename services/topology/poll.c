@@ -75,6 +75,12 @@ struct topology_disk topology_disk_of(const struct henge_topology *topology) {
                                   topology->existing.state == EXISTING_ACCEPTED};
 }
 
+struct topology_runs topology_runs_of(const struct henge_topology *topology) {
+    const struct readiness *readiness = &topology->readiness;
+    return (struct topology_runs){readiness->run,
+                                  readiness->is_imported ? 0 : readiness->identity.runs[1]};
+}
+
 static void report_progress(struct henge_topology *topology) {
     double share = 0;
     double arrived = 0;

@@ -110,6 +110,10 @@ bool digest_add_page(const struct henge_shard *shard, struct order *order,
 void jobs_step(struct henge_shard *shard);
 void jobs_free(struct henge_shard *shard);
 
+/* --- rescan.c --- */
+
+void rescan_step(struct henge_shard *shard);
+
 /* --- restore.c --- */
 
 void restore_step(struct henge_shard *shard);
@@ -149,6 +153,11 @@ void orders_cancel_fetch(struct henge_replica *replica, uint64_t id);
  * the topology has to be polled. */
 bool orders_collect(struct henge_replica *replica);
 
+/* --- stamp.c --- */
+
+/* Gives each shard its floor. Call it after the topology has been created. It blocks. */
+void stamp_open(struct henge_replica *replica);
+
 /* --- identity.c --- */
 
 /* Checks that the storages belong together, and describes them in the topology's options. */
@@ -164,8 +173,9 @@ bool identity_allows_fetch(struct henge_replica *replica);
 
 enum stop_step {
     STOP_NONE = 0,
-    STOP_QUIET,   /* the shard has no write in flight as a primary, and begins none */
-    STOP_FINISHED /* it has no primaries and no operations, and other shards know that */
+    STOP_QUIET,       /* the shard has no write in flight as a primary, and begins none */
+    STOP_HANDED_OVER, /* it has no primaries and no operations, and other shards know that */
+    STOP_FINISHED     /* it has saved an infinite floor, or given up */
 };
 
 /* Any shard. */

@@ -107,7 +107,8 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
                 void (*ended)(struct henge_shard *, void *, const struct answer *)) {
     const struct request request = {.kind = kind,
                                     .token = time_later(copy->options.epoch, shard->epoch),
-                                    .flags = copy->options.is_restore ? REQUEST_RESTORES : 0,
+                                    .flags = (copy->options.is_restore ? REQUEST_RESTORES : 0) |
+                                             (kind == REQUEST_COPY ? REQUEST_WANTS_FLOOR : 0),
                                     .body = body->bytes,
                                     .body_bytes = body->size,
                                     .timeout_ms = copy->timeout_ms,
@@ -188,12 +189,33 @@ static bool has_lost_range(const struct henge_shard *shard, const struct copy *c
            shard->view->topology->record.rings_epoch != copy->rings_epoch;
 }
 
+/* An older release sends no floor, which counts as zero. */
+static uint64_t floor_in(const struct answer *answer) {
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_record record;
+    for (struct bytes_reader ahead = reader; wire_get_record(&ahead, &record);) {
+        reader = ahead;
+    }
+    return bytes_left(&reader) == sizeof(uint64_t) ? bytes_get_u64(&reader) : 0;
+}
+
+/* A copy may be an orphan, unless it is below its source's floor. */
+static bool merge(struct henge_shard *shard, struct batch *batch, const struct henge_record *record,
+                  uint64_t floor) {
+    if (!floor_is_above(floor, record->version) && !MUTANT(COPIES_NOT_LISTED)) {
+        (void)unsettled_add(shard, record, LINE_DUE);
+        commit_note_listed(batch, record->version);
+    }
+    return commit_add(shard, batch, record);
+}
+
 static void pulled(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct copy *copy = owner;
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_record record;
     struct batch *batch = NULL;
     const bool has_page = account(shard, copy, answer);
+    const uint64_t floor = floor_in(answer);
     list_remove(&copy->window.link);
     if (has_page && answer->next > 0 && answer->next <= copy->lacking.size - copy->pulled &&
         !has_lost_range(shard, copy)) {
@@ -206,7 +228,7 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
         if (!has_space(shard, copy, &record)) {
             continue;
         }
-        if (is_in_page(copy, record.hash) && !commit_add(shard, batch, &record)) {
+        if (is_in_page(copy, record.hash) && !merge(shard, batch, &record, floor)) {
             batch = NULL;
         }
         counter_add(copy->options.is_repair ? STAT(shard, records_repaired)

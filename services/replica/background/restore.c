@@ -136,12 +136,9 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
 /* Returns whether this member owns the piece in that ring, and ends it where its owners change. */
 static bool fit_piece(const struct henge_shard *shard, enum henge_ring_which which,
                       struct hash_range *piece) {
-    const struct henge_ring *ring = henge_view_ring(shard->view, which);
-    struct henge_route route;
-    piece->last = time_earlier(piece->last, ring_range_last(ring, piece->first));
-    return henge_ring_owners(ring, piece->first, shard->view->topology->record.replicas, &route) ==
-               HENGE_OK &&
-           henge_route_has(&route, shard->self);
+    piece->last = time_earlier(piece->last,
+                               ring_range_last(henge_view_ring(shard->view, which), piece->first));
+    return ring_has_owner(shard->view, which, piece->first, shard->self);
 }
 
 static bool are_all_reachable(struct henge_shard *shard, const struct henge_route *route) {

@@ -12,14 +12,17 @@ struct serving {
     struct list_link link;
     struct respondent respondent;
     uint64_t epoch;
-    bool wants_values, is_restore;
+    bool wants_values, wants_floor, is_restore;
     bool is_incomplete; /* some of its reads were */
     uint32_t sender;    /* its slot */
     struct page page;
-    uint64_t missed_since;      /* older versions are left out */
-    struct byte_buffer rest;    /* the rest of the request: segments or keys */
-    struct bytes_reader unread; /* the keys that remain */
-    struct byte_buffer body;    /* the body of the answer */
+    uint64_t floor, failures; /* the lowest while it has read values, and the count before that */
+    struct henge_record_version newest; /* of those values */
+    uint64_t taken;                     /* the bytes of requested keys that the answer covers */
+    uint64_t missed_since;              /* older versions are left out */
+    struct byte_buffer rest;            /* the rest of the request: segments or keys */
+    struct bytes_reader unread;         /* the keys that remain */
+    struct byte_buffer body;            /* the body of the answer */
 };
 
 static void serving_free(struct henge_shard *shard, struct serving *serving) {
@@ -133,6 +136,8 @@ static void get_next(struct henge_shard *shard, struct serving *serving);
 static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     struct serving *serving = call->owner;
     serving->is_incomplete |= call->is_incomplete;
+    serving->floor = time_earlier(serving->floor, shard->floor.value);
+    serving->newest = version_newer(serving->newest, record_in(&call->output).version);
     if (call->status != HENGE_OK) {
         finish(shard, serving, answer_of(call->status), 0);
     } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
@@ -147,15 +152,39 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     }
 }
 
-/* The answer's `next` field is the number of bytes of requested keys that it covers. */
+static void confirmed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct serving *serving = owner;
+    const uint64_t floor = htole64(serving->floor);
+    const bool is_ok = answer->status == ANSWER_DONE &&
+                       (!serving->wants_floor ||
+                        byte_buffer_append(&shard->blocks, &serving->body, &floor, sizeof(floor)));
+    finish(shard, serving, is_ok ? ANSWER_DONE : ANSWER_REJECTED, serving->taken);
+}
+
+/* A record that this shard could still lose must not spread: a check may find no trace of it. */
+static void reveal(struct henge_shard *shard, struct serving *serving) {
+    const bool has_failed = serving->failures != shard->commit.failures;
+    if (serving->body.size == 0 || MUTANT(COPY_OF_UNSYNCED) ||
+        (!has_failed && !floor_may_lose(&shard->floor, serving->newest))) {
+        confirmed(shard, serving, &(struct answer){.status = ANSWER_DONE});
+    } else if (has_failed ||
+               commit_call(shard, commit_unsynced(shard), confirmed, serving) == NULL) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    }
+}
+
 static void get_next(struct henge_shard *shard, struct serving *serving) {
-    const uint64_t taken = serving->rest.size - bytes_left(&serving->unread);
     struct henge_record key;
+    serving->taken = serving->rest.size - bytes_left(&serving->unread);
+    if (serving->taken == 0) {
+        serving->floor = shard->floor.value;
+        serving->failures = shard->commit.failures;
+    }
     if (!is_admitted(shard, serving)) {
         finish(shard, serving, ANSWER_REJECTED, 0);
     } else if (serving->body.size >= serving->page.bytes_max ||
                !wire_get_record(&serving->unread, &key)) {
-        finish(shard, serving, ANSWER_DONE, taken);
+        reveal(shard, serving);
     } else {
         key.hash = key_hash(shard, &key);
         const struct get get = {.reserved_bytes = serving->task.reserved_bytes / 2};
@@ -245,6 +274,7 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
                          .epoch = request->token,
                          .is_restore = (request->flags & REQUEST_RESTORES) != 0,
                          .wants_values = request->kind == REQUEST_COPY,
+                         .wants_floor = (request->flags & REQUEST_WANTS_FLOOR) != 0,
                          .missed_since = request->missed_since};
     const bool flushes =
         serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);

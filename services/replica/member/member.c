@@ -75,14 +75,22 @@ static void poll_topology(struct henge_shard *shard) {
     }
 }
 
-/* A node that has lost its name never communicates again, so every operation would time out. */
-static void check_name(struct henge_replica *replica) {
-    if (counter_get(&replica->node->gossip->counters.has_name_conflict) != 0 &&
-        replica_status(replica) == HENGE_OK) {
+static void check_conflicts(struct henge_replica *replica) {
+    if (replica_status(replica) != HENGE_OK) {
+        return;
+    }
+    /* A node that has lost its name never communicates again, so every operation would time out. */
+    if (counter_get(&replica->node->gossip->counters.has_name_conflict) != 0) {
         (void)snprintf(replica->reason, sizeof(replica->reason),
                        "another process has taken the name %s. Stop that process, or give one of "
                        "the two a unique name and an empty data directory; then restart",
                        henge_node_name(replica->node));
+        replica_end(replica, HENGE_CONFLICT);
+    } else if (atomic_load_explicit(&replica->is_outdated, memory_order_relaxed)) {
+        (void)snprintf(replica->reason, sizeof(replica->reason),
+                       "the storage lacks writes that it had synced, so it was probably restored "
+                       "from a backup or a snapshot. Restore the right volume, or move all of the "
+                       "member's data aside to rejoin as an empty member");
         replica_end(replica, HENGE_CONFLICT);
     }
 }
@@ -94,7 +102,7 @@ void member_step(struct henge_shard *shard, bool is_idle) {
         shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
         poll_topology(shard);
     }
-    check_name(replica);
+    check_conflicts(replica);
     monitor_step(shard);
     stop_member_step(shard);
     shard_wake_at(shard, member->topology_ns);

@@ -9,6 +9,9 @@
  * large write has a dedicated batch, which is held back while another one awaits its sync. Small
  * writes overtake it meanwhile, which is safe because merges commute.
  *
+ * A batch with a listed record below the floor waits until a lower floor is durable (rule 5 of
+ * tests/model/recovery/README.md).
+ *
  * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
  * with no storage failure in between. */
 #include "core/runtime/runtime_internal.h"
@@ -28,6 +31,8 @@ struct batch {
     uint64_t hold;
     uint64_t opened_ns;   /* by the runtime's clock */
     uint64_t deadline_ns; /* the latest of its respondents' */
+    uint64_t floor;       /* of its oldest listed record */
+    bool is_lazy;         /* a save that leaves its sync to later writes */
     size_t large_bytes;   /* not 0: it has a single large write */
     bool may_overtake;    /* it has only small writes, and nobody waits in it for earlier batches */
     bool has_tombstones;
@@ -65,7 +70,8 @@ static struct batch *batch_create(struct henge_shard *shard, struct list_link *l
     batch->status = HENGE_OK;
     batch->deadline_ns = 0;
     batch->large_bytes = 0;
-    batch->has_tombstones = batch->has_background = batch->may_overtake = false;
+    batch->floor = FLOOR_INFINITE;
+    batch->is_lazy = batch->has_tombstones = batch->has_background = batch->may_overtake = false;
     list_insert_last(list, &batch->link);
     return batch;
 }
@@ -100,7 +106,7 @@ struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint6
     if (!fits(batch, kind) && (batch = batch_create(shard, queued)) == NULL) {
         return NULL;
     }
-    batch->may_overtake = false;
+    batch->may_overtake = batch->is_lazy = false;
     batch_use(shard, batch, kind, epoch);
     return batch;
 }
@@ -120,6 +126,12 @@ bool commit_add(struct henge_shard *shard, struct batch *batch, const struct hen
     bytes_put(&writer, record->value, record->value_bytes);
     batch->has_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
     return true;
+}
+
+void commit_note_listed(struct batch *batch, struct henge_record_version version) {
+    if (!MUTANT(FLOOR_NOT_LOWERED)) {
+        batch->floor = time_earlier(batch->floor, floor_of(version));
+    }
 }
 
 /* Returns the last queued batch that has no large write, or NULL. */
@@ -145,6 +157,7 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
         batch->may_overtake = !is_large;
     }
     batch_use(shard, batch, BATCH_MERGE, epoch);
+    commit_note_listed(batch, record->version);
     if (!is_large || shared == NULL) {
         return commit_add(shard, batch, record) ? batch : NULL;
     }
@@ -161,13 +174,20 @@ bool commit_add_state(struct henge_shard *shard, struct batch *batch,
     return byte_buffer_append(&shard->blocks, &batch->bytes, state, sizeof(*state));
 }
 
+struct batch *commit_save(struct henge_shard *shard, bool syncs) {
+    struct batch *batch = batch_create(shard, &shard->commit.queued);
+    if (batch == NULL || !commit_add_state(shard, batch, &shard->storage.engine.state)) {
+        return NULL;
+    }
+    batch->kind = BATCH_SAVE;
+    batch->is_lazy = !syncs;
+    return batch;
+}
+
 void commit_save_again(struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
     if (commit->applying == NULL && !commit->is_syncing && !commit_is_due(shard)) {
-        struct batch *batch = commit_open(shard, BATCH_SAVE, 0);
-        if (batch != NULL) {
-            (void)commit_add_state(shard, batch, &shard->storage.engine.state);
-        }
+        (void)commit_save(shard, true);
     }
 }
 
@@ -183,17 +203,17 @@ bool commit_wait(struct henge_shard *shard, struct batch *batch, struct responde
 
 /* A queued batch would survive a failure that rolls back what the caller has read, so this joins a
  * batch that fails with it. */
-bool commit_confirm(struct henge_shard *shard, struct respondent respondent) {
+struct batch *commit_unsynced(struct henge_shard *shard) {
     struct commit *commit = &shard->commit;
     if (MUTANT(CONFIRMS_ROLLED_BACK)) {
-        return commit_wait(shard, commit_open(shard, BATCH_WAIT, 0), respondent);
+        return commit_open(shard, BATCH_WAIT, 0);
     }
     if (commit->applying != NULL) {
-        return commit_wait(shard, commit->applying, respondent);
+        commit->applying->is_lazy = false;
+        return commit->applying;
     }
     struct batch *batch = last_of(&commit->applied);
-    return commit_wait(shard, batch != NULL ? batch : batch_create(shard, &commit->applied),
-                       respondent);
+    return batch != NULL ? batch : batch_create(shard, &commit->applied);
 }
 
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,
@@ -257,6 +277,10 @@ static void answer_all(struct henge_shard *shard, struct list_link *list,
     LIST_FOR_EACH(link, &batches) {
         struct batch *batch = LIST_ITEM(link, struct batch, link);
         const struct respondent *respondents = (const void *)batch->respondents.bytes;
+        if (batch == commit->lowering) {
+            commit->lowering = NULL;
+            commit->lowering_status = status;
+        }
         for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
             respond(shard, respondents[i], &answer);
         }
@@ -270,10 +294,21 @@ static void answer_all(struct henge_shard *shard, struct list_link *list,
     }
 }
 
+static void answer_one(struct henge_shard *shard, struct batch *batch, enum henge_status status) {
+    struct list_link list;
+    fence_release(shard, batch->hold);
+    batch->hold = 0;
+    list_init(&list);
+    list_remove(&batch->link);
+    list_insert_last(&list, &batch->link);
+    answer_all(shard, &list, status);
+}
+
 /* The engine may have rolled back everything that was not durable. */
 static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
     struct commit *commit = &shard->commit;
     commit->failures++;
+    floor_roll_back(&shard->floor);
     commit->is_dirty = commit->may_have_tombstones = true;
     if (commit->applying != NULL) {
         commit->applying->status = status;
@@ -303,7 +338,17 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     commit->may_have_tombstones |= batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {
+        shard->floor.writing = FLOOR_INFINITE;
         fail_unsynced(shard, status);
+        return;
+    }
+    if (batch->kind == BATCH_SAVE) {
+        floor_save_ended(&shard->floor);
+    } else {
+        floor_write_ended(&shard->floor);
+    }
+    if (batch->is_lazy) {
+        answer_one(shard, batch, HENGE_OK);
     } else if (MUTANT(ANSWERS_UNSYNCED)) {
         answer_all(shard, &commit->applied, HENGE_OK);
     }
@@ -317,6 +362,10 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
         records[i].key = at;
         records[i].value = at + records[i].key_bytes;
         at += records[i].key_bytes + records[i].value_bytes;
+    }
+    shard->floor.writing = batch->floor;
+    if (batch->kind == BATCH_SAVE) {
+        floor_save_began(&shard->floor, (void *)batch->bytes.bytes);
     }
     call->argument = batch->kind == BATCH_SAVE ? (const void *)batch->bytes.bytes : records;
     call->count = count;
@@ -355,6 +404,9 @@ static struct batch *next_batch(const struct henge_shard *shard) {
         return NULL;
     }
     struct batch *first = LIST_ITEM(commit->queued.next, struct batch, link);
+    if (commit->lowering != NULL) {
+        return first == commit->lowering ? first : NULL;
+    }
     if (!is_held_back(commit, first)) {
         return first;
     }
@@ -374,19 +426,41 @@ static bool needs_sync_first(const struct commit *commit, const struct batch *ba
 }
 
 /* Nobody waits for such writes any longer, so they would only delay those that still count. */
-static bool drop_if_expired(struct henge_shard *shard, struct batch *batch) {
-    struct list_link expired;
-    if (batch->kind != BATCH_MERGE || batch->has_background ||
-        shard->now_ns <= batch->deadline_ns) {
-        return false;
+static bool has_expired(const struct henge_shard *shard, const struct batch *batch) {
+    return batch->kind == BATCH_MERGE && !batch->has_background &&
+           shard->now_ns > batch->deadline_ns;
+}
+
+/* Puts a save and a sync ahead of the batch, or only a sync if the saved floor is low enough. */
+static bool lower_floor(struct henge_shard *shard, const struct batch *batch) {
+    struct commit *commit = &shard->commit;
+    if (shard->floor.visible.floor <= batch->floor) {
+        commit->lowering = batch_create(shard, &commit->applied);
+        commit->is_dirty = true;
+    } else if ((commit->lowering = commit_save(shard, true)) != NULL) {
+        list_remove(&commit->lowering->link);
+        list_insert_after(&commit->queued, &commit->lowering->link);
     }
-    fence_release(shard, batch->hold);
-    batch->hold = 0;
-    list_init(&expired);
-    list_remove(&batch->link);
-    list_insert_last(&expired, &batch->link);
-    answer_all(shard, &expired, HENGE_NO_MEMORY);
-    return true;
+    return commit->lowering != NULL;
+}
+
+/* Returns HENGE_OK if the batch may be applied, HENGE_BUSY if it has to wait, or why it fails. */
+static enum henge_status admit(struct henge_shard *shard, const struct batch *batch) {
+    struct floor *floor = &shard->floor;
+    const enum henge_status lowering_status = shard->commit.lowering_status;
+    shard->commit.lowering_status = HENGE_OK;
+    if (has_expired(shard, batch)) {
+        return HENGE_NO_MEMORY;
+    }
+    if (batch->floor < floor->value) { /* other primaries may be a little behind this one */
+        floor->value = batch->floor - ((uint32_t)batch->floor != 0);
+    }
+    if (batch->floor >= (MUTANT(LOWERED_WITHOUT_SYNC) ? floor->visible : floor->durable).floor) {
+        return HENGE_OK;
+    }
+    return lowering_status != HENGE_OK ? lowering_status
+           : lower_floor(shard, batch) ? HENGE_BUSY
+                                       : HENGE_NO_MEMORY;
 }
 
 static void apply_next(struct henge_shard *shard) {
@@ -408,7 +482,11 @@ static void apply_next(struct henge_shard *shard) {
             applied(shard, batch);
             continue;
         }
-        if (drop_if_expired(shard, batch)) {
+        const enum henge_status status = admit(shard, batch);
+        if (status != HENGE_OK) {
+            if (status != HENGE_BUSY) {
+                answer_one(shard, batch, status);
+            }
             continue;
         }
         struct henge_storage_call *call =
@@ -442,6 +520,7 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
         fail_unsynced(shard, call->status);
         return;
     }
+    floor_sync_ended(&shard->floor);
     answer_all(shard, &commit->syncing, HENGE_OK);
     if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
         answer_all(shard, &commit->applied, HENGE_OK);
@@ -462,6 +541,7 @@ static void sync_next(struct henge_shard *shard) {
         list_take_all(&commit->applied, &commit->syncing);
         commit->is_dirty = false;
         commit->is_syncing = true;
+        floor_sync_began(&shard->floor);
         commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
         henge_watchdog_sync_begin(shard->watchdog);
         storage_issue(shard, call);

@@ -59,7 +59,9 @@ void fence_release(struct henge_shard *shard, uint64_t hold) {
 uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,
                      uint64_t token, bool is_write) {
     const struct fence *fence = &shard->fence;
-    if (!shard->is_open || sender == HENGE_NO_SLOT || !shard_has(shard, hash)) {
+    /* A shard that is about to stop lets its list drain. */
+    if (!shard->is_open || sender == HENGE_NO_SLOT || !shard_has(shard, hash) ||
+        (is_write && shard->floor.closing != FLOOR_OPEN)) {
         return 0;
     }
     if (henge_view_admit(shard->view, hash, sender, token) == HENGE_OK ||
@@ -78,6 +80,10 @@ uint64_t fence_ready_epoch(const struct henge_shard *shard) {
     return shard->is_open
                ? atomic_load_explicit(&shard->view->live_status->ready_epoch, memory_order_acquire)
                : 0;
+}
+
+uint64_t fence_start_epoch(const struct henge_shard *shard) {
+    return atomic_load_explicit(&shard->view->live_status->run_epoch, memory_order_relaxed);
 }
 
 void fence_close(struct henge_shard *shard) {

@@ -1,17 +1,89 @@
-/* floor_state.h - what stands in for the part of a shard's list that is lost. recovery/gap.h has
- * the functions. Only the shard's thread may use it. */
+/* floor_state.h - what stands in for the part of a shard's list that is lost (rules 5 to 7 and 9 of
+ * tests/model/recovery/README.md). Only the shard's thread may use it.
+ *
+ * Invariant: every stored record below the floor is settled, also by any floor that the next start
+ * could find. The `unused` words of henge_storage_state are
+ *
+ *     floor    u32 epoch, u32 sequence >> 30, from the top bit down; all ones are infinite
+ *     serial   u32 stamp (member/stamp.c), u32 counter */
 #ifndef SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 #define SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 
-#include "henge/storage.h"
+#include "base/clock.h"
+#include "services/replica/plumbing/task_state.h"
+#include "services/replica/plumbing/wire.h"
+
+enum { WORD_FLOOR = 0, WORD_SERIAL };
+enum { FLOOR_SHIFT = 30 }; /* a step of the floor is about a second */
+#define FLOOR_INFINITE UINT64_MAX
+
+/* Returns the highest finite floor that is not above the version. */
+static inline uint64_t floor_of(struct henge_record_version version) {
+    const uint64_t epoch = version_epoch(version);
+    return epoch == 0
+               ? 0
+               : time_earlier(epoch, UINT32_MAX - 1) << 32 |
+                     (epoch < UINT32_MAX ? time_earlier(version.low >> FLOOR_SHIFT, UINT32_MAX)
+                                         : 0);
+}
+
+static inline bool floor_is_above(uint64_t floor, struct henge_record_version version) {
+    return floor > floor_of(version);
+}
+
+static inline uint32_t serial_stamp(uint64_t serial) {
+    return (uint32_t)(serial >> 32);
+}
+
+/* Bounds on a stored state: its floor is no higher, and its serial no lower. */
+struct stored_words {
+    uint64_t floor, serial;
+};
 
 struct floor {
+    uint64_t value, serial;
+
+    /* floor.c */
+    struct stored_words saving;  /* the save in flight */
+    struct stored_words visible; /* what a start would find after a crash of the process */
+    struct stored_words syncing; /* ... after a power failure, once the sync in flight has ended */
+    struct stored_words durable; /* ... and before that */
+    /* The floors of the listed records: in the write in flight, in those that await a sync, in the
+     * sync in flight, and since the last checkpoint. */
+    uint64_t writing, unsynced, in_sync, merged;
+    bool has_changes; /* since that checkpoint */
+
+    /* checkpoint.c */
+    struct task task;
+    uint64_t goal;       /* above the writes from before the last checkpoint */
+    uint64_t advertised; /* a serial */
+    bool is_unsynced;    /* no sync has been requested since the last save */
+    bool is_verified;    /* a peer has confirmed that the serial is not outdated */
+    enum { FLOOR_OPEN = 0, FLOOR_DRAINING, FLOOR_SAVING, FLOOR_CLOSED } closing;
+    uint32_t fewest;      /* entries, while it is draining */
+    uint64_t progress_ns; /* when that last fell */
+
+    /* The gap has the versions from the floor on that are covered by one of these. */
+    uint64_t start_epoch; /* those of earlier epochs; UINT64_MAX: the start is not recorded yet */
+    struct henge_record_version evicted;
+    uint64_t evictions;
     bool is_complete; /* the list has every committed, unsettled write that the shard stores */
+    /* The storage is known to have every settled record: its serial can be compared, or the member
+     * has been up in this process. */
+    bool is_continuous;
+};
+
+struct rescan {
+    struct task task; /* must be first */
+    bool is_busy, is_flushed;
+    uint64_t evictions; /* when it began */
+    uint64_t cursor, due_ns;
+    uint64_t covered, failures; /* of the current page */
 };
 
 /* In a peer_link. */
 struct link_floor {
-    bool has_primary_list;
+    uint64_t serial; /* the latest that the peer has advertised */
 };
 
 #endif

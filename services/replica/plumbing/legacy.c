@@ -46,7 +46,7 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_LISTS:
         break;
     }
-    return kind <= REQUEST_LIST;
+    return kind <= REQUEST_SERIAL;
 }
 
 /* --- Copying a range --- */

@@ -78,6 +78,8 @@ uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t se
                      uint64_t token, bool is_write);
 /* Returns the latest epoch in which this member admits requests, or 0. */
 uint64_t fence_ready_epoch(const struct henge_shard *shard);
+/* Returns the epoch that has recorded the start of this process, or 0. */
+uint64_t fence_start_epoch(const struct henge_shard *shard);
 void fence_close(struct henge_shard *shard);
 
 /* --- peers.c --- */
@@ -328,6 +330,20 @@ static inline enum answer_status answer_of(enum henge_status status) {
                                        : ANSWER_STORAGE_ERROR;
 }
 
+/* --- floor.c --- */
+
+void floor_load(struct floor *floor, uint64_t value, uint64_t serial);
+/* commit.c reports its calls to the engine. The first also fills in the state's words, and the ends
+ * are reported only after a success. */
+void floor_save_began(struct floor *floor, struct henge_storage_state *state);
+void floor_save_ended(struct floor *floor);
+void floor_write_ended(struct floor *floor); /* a merge or a removal */
+void floor_sync_began(struct floor *floor);
+void floor_sync_ended(struct floor *floor);
+void floor_roll_back(struct floor *floor);
+/* Returns false if a record that has been read with no failure since is durable, or settled. */
+bool floor_may_lose(const struct floor *floor, struct henge_record_version version);
+
 /* --- commit.c --- */
 
 enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
@@ -339,6 +355,8 @@ struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint6
 bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
                       const struct henge_storage_state *state);
+/* Call this for a listed record, unless it was added by commit_write. */
+void commit_note_listed(struct batch *batch, struct henge_record_version version);
 /* Queues the merge of a primary's record, and returns its batch, or NULL if out of memory. A small
  * record may overtake large ones. `shared`, unless it is NULL, contains the record's bytes. */
 struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
@@ -347,9 +365,12 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
  * A batch is rejected instead of being applied if the deadlines of all its respondents have passed.
  * Returns false, and does not answer, if `batch` is NULL or out of memory. */
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
-/* Answers the respondent once everything that a read could have seen so far is durable, or when the
- * storage fails before that. Returns false, and does not answer, if out of memory. */
-bool commit_confirm(struct henge_shard *shard, struct respondent respondent);
+/* Returns a batch that is answered once everything that a read could have seen so far is durable,
+ * or when the storage fails before that. Returns NULL if out of memory. */
+struct batch *commit_unsynced(struct henge_shard *shard);
+static inline bool commit_confirm(struct henge_shard *shard, struct respondent respondent) {
+    return commit_wait(shard, commit_unsynced(shard), respondent);
+}
 /* Like commit_wait, but answers a new call. Returns NULL if out of memory. */
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
@@ -358,6 +379,8 @@ struct call *commit_call(struct henge_shard *shard, struct batch *batch,
  * longer queued, or the call is NULL. */
 bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
                      struct henge_record_version version);
+/* Queues a save of the last state, with the floor as of then. Returns NULL if out of memory. */
+struct batch *commit_save(struct henge_shard *shard, bool syncs);
 /* Saves the last state again, unless other writes are in flight. This tests the disk. */
 void commit_save_again(struct henge_shard *shard);
 bool commit_is_due(const struct henge_shard *shard);

@@ -13,11 +13,13 @@
  *                 answers.c     the answers to their requests
  *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine
+ *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
  *   recovery/     trust.c       when a primary may rely on its own copy
  *                 unsettled.c   the list of keys that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
+ *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists
  *   requests/     serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
@@ -37,6 +39,7 @@
  *                 purge.c       removes the old versions in a range
  *                 digest.c      sums up the records from before replication
  *                 jobs.c        carries out this shard's part of an order
+ *                 rescan.c      lists the records that the list has lost
  *                 restore.c     restores the damaged ranges
  *                 scrub.c       periodic and requested repair passes
  *                 settle.c      settles the other entries, which repairs missed writes
@@ -44,6 +47,7 @@
  *   member/       orders.c      work that shard 0 hands to all shards
  *                 epoch_file.c  an epoch that all storages have saved
  *                 lease_file.c  keeps the promises of leases across a restart
+ *                 stamp.c       voids the floors after a downgrade
  *                 identity.c    ties the storages to the member's disk
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
@@ -136,6 +140,8 @@ struct storage {
 struct commit {
     struct list_link queued, applied, syncing, spare; /* batches, in the order of their states */
     struct batch *applying;
+    struct batch *lowering; /* makes a lower floor durable; nothing else is applied meanwhile */
+    enum henge_status lowering_status; /* of the last such batch */
     uint32_t spare_count;
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
@@ -266,6 +272,7 @@ struct henge_shard {
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
+    struct rescan rescan;
     struct restore restore;
     struct scrub scrub;
     struct sweep sweep;
@@ -325,8 +332,9 @@ struct henge_replica {
     bool is_advertised;
 
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
-    _Atomic bool is_open, has_no_successor;
-    counter stop_timeout_ms; /* plus 1; 0: no stop was requested */
+    _Atomic bool is_open, has_no_successor, is_handed_over;
+    _Atomic bool is_outdated; /* a peer remembers a later serial than a storage has */
+    counter stop_timeout_ms;  /* plus 1; 0: no stop was requested */
     counter stream_bytes_per_s;
     counter repair_requests;
     counter orders_version;
@@ -413,6 +421,15 @@ static inline uint64_t ring_range_last(const struct henge_ring *ring, uint64_t h
                    range.until >= hash
                ? range.until
                : UINT64_MAX;
+}
+
+/* The view must have a topology. */
+static inline bool ring_has_owner(const struct henge_view *view, enum henge_ring_which which,
+                                  uint64_t hash, uint32_t slot) {
+    struct henge_route route;
+    return henge_ring_owners(henge_view_ring(view, which), hash, view->topology->record.replicas,
+                             &route) == HENGE_OK &&
+           henge_route_has(&route, slot);
 }
 
 /* The owners in the current ring; none in gossip mode. */

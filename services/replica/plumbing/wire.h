@@ -34,17 +34,19 @@ enum request_kind {
     REQUEST_CHECK,   /* fenced; a record without a value, which is compared with the durable one */
     REQUEST_SETTLED, /* records without values, whose versions are settled */
     REQUEST_REPORT,  /* the same, for entries that an owner still has in its list */
-    REQUEST_LIST     /* see collect.c */
+    REQUEST_LIST,    /* see collect.c */
+    REQUEST_SERIAL   /* the token is the serial, and the flags are the index of its shard */
 };
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_LIST);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_SERIAL);
 }
 
 enum request_flag {
-    REQUEST_RESTORES = 1 << 0, /* COMPARE and COPY: see restore.c */
-    REQUEST_PROBES = 1 << 1    /* BARRIER: see lag.c */
+    REQUEST_RESTORES = 1 << 0,   /* COMPARE and COPY: see restore.c */
+    REQUEST_PROBES = 1 << 1,     /* BARRIER: see lag.c */
+    REQUEST_WANTS_FLOOR = 1 << 2 /* COPY: the answer's records are followed by a u64 floor */
 };
 
 static inline bool request_serves_clients(uint32_t kind) {

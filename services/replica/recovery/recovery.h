@@ -66,6 +66,19 @@ static inline struct henge_record entry_record(const struct entry *entry) {
                                  .is_deleted = true};
 }
 
+/* --- checkpoint.c --- */
+
+/* Takes the floor and the serial from the storage's state, or starts with a new stamp. */
+void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherited);
+void checkpoint_step(struct henge_shard *shard);
+/* Makes the shard reject writes, and saves an infinite floor if its list then drains. Call it in
+ * each poll until it returns true. */
+bool checkpoint_close(struct henge_shard *shard);
+void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
+/* Returns false, and has the replica ended, if a peer remembers a later serial of this shard. */
+bool serial_verify(struct henge_shard *shard, uint64_t remembered);
+
 /* --- trust.c --- */
 
 /* The view must have a topology. */

@@ -55,6 +55,14 @@ struct topology_disk {
 /* Unlike henge_topology_status, this is O(1). */
 struct topology_disk topology_disk_of(const struct henge_topology *topology);
 
+/* Each process that uses a data_dir records a new run there before it admits a request. */
+struct topology_runs {
+    uint64_t current;
+    uint64_t previous; /* 0: the disk is new, or is an imported backup */
+};
+
+struct topology_runs topology_runs_of(const struct henge_topology *topology);
+
 /* Sets how many bytes a running fetch has received. It affects only the reported progress. */
 void topology_count_bytes(struct henge_topology *topology, uint64_t id, uint64_t bytes);
 

@@ -49,6 +49,7 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     struct readiness *readiness = &topology->readiness;
     const uint64_t cluster_id = saved->cluster_id;
     readiness->synced_epoch = readiness->opened_epoch = readiness->vouched_epoch = saved->epoch;
+    readiness->is_imported = record_is_import(saved);
     /* Gossip may replace the saved record before the first poll, which must still notice a fork. */
     topology->seen = topology_record_trace(saved, topology->node->config.name);
     const enum henge_status status =

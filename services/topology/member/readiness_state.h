@@ -35,6 +35,7 @@ enum member_file_state {
 struct readiness {
     enum readiness_state state;
     bool is_from_data_dir; /* the record is, and no epoch has named this run yet */
+    bool is_imported;      /* the record that data_dir had at the start was */
     uint64_t trust_ns;     /* when READINESS_VETTING ends for a disk with data; 0: not set */
     struct log_pace foreign_log;
 

@@ -1,0 +1,118 @@
+/* rescan.c - closes the gap, by listing every stored record that is in it (rule 6).
+ *
+ *     flush     wait for the queued writes, whose entries may have been evicted
+ *     scan      list a page of records, while the list has capacity
+ *     confirm   wait until that page is durable, or a failure could uncover a record that it hides
+ *
+ * A page is repeated after a failure of the storage, and the whole rescan after an eviction. */
+#include "services/replica/background/background.h"
+
+#define FAILURE_PAUSE_NS NS_PER_S
+
+/* rescan_step schedules the next step. */
+static void pause_until(struct henge_shard *shard, uint64_t due_ns) {
+    shard->rescan.is_busy = false;
+    shard->rescan.due_ns = due_ns;
+}
+
+static void close_gap(struct henge_shard *shard) {
+    struct floor *floor = &shard->floor;
+    floor->start_epoch = 0;
+    floor->evicted = (struct henge_record_version){0};
+    floor->is_complete = floor->has_changes = true;
+    shard->rescan.is_flushed = false;
+}
+
+static void confirmed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct rescan *rescan = owner;
+    if ((answer->status != ANSWER_DONE || rescan->failures != shard->commit.failures) &&
+        !MUTANT(RESCAN_IGNORES_FAILURE)) {
+        pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
+        return;
+    }
+    rescan->cursor = rescan->covered + 1;
+    if (rescan->covered == UINT64_MAX && rescan->evictions == shard->floor.evictions) {
+        close_gap(shard);
+    }
+    pause_until(shard, 0);
+}
+
+/* Other records are dropped before the member owns them again. */
+static bool is_owned(const struct henge_shard *shard, uint64_t hash) {
+    return ring_has_owner(shard->view, HENGE_RING_CURRENT, hash, shard->self) ||
+           ring_has_owner(shard->view, HENGE_RING_NEXT, hash, shard->self);
+}
+
+static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct rescan *rescan = call->owner;
+    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+    struct henge_record record;
+    if (call->status != HENGE_OK) {
+        pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
+        return;
+    }
+    pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    rescan->covered = call->covered;
+    while (listing_next(&listing, &record) && record.hash <= rescan->covered) {
+        if (gap_has(shard, record.version) && is_owned(shard, record.hash)) {
+            (void)unsettled_add(shard, &record, LINE_DUE);
+            rescan->covered = unsettled_has_capacity(shard) ? rescan->covered : record.hash;
+        }
+    }
+    if (MUTANT(RESCAN_SKIPS_LAST_FLUSH)) {
+        confirmed(shard, rescan, &(struct answer){.status = ANSWER_DONE});
+    } else if (commit_call(shard, commit_unsynced(shard), confirmed, rescan) == NULL) {
+        pause_until(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+}
+
+static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct rescan *rescan = owner;
+    (void)answer; /* even a failed flush has waited for the queued writes */
+    rescan->is_flushed = true;
+    pause_until(shard, 0);
+}
+
+static void run(struct henge_shard *shard, struct task *task) {
+    struct rescan *rescan = (struct rescan *)task;
+    bool is_begun;
+    if (!rescan->is_flushed || rescan->evictions != shard->floor.evictions) {
+        rescan->evictions = shard->floor.evictions;
+        rescan->cursor = 0;
+        rescan->is_flushed = false;
+        is_begun = commit_call(shard,
+                               MUTANT(RESCAN_SKIPS_FIRST_FLUSH) ? commit_unsynced(shard)
+                                                                : commit_open(shard, BATCH_WAIT, 0),
+                               flushed, rescan) != NULL;
+    } else {
+        const struct scan scan = {rescan->cursor, UINT64_MAX, LANE_ALL,
+                                  page_scaled(shard, PAGE_RECORDS)};
+        rescan->failures = shard->commit.failures;
+        is_begun = storage_scan(shard, &scan, 0, scanned, rescan) != NULL;
+    }
+    if (!is_begun) {
+        pause_until(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+}
+
+void rescan_step(struct henge_shard *shard) {
+    struct rescan *rescan = &shard->rescan;
+    struct floor *floor = &shard->floor;
+    if (rescan->is_busy || !gap_is_open(shard) || !shard->is_open ||
+        shard->view->topology == NULL) {
+        return;
+    }
+    /* Earlier processes have stored only versions from before the epoch that records this one. */
+    if (floor->start_epoch == UINT64_MAX) {
+        const uint64_t epoch = fence_start_epoch(shard);
+        if (epoch == 0) {
+            return;
+        }
+        floor->start_epoch = epoch;
+    }
+    if (unsettled_has_capacity(shard)) {
+        rescan->is_busy = true;
+        task_init(&rescan->task, run);
+        task_schedule_paced(shard, &rescan->task, rescan->due_ns, &shard->receiving, 0);
+    }
+}

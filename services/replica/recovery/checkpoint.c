@@ -1,0 +1,149 @@
+/* checkpoint.c - raises the floor and advances the serial (rules 5 and 9).
+ *
+ * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
+ * the saves, and only the checkpoint that finds no more writes has a sync of its own. The floor
+ * stays a period behind, because a write below it would have to wait for an extra sync. */
+#include "services/replica/recovery/recovery.h"
+
+#define PERIOD_NS (1500 * NS_PER_MS)
+/* How long a graceful stop waits for the list to get shorter. */
+#define CLOSE_WAIT_NS (SETTLE_WAIT_NS + 500 * NS_PER_MS)
+enum { SERIAL_MS = 5000 };
+
+/* --- Serials --- */
+
+/* Only the shards that share keys with this one will be asked for it. */
+static void advertise(struct henge_shard *shard) {
+    struct floor *floor = &shard->floor;
+    const struct request request = {.kind = REQUEST_SERIAL,
+                                    .token = MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial
+                                                                          : floor->durable.serial,
+                                    .flags = shard->index,
+                                    .timeout_ms = SERIAL_MS};
+    for (uint32_t i = 0; request.token > floor->advertised && i < shard->peers.links_count; i++) {
+        struct peer_link *link = shard->peers.links[i];
+        if (link->slot != shard->self &&
+            (link->served_ns != 0 || link->lists.answered_epoch != 0) &&
+            peer_understands(shard, link->slot, REQUEST_SERIAL)) {
+            (void)call_send(shard, link, &request, NULL, NULL);
+        }
+    }
+    floor->advertised = request.token;
+}
+
+void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id) {
+    struct peer_link *link = link_at(shard, sender, request->flags);
+    if (link != NULL && (request->token > link->floor.serial ||
+                         serial_stamp(request->token) != serial_stamp(link->floor.serial))) {
+        link->floor.serial = request->token;
+    }
+    respond_with(shard, (struct respondent){.id = id}, ANSWER_DONE);
+}
+
+bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
+    struct floor *floor = &shard->floor;
+    /* The counter starts over with each stamp. */
+    const bool is_comparable =
+        serial_stamp(remembered) == serial_stamp(floor->serial) || MUTANT(SERIAL_RESTARTS_AT_ZERO);
+    if (is_comparable && (uint32_t)remembered > (uint32_t)floor->serial &&
+        !MUTANT(RESTORE_UNDETECTED)) {
+        atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
+        replica_wake_all(shard->replica);
+        return false;
+    }
+    floor->is_verified = true;
+    return true;
+}
+
+/* --- Checkpoints --- */
+
+static uint64_t floor_now(const struct henge_shard *shard) {
+    return floor_of(
+        (struct henge_record_version){VERSION_MANAGED | shard->epoch, shard_steady_ns(shard)});
+}
+
+static bool may_rise(const struct henge_shard *shard) {
+    return shard->floor.value < shard->floor.goal &&
+           (!gap_is_open(shard) || MUTANT(FLOOR_RISES_IN_GAP));
+}
+
+static void checkpoint(struct henge_shard *shard, struct task *task) {
+    struct floor *floor = &shard->floor;
+    const struct stored_words before = {floor->value, floor->serial};
+    (void)task;
+    advertise(shard);
+    /* A primary's clock may be behind this shard's, and `merged` allows for that. */
+    if (may_rise(shard)) {
+        const uint64_t limit = time_earlier(floor->merged, floor_of(unsettled_oldest(shard)));
+        floor->value = time_later(floor->value, time_earlier(floor->goal, limit));
+    }
+    /* A restored copy must not make up the difference before a peer has seen its serial. */
+    if (floor->has_changes && (floor->is_verified || MUTANT(SERIAL_ADVANCES_EARLY)) &&
+        (uint32_t)floor->serial != UINT32_MAX) {
+        floor->serial++;
+    }
+    if (floor->value != before.floor || floor->serial != before.serial) {
+        floor->is_unsynced = commit_save(shard, false) != NULL;
+    }
+    if (floor->has_changes) {
+        floor->goal = floor_now(shard) + 1;
+    } else if (floor->is_unsynced) {
+        floor->is_unsynced = commit_open(shard, BATCH_WAIT, 0) == NULL;
+    }
+    floor->has_changes = false;
+    floor->merged = FLOOR_INFINITE;
+}
+
+void checkpoint_step(struct henge_shard *shard) {
+    struct floor *floor = &shard->floor;
+    floor->is_continuous = floor->is_continuous || (fence_start_epoch(shard) != 0 &&
+                                                    shard->epoch >= fence_start_epoch(shard) &&
+                                                    roster_is_up(shard->view, shard->self));
+    if (!task_is_scheduled(&floor->task) && shard->is_open &&
+        (floor->has_changes || floor->is_unsynced || may_rise(shard) ||
+         floor->durable.serial > floor->advertised)) {
+        task_schedule(shard, &floor->task, shard->now_ns + PERIOD_NS);
+    }
+}
+
+/* --- Starting and stopping --- */
+
+void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherited) {
+    struct floor *floor = &shard->floor;
+    const uint64_t *words = shard->storage.engine.state.unused;
+    floor_load(floor, is_inherited ? words[WORD_FLOOR] : 0,
+               is_inherited ? words[WORD_SERIAL] : (uint64_t)stamp << 32);
+    floor->is_verified = !is_inherited;
+    floor->is_continuous = is_inherited;
+    floor->is_complete = floor->value == FLOOR_INFINITE;
+    floor->start_epoch = floor->is_complete ? 0 : UINT64_MAX;
+    task_init(&floor->task, checkpoint);
+}
+
+static void closed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    (void)owner;
+    (void)answer; /* after a failure, the next start has a gap */
+    shard->floor.closing = FLOOR_CLOSED;
+}
+
+bool checkpoint_close(struct henge_shard *shard) {
+    struct floor *floor = &shard->floor;
+    const struct unsettled *list = &shard->unsettled;
+    if (floor->closing == FLOOR_OPEN || list->count < floor->fewest) {
+        floor->closing = floor->closing == FLOOR_OPEN ? FLOOR_DRAINING : floor->closing;
+        floor->fewest = list->count;
+        floor->progress_ns = shard->now_ns;
+    }
+    const bool is_draining = floor->closing == FLOOR_DRAINING;
+    if (is_draining && !gap_is_open(shard) && (list->count == 0 || MUTANT(STOP_IGNORES_LIST))) {
+        floor->value = FLOOR_INFINITE;
+        floor->closing = commit_call(shard, commit_save(shard, true), closed, floor) != NULL
+                             ? FLOOR_SAVING
+                             : FLOOR_CLOSED;
+    } else if ((is_draining && (gap_is_open(shard) || !list_is_empty(&list->lines[LINE_PARKED]))) ||
+               shard->now_ns >= floor->progress_ns + CLOSE_WAIT_NS) {
+        floor->closing = FLOOR_CLOSED;
+    }
+    return floor->closing == FLOOR_CLOSED;
+}
