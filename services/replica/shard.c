@@ -54,6 +54,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     unsettled_init(shard);
     notices_init(shard);
     collect_init(shard);
+    catch_up_init(shard);
     settle_init(shard);
     tasks_init(shard);
     scrub_init(shard);
@@ -359,6 +360,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     jobs_step(shard);
     scrub_step(shard);
     collect_step(shard);
+    catch_up_step(shard);
     settle_step(shard);
     checkpoint_step(shard);
     rescan_step(shard);

@@ -42,6 +42,7 @@ struct copy_options {
     uint64_t first, last;
     uint64_t epoch;        /* the epoch that the source must have adopted */
     uint64_t missed_since; /* as in the FETCH */
+    bool is_catch_up;      /* the listed keys suffice, where catch_up_covers */
     bool is_repair;        /* it fails if the rings change */
     bool is_restore;       /* it also takes what is left of the source's damaged ranges */
     _Atomic uint64_t *received_bytes; /* incremented, unless NULL */

@@ -9,11 +9,12 @@
  *     pull      request the records that are newer there, and merge them
  *
  * The bytes sent are thus proportional to the difference between the two copies, and no digests are
- * stored. */
+ * stored. A member that is catching up compares only until its list has the keys that it has missed
+ * (catch_up.c). It then pulls those, so the time does not depend on the size of the range either. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
-enum { SEGMENT_RECORDS = 16, PULL_KEYS_BYTES_MIN = 256 };
+enum { SEGMENT_RECORDS = 16, PAGE_BUCKETS = 4096, PULL_KEYS_BYTES_MIN = 256 };
 enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
 /* Pages shrink when answers take longer than this, so that requests do not queue behind them. */
 #define SLOW_ANSWER_NS (600 * NS_PER_MS)
@@ -28,7 +29,10 @@ struct copy {
     /* Progress, which survives a failure. */
     uint32_t source_shards, source_shard;
     uint64_t cursor;
-    bool has_damaged_source;
+    bool has_damaged_source, has_compared;
+    /* The page is a range whose listed keys are pulled, a part of the list's table at a time. */
+    bool is_listed;
+    uint64_t bucket, next_bucket, evictions;
     /* A value did not fit on the disk. The rest of the run copies only tombstones, and fails. */
     bool has_skipped;
 
@@ -75,8 +79,13 @@ static struct lane own_lane(const struct henge_shard *shard) {
 
 static void next_page(struct henge_shard *shard, struct copy *copy) {
     const uint64_t last = copy->page.last;
+    const bool has_evicted = copy->is_listed && copy->evictions != shard->floor.evictions;
     page_end(shard, copy);
-    if (last != copy->options.last) {
+    copy->bucket = copy->next_bucket;
+    copy->is_listed &= copy->bucket != 0 && !has_evicted;
+    if (copy->is_listed || has_evicted) {
+        copy->cursor = copy->page.first; /* the range continues, or starts over */
+    } else if (last != copy->options.last) {
         copy->cursor = last + 1;
     } else if (copy->source_shard < lane_index(own_lane(shard).last, copy->source_shards)) {
         copy->source_shard++;
@@ -290,6 +299,7 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
     }
     bool is_ok = has_page && answer->next >= copy->page.first && answer->next <= copy->page.last;
     copy->page.last = answer->next;
+    copy->has_compared |= is_ok;
     while (is_ok && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
         if (is_in_page(copy, record.hash) && !has_version(&local, &record) &&
@@ -351,6 +361,28 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     compare(shard, copy, call->examined > SEGMENT_RECORDS);
 }
 
+/* --- Beginning a page --- */
+
+static void pull_listed(struct henge_shard *shard, struct copy *copy) {
+    bool is_ok = true;
+    uint32_t buckets = 0;
+    copy->next_bucket = copy->bucket;
+    do {
+        for (const struct entry *entry = unsettled_next_bucket(shard, &copy->next_bucket);
+             entry != NULL && is_ok; entry = entry->next_in_bucket) {
+            const struct henge_record key = entry_record(entry);
+            is_ok = !is_in_page(copy, key.hash) ||
+                    wire_put_record(&shard->blocks, &copy->lacking, &key);
+        }
+    } while (copy->next_bucket != 0 && ++buckets < PAGE_BUCKETS &&
+             copy->lacking.size < PAGE_BYTES_MAX);
+    if (is_ok) {
+        pull_or_advance(shard, copy);
+    } else {
+        end(shard, copy, false);
+    }
+}
+
 static void page_begin(struct henge_shard *shard, struct task *task) {
     struct copy *copy = (struct copy *)task;
     const uint32_t shards = peer_at(shard, copy->options.source)->shards;
@@ -364,15 +396,32 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
         copy->source_shards = shards;
         copy->source_shard = lane_index(own.first, shards);
         copy->cursor = copy->options.first;
+        copy->is_listed = false;
+    }
+    if (copy->is_listed) {
+        pull_listed(shard, copy);
+        return;
     }
     const struct lane other = lane_of(copy->source_shard, shards);
     copy->page = (struct page){.first = copy->cursor,
+                               .last = copy->options.last,
                                .lane = {own.first > other.first ? own.first : other.first,
                                         own.last < other.last ? own.last : other.last},
                                .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
+    const bool is_covered =
+        copy->options.is_catch_up && catch_up_covers(shard, copy->cursor, &copy->page.last);
+    if (is_covered && copy->has_compared) {
+        copy->is_listed = true;
+        copy->bucket = 0;
+        copy->evictions = shard->floor.evictions;
+        pull_listed(shard, copy);
+        return;
+    }
+    /* A source answers a comparison only if it reaches this member, so one is needed anyway. */
+    copy->page.last = is_covered ? copy->cursor : copy->page.last;
     /* A source with fewer shards has to examine more records for the same page. */
     const uint32_t records = page_scaled(shard, PAGE_RECORDS);
-    const struct scan scan = {copy->cursor, copy->options.last, copy->page.lane,
+    const struct scan scan = {copy->cursor, copy->page.last, copy->page.lane,
                               shards < own_shards ? records * shards / own_shards : records};
     copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
     if (copy->scan == NULL) {

@@ -124,6 +124,7 @@ static void fetch_continue(struct henge_shard *shard, struct task *task) {
                                          .last = job->last,
                                          .epoch = event->epoch,
                                          .missed_since = event->missed_since,
+                                         .is_catch_up = event->missed_since != 0,
                                          .received_bytes = &job->order->received_bytes,
                                          .ended = copy_ended,
                                          .owner = job};

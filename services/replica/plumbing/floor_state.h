@@ -81,9 +81,19 @@ struct rescan {
     uint64_t covered, failures; /* of the current page */
 };
 
+/* A walk over the ring that requests the primaries' lists. */
+struct catch_up {
+    struct task task; /* must be first */
+    uint64_t epoch, began_ns;
+    uint64_t cursor, evictions; /* the latter as of its start */
+    bool has_all, has_any;      /* of those lists, for the ranges so far */
+    bool is_due;                /* one has arrived */
+};
+
 /* In a peer_link. */
 struct link_floor {
-    uint64_t serial; /* the latest that the peer has advertised */
+    uint64_t serial;    /* the latest that the peer has advertised */
+    uint64_t evictions; /* of this shard, when it last requested the list of the peer's keys */
 };
 
 #endif

@@ -21,6 +21,7 @@
  *                 notices.c     settles acknowledged writes, and notifies the other owners
  *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists
+ *                 catch_up.c    a returning member collects the primaries' lists
  *   requests/     serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
  *                 lag.c         notices an owner that is much slower than the others
@@ -249,6 +250,7 @@ struct henge_shard {
     struct unsettled unsettled;
     struct notices notices;
     struct collection collection;
+    struct catch_up catch_up;
     struct settling settling;
 
     struct list_link reads;                /* serve.c */

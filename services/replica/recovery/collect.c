@@ -7,7 +7,8 @@
  *
  *     request  the token is the epoch; u32 the sender's shard, u32 its number of shards, u32 that
  *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor
- *     answer   `next` is the next cursor, or 0 at the end; u64 flags, and records without values */
+ *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
+ *              target remembers of the sender, and records without values */
 #include "services/replica/recovery/recovery.h"
 
 enum { PAGE_IS_COMPLETE = 1 << 0, PAGE_IS_AUTHORITATIVE = 1 << 1 };
@@ -76,14 +77,15 @@ void collect_receive(struct henge_shard *shard, uint32_t sender, const struct re
     requester.is_catching_up = bytes_get_u32(&reader) != 0;
     uint64_t cursor = bytes_get_u64(&reader);
     const uint64_t flags = page_flags(shard);
-    const uint64_t header = htole64(flags);
+    const struct peer_link *link = link_at(shard, sender, requester.index);
+    const uint64_t header[] = {htole64(flags), htole64(link != NULL ? link->floor.serial : 0)};
     struct byte_buffer body = {0};
     struct answer answer = {.status = ANSWER_REJECTED};
     /* Until the member is ready in the epoch, it may still admit writes under older tokens. */
-    if (!reader.failed && own_shards == shard->replica->options.shards &&
+    if (!reader.failed && link != NULL && own_shards == shard->replica->options.shards &&
         request->token == shard->epoch &&
         (fence_ready_epoch(shard) == shard->epoch || MUTANT(LIST_DURING_HANDOVER)) &&
-        byte_buffer_append(&shard->blocks, &body, &header, sizeof(header)) &&
+        byte_buffer_append(&shard->blocks, &body, header, sizeof(header)) &&
         (flags == 0 || put_entries(shard, &requester, &cursor, &body))) {
         answer = (struct answer){.next = flags != 0 ? cursor : 0,
                                  .body = body.bytes,
@@ -121,6 +123,8 @@ static void transfer_ended(struct henge_shard *shard, struct peer_link *link, bo
     link->lists.listed_epoch = is_complete ? shard->epoch : link->lists.listed_epoch;
     link->lists.authoritative_epoch =
         link->lists.is_authoritative ? shard->epoch : link->lists.authoritative_epoch;
+    shard->catch_up.is_due |=
+        link->lists.is_authoritative && link->floor.evictions == shard->floor.evictions;
     if (is_complete && !collection->is_done &&
         collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
         task_schedule(shard, &collection->task, shard->now_ns + RETRY_NS_MIN);
@@ -132,9 +136,10 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_record record;
     const uint64_t flags = bytes_get_u64(&reader);
+    const uint64_t serial = bytes_get_u64(&reader);
     const uint64_t resets = shard->collection.resets;
     link->lists.transfer = NULL;
-    if (answer->status != ANSWER_DONE || reader.failed) {
+    if (answer->status != ANSWER_DONE || reader.failed || !serial_verify(shard, serial)) {
         return;
     }
     link->lists.is_authoritative &= (flags & PAGE_IS_AUTHORITATIVE) != 0;

@@ -142,4 +142,12 @@ void collect_receive(struct henge_shard *shard, uint32_t sender, const struct re
 void collect_end_epoch(struct henge_shard *shard);
 void collect_step(struct henge_shard *shard);
 
+/* --- catch_up.c --- */
+
+void catch_up_init(struct henge_shard *shard);
+/* Returns whether the list has every key that this shard has missed from `first` on, and then
+ * lowers *last to where that ends. It remains true until the next eviction. */
+bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last);
+void catch_up_step(struct henge_shard *shard);
+
 #endif
