@@ -158,6 +158,7 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"repair_failures", stats.repair_failures},
                   {"keys_repaired", stats.records_repaired},
                   {"keys_unsettled", stats.keys_unsettled},
+                  {"rescans_pending", stats.rescans_pending},
                   {"records_verified", stats.records_verified},
                   {"damage_reports", stats.damage_reports},
                   {"ranges_damaged", stats.ranges_damaged},

@@ -361,6 +361,7 @@ struct henge_replica_stats {
     uint64_t ranges_unrecoverable; /* at present: those of them that no owner has intact */
     uint64_t records_verified;     /* whose values a repair pass has read */
     uint64_t keys_unsettled;       /* at present: those that some owner may lack, or in doubt */
+    uint64_t rescans_pending;      /* at present: shards that have lost track of some such keys */
 };
 
 /* Set size_bytes first. Any thread. [wait-free] */

@@ -143,13 +143,15 @@ static struct load take_load(struct table *table) {
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
-    const struct table *table = context;
+    struct table *table = context;
     bool wants_more = !table->fails_scans;
     for (size_t i = bucket_of(first); i <= bucket_of(last) && wants_more; i++) {
         for (const struct row *row = table->buckets[i]; row != NULL && wants_more;
              row = row->next) {
-            wants_more = row->record.hash < first || row->record.hash > last ||
-                         henge_storage_yield(call, &row->record);
+            if (row->record.hash >= first && row->record.hash <= last) {
+                wants_more = henge_storage_yield(call, &row->record);
+                table->scanned++;
+            }
         }
     }
     henge_storage_done(call, table->fails_scans ? HENGE_SYSTEM : HENGE_OK);
@@ -195,6 +197,7 @@ static void discard(void *context, struct henge_storage_call *call, uint64_t fir
 static void save(void *table, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     ((struct table *)table)->state = *state;
+    ((struct table *)table)->saves++;
     henge_storage_done(call, HENGE_OK);
 }
 
@@ -457,9 +460,9 @@ static uint64_t poll_member(struct replica_member *member) {
          i++) {
         uint64_t next_ns;
         finish_due_calls(&member->tables[i]);
-        replicas_require(henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(),
-                                          &next_ns) == HENGE_OK,
-                         "the replica runs");
+        member->status =
+            henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(), &next_ns);
+        replicas_require(member->status == HENGE_OK || member->may_end, "the replica runs");
         due_ns = time_earlier(due_ns, next_ns);
     }
     return member->runtime != NULL ? time_earlier(due_ns, poll_runtime(member->runtime)) : due_ns;

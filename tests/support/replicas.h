@@ -28,6 +28,7 @@ struct table {
     uint64_t merged_bytes, synced_bytes, sync_due_ms;
     struct load *first_load, *last_load;
     uint64_t count;
+    uint64_t scanned, saves; /* records that scans have yielded, and calls of save */
     struct row *buckets[1 << TABLE_BUCKET_BITS];
 };
 
@@ -35,6 +36,8 @@ struct replica_member {
     struct henge_runtime *runtime; /* its own, if there is a network */
     struct henge_node *node;
     struct henge_replica *replica; /* NULL: it is not running */
+    bool may_end;                  /* otherwise its polls must return HENGE_OK */
+    enum henge_status status;      /* of its last poll */
     bool is_blocked;               /* its shards are not polled, but its node runs */
     uint32_t shards;
     struct table *tables;

@@ -98,6 +98,7 @@ static void run(struct henge_shard *shard, struct task *task) {
 void rescan_step(struct henge_shard *shard) {
     struct rescan *rescan = &shard->rescan;
     struct floor *floor = &shard->floor;
+    counter_set(STAT(shard, rescans_pending), gap_is_open(shard));
     if (rescan->is_busy || !gap_is_open(shard) || !shard->is_open ||
         shard->view->topology == NULL) {
         return;
