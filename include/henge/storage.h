@@ -84,6 +84,8 @@ struct henge_storage_state {
     uint64_t disk_id, refill_epoch; /* as in struct henge_topology_status */
     uint32_t shard, shards;
     uint64_t epoch; /* a recent one of the topology */
+    /* Despite the name, these say which records need checking after a restart. If the engine does
+     * not store them, all do. */
     uint64_t unused[2];
 };
 
@@ -107,7 +109,8 @@ struct henge_storage {
      * given. Keys that are absent are not an error. */
     void (*remove)(void *context, struct henge_storage_call *call,
                    const struct henge_record *records, size_t count);
-    /* Replaces the stored state, atomically. */
+    /* Replaces the stored state, atomically. It is called about once a second while there are
+     * writes, and need not be durable before the next sync. */
     void (*save)(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state);
     /* Makes the completed writes durable. */
