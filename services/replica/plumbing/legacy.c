@@ -27,7 +27,7 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
     const unsigned long service = strtoul(end, NULL, 10);
-    offer.protocol = *end == '+' ? PROTOCOL_LISTS : offer.protocol;
+    offer.protocol = is_0_3 && *end == '+' ? PROTOCOL_LISTS : offer.protocol;
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
         offer.service = (uint16_t)service;
