@@ -9,6 +9,7 @@
  *
  * A check needs all owners. While one is down or runs an older release, the entry is parked, after
  * a rewrite if an owner that is up has missed this shard's last write. */
+#include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 #include "services/replica/plumbing/relay.h"
 
@@ -31,6 +32,32 @@ struct attempt {
 /* The throttle applies, but not the budget of bytes, which a repair pass may have used up. */
 static uint32_t turns_max(const struct henge_shard *shard) {
     return (uint32_t)(TURNS_MAX * throttle_share(shard));
+}
+
+struct outlook {
+    uint32_t up;           /* owners, according to the topology */
+    bool may_check;        /* all are up, and understand a CHECK */
+    bool is_any_suspected; /* of those that are up; it is about to answer, or be marked down */
+    bool is_any_failing;   /* requests to it will probably time out */
+    bool is_any_full;      /* it would miss a rewrite too */
+};
+
+static struct outlook outlook_of(struct henge_shard *shard, const struct owners *owners) {
+    struct outlook outlook = {.may_check = true};
+    for (uint32_t i = 0; i < owners->count; i++) {
+        const uint32_t slot = owners->slots[i];
+        const struct topology_member *member = roster_at(shard->view, slot);
+        const bool is_up = member != NULL && member->status == TOPOLOGY_UP;
+        outlook.up += is_up;
+        outlook.may_check &= is_up;
+        if (is_up && slot != shard->self) {
+            outlook.may_check &= peer_understands(shard, slot, REQUEST_CHECK);
+            outlook.is_any_suspected |= !henge_view_is_up(shard->view, slot);
+            outlook.is_any_failing |= peer_at(shard, slot)->is_hung || link_is_failing(shard, slot);
+            outlook.is_any_full |= (peer_at(shard, slot)->faults & FAULT_SPACE_SHORT) != 0;
+        }
+    }
+    return outlook;
 }
 
 /* --- An attempt --- */
@@ -82,8 +109,10 @@ static void rewritten(struct henge_shard *shard, struct turn *turn, const struct
 
 static void rewrite(struct henge_shard *shard, struct attempt *attempt) {
     const struct henge_record key = record_of(attempt);
-    if (!turn_take(shard, &attempt->turn, &key, DUTY_REWRITE, rewritten)) {
-        attempt_end(shard, attempt, false);
+    const struct owners owners = all_owners(shard->view, attempt->hash);
+    if (outlook_of(shard, &owners).is_any_full ||
+        !turn_take(shard, &attempt->turn, &key, DUTY_REWRITE, rewritten)) {
+        attempt_end(shard, attempt, true);
     }
 }
 
@@ -167,30 +196,6 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
 
 /* --- Reviews --- */
 
-struct outlook {
-    uint32_t up;           /* owners, according to the topology */
-    bool may_check;        /* all are up, and understand a CHECK */
-    bool is_any_suspected; /* of those that are up; it is about to answer, or be marked down */
-    bool is_any_failing;   /* requests to it will probably time out */
-};
-
-static struct outlook outlook_of(struct henge_shard *shard, const struct owners *owners) {
-    struct outlook outlook = {.may_check = true};
-    for (uint32_t i = 0; i < owners->count; i++) {
-        const uint32_t slot = owners->slots[i];
-        const struct topology_member *member = roster_at(shard->view, slot);
-        const bool is_up = member != NULL && member->status == TOPOLOGY_UP;
-        outlook.up += is_up;
-        outlook.may_check &= is_up;
-        if (is_up && slot != shard->self) {
-            outlook.may_check &= peer_understands(shard, slot, REQUEST_CHECK);
-            outlook.is_any_suspected |= !henge_view_is_up(shard->view, slot);
-            outlook.is_any_failing |= peer_at(shard, slot)->is_hung || link_is_failing(shard, slot);
-        }
-    }
-    return outlook;
-}
-
 static void report(struct henge_shard *shard, struct entry *entry, uint32_t primary) {
     const struct henge_record record = entry_record(entry);
     if (!MUTANT(NEVER_REPORTS)) {
@@ -221,7 +226,9 @@ static void review(struct henge_shard *shard, struct entry *entry) {
     } else if (outlook.may_check) {
         attempt_begin(shard, entry, DUTY_LOAD);
     } else if (primary == shard->self && entry->is_sent && entry->acks < outlook.up) {
-        attempt_begin(shard, entry, DUTY_REWRITE);
+        if (!outlook.is_any_failing && !outlook.is_any_full) {
+            attempt_begin(shard, entry, DUTY_REWRITE);
+        }
     } else {
         entry->is_sent = false; /* an owner that returns has caught up */
         unsettled_move(shard, entry, LINE_PARKED);
