@@ -55,6 +55,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     notices_init(shard);
     collect_init(shard);
     catch_up_init(shard);
+    serve_init(shard);
     settle_init(shard);
     tasks_init(shard);
     scrub_init(shard);

@@ -189,7 +189,9 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
     entry->has_turn =
         wire_put_record(&shard->blocks, &attempt->record, &key) &&
         turn_take(shard, &attempt->turn, &key, duty, duty == DUTY_LOAD ? loaded : rewritten);
-    if (!entry->has_turn) {
+    if (entry->has_turn) {
+        dispatch_turn(shard, &attempt->turn); /* so that its load counts as background work */
+    } else {
         attempt_free(shard, attempt);
     }
 }
@@ -251,11 +253,12 @@ static struct entry *next_entry(const struct henge_shard *shard, uint64_t *due_n
 }
 
 static void review_some(struct henge_shard *shard, struct task *task) {
+    const uint64_t began_ns = slice_begin(shard);
     uint64_t due_ns;
     (void)task;
     for (uint32_t i = 0; i < REVIEWS_PER_STEP && shard->settling.running < turns_max(shard); i++) {
         struct entry *entry = next_entry(shard, &due_ns);
-        if (entry == NULL || due_ns > shard->now_ns) {
+        if (entry == NULL || due_ns > shard->now_ns || slice_is_over(shard, began_ns)) {
             return;
         }
         if (entry->due_ns > shard->now_ns && entry->due_ns != TIME_NEVER) {

@@ -74,6 +74,9 @@ struct settling {
     struct list_link attempts;
     uint32_t running; /* of those */
     uint64_t epoch, unpark_ns;
+    /* serve.c: the CHECKs that wait to read the storage. */
+    struct task check_task;
+    struct list_link checks;
 };
 
 #endif

@@ -42,6 +42,7 @@ uint64_t tasks_due_ns(const struct henge_shard *shard);
  * slice_end takes the result of slice_begin. */
 uint64_t slice_begin(const struct henge_shard *shard);
 void slice_end(struct henge_shard *shard, uint64_t began_ns);
+bool slice_is_over(const struct henge_shard *shard, uint64_t began_ns);
 /* For work that also occupies the disk: returns the pause that keeps it within its share. */
 uint64_t slice_rest_ns(const struct henge_shard *shard, uint64_t began_ns);
 /* Returns true if the poll has taken so long that background work should continue as a task. */

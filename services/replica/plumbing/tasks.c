@@ -40,8 +40,12 @@ void slice_end(struct henge_shard *shard, uint64_t began_ns) {
     }
 }
 
+bool slice_is_over(const struct henge_shard *shard, uint64_t began_ns) {
+    return slice_begin(shard) - began_ns >= SLICE_NS;
+}
+
 bool must_yield(const struct henge_shard *shard) {
-    return slice_begin(shard) - shard->polled_ns >= SLICE_NS;
+    return slice_is_over(shard, shard->polled_ns);
 }
 
 /* --- Bandwidth and memory --- */

@@ -121,6 +121,14 @@ bool dispatch_scheduled(struct henge_shard *shard) {
     return has_any;
 }
 
+void dispatch_turn(struct henge_shard *shard, const struct turn *turn) {
+    struct queue *queue = turn->queue;
+    if (queue->state == QUEUE_SCHEDULED && queue->first->context == turn) {
+        list_remove(&queue->pending);
+        begin(shard, queue);
+    }
+}
+
 /* --- Reviews --- */
 
 /* Fails the operations that expire by `until_ns`. Returns whether any operation of the batch

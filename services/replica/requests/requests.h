@@ -27,6 +27,7 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
 /* The same, for a request that has arrived from another member. */
 void serve_received(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
+void serve_init(struct henge_shard *shard);
 void serve_free(struct henge_shard *shard);
 
 /* --- round.c --- */
@@ -290,7 +291,7 @@ typedef void turn_ended(struct henge_shard *shard, struct turn *turn, const stru
 /* Embedded in its owner. */
 struct turn {
     struct henge_shard *shard;
-    const struct queue *queue;
+    struct queue *queue;
     turn_ended *ended;
     enum henge_status status; /* why it has failed */
 };
@@ -347,6 +348,8 @@ void forward_free(struct henge_shard *shard);
 
 /* Starts the scheduled batches. Returns false if there were none. */
 bool dispatch_scheduled(struct henge_shard *shard);
+/* Starts the turn now if it is the first in its queue, which may end it. */
+void dispatch_turn(struct henge_shard *shard, const struct turn *turn);
 /* Reviews the keys that are due: retries them, expires operations and ends obsolete attempts. */
 void dispatch_tick(struct henge_shard *shard);
 /* Makes all keys due. Call it when the epoch changes. */

@@ -295,14 +295,16 @@ static bool is_required(const struct henge_shard *shard, const struct round_opti
 
 /* Rule 1: the other owners may store a write that this shard's storage rejects or drops. */
 static void list_write(struct henge_shard *shard, struct round *round,
-                       const struct byte_buffer *write) {
-    struct henge_record record = record_in(write);
+                       const struct round_options *options) {
+    struct henge_record record = record_in(options->record);
     record.hash = round->hash;
     round->version = record.version;
     struct entry *entry = unsettled_add(shard, &record, LINE_WAITING);
     if (entry != NULL) {
         round->entry_id = entry->id;
-        entry->uncommitted = entry->uncommitted != 0 ? entry->uncommitted : record.version.low;
+        if (entry->uncommitted == 0 && !options->needs_all) { /* which resends a committed one */
+            entry->uncommitted = record.version.low;
+        }
         entry->is_sent = true;
         entry->acks = 0;
     }
@@ -344,7 +346,7 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
         }
     }
     if (options->kind == REQUEST_WRITE) {
-        list_write(shard, round, options->record);
+        list_write(shard, round, options);
     }
     if (options->record != NULL) {
         round->request.body = options->record->bytes;

@@ -99,12 +99,36 @@ static bool load(struct henge_shard *shard, struct read *read, struct henge_reco
                             read_ended, read) != NULL;
 }
 
+/* No client waits for a CHECK, so it reads the storage as background work. */
+static void load_checks(struct henge_shard *shard, struct task *task) {
+    const struct list_link *checks = &shard->settling.checks;
+    const uint64_t began_ns = slice_begin(shard);
+    while (!list_is_empty(checks) && !slice_is_over(shard, began_ns)) {
+        struct read *read = LIST_ITEM(checks->next, struct read, link);
+        list_remove(&read->link);
+        list_insert_last(&shard->reads, &read->link);
+        if (shard->now_ns > read->respondent.deadline_ns ||
+            fence_admit(shard, read->hash, read->sender, read->token, false) == 0 ||
+            !load(shard, read, record_in(&read->record))) {
+            read_fail(shard, read, ANSWER_REJECTED);
+        }
+    }
+    shard->throttle.worked_ns = shard->now_ns;
+    if (!list_is_empty(checks)) {
+        task_schedule(shard, task, 0);
+    }
+}
+
 static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct read *read = owner;
-    if (answer->status != ANSWER_DONE ||
-        fence_admit(shard, read->hash, read->sender, read->token, false) == 0 ||
-        !load(shard, read, record_in(&read->record))) {
+    if (answer->status != ANSWER_DONE) {
         read_fail(shard, read, ANSWER_REJECTED);
+        return;
+    }
+    list_remove(&read->link);
+    list_insert_last(&shard->settling.checks, &read->link);
+    if (!task_is_scheduled(&shard->settling.check_task)) {
+        task_schedule(shard, &shard->settling.check_task, 0);
     }
 }
 
@@ -207,7 +231,15 @@ void serve_received(struct henge_shard *shard, uint32_t sender, const struct req
     serve_fenced(shard, sender, request, hash, &record, respondent);
 }
 
+void serve_init(struct henge_shard *shard) {
+    task_init(&shard->settling.check_task, load_checks);
+    list_init(&shard->settling.checks);
+}
+
 void serve_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->settling.checks) {
+        read_free(shard, LIST_ITEM(link, struct read, link));
+    }
     LIST_FOR_EACH(link, &shard->reads) {
         read_free(shard, LIST_ITEM(link, struct read, link));
     }
