@@ -51,6 +51,9 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
 
 uint64_t managed_turn(struct cluster *cluster, uint64_t now) {
     uint64_t next_ns;
+    for (size_t i = 0; i < STORE_PREFETCHES; i++) { /* completes those of the last commands */
+        store_prefetch(&cluster->store, 0);
+    }
     storage_poll(&cluster->storage);
     const enum henge_status status = henge_shard_poll(cluster->shard, now, &next_ns);
     if (status != HENGE_OK && status != HENGE_STOPPED) {

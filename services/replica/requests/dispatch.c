@@ -248,6 +248,7 @@ void dispatch_tick(struct henge_shard *shard) {
     queues_turn(&shard->queues, shard->now_ns);
     list_take_all(&shard->queues.due, &due);
     while (!list_is_empty(&due)) {
+        blocks_prefetch(due.next->next, sizeof(struct queue));
         review(shard, LIST_ITEM(due.next, struct queue, review));
     }
 }
