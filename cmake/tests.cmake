@@ -18,6 +18,13 @@ set(HENGE_RESULTS ${PROJECT_BINARY_DIR}/results)
 file(MAKE_DIRECTORY ${HENGE_RESULTS})
 set(HENGE_OWN_NETWORK ${PROJECT_SOURCE_DIR}/cmake/with-own-network)
 
+if(TARGET PkgConfig::CRITERION)
+    add_library(criterion_startup STATIC ${CMAKE_CURRENT_LIST_DIR}/criterion_startup.c)
+    target_link_libraries(PkgConfig::CRITERION INTERFACE criterion_startup)
+    target_link_options(criterion_startup INTERFACE
+        LINKER:--undefined=mbedtls_x509_crt_parse_file,--export-dynamic-symbol=mbedtls_x509_crt_parse_file)
+endif()
+
 # What `ninja unit_tests` and the like build: all that tests with the label need.
 foreach(label unit stress sim integration)
     add_custom_target(${label}_tests)
