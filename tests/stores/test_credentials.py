@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_credentials.py DRIVER: credential files as people save, rotate and mix them up."""
+"""test_credentials.py DRIVER SLOW_CLIENT: credential files as people save, rotate and mix them up."""
 import base64
 import os
 import pathlib
@@ -122,10 +122,19 @@ def unusable_files(driver, server, tls, other):
         expect(read_once(driver, server, **files), "INVALID", words)
 
 
+def reset_before_the_request(tls, other):
+    """The client fails to write, so it never reads the alert that rejects its certificate."""
+    environment = {"LD_PRELOAD": sys.argv[2],
+                   "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+    with Driver(environment=environment) as driver:
+        result = read_once(driver, StubServer(tls), ca=tls.ca, cert=other.cert, key=other.key)
+        expect(result, "REFUSED", "cert_file")
+
+
 if not shutil.which("openssl"):
     print("skipped: openssl is missing; run tools/setup --tests", file=sys.stderr)
     sys.exit(77)
-sys.argv[1] = os.path.abspath(sys.argv[1])
+sys.argv[1:] = map(os.path.abspath, sys.argv[1:])
 with tempfile.TemporaryDirectory() as scratch:
     os.chdir(scratch)
     pair = Certificates(scratch), Certificates(scratch, "other")
@@ -134,3 +143,4 @@ with tempfile.TemporaryDirectory() as scratch:
         with Driver() as store_driver:
             print(scenario.__name__, flush=True)
             scenario(store_driver, stub, *pair)
+    reset_before_the_request(*pair)

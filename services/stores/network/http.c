@@ -285,6 +285,13 @@ static void fail_transfer(struct network_store *store, struct store_call *call, 
         store_call_fail(call, HENGE_REFUSED,
                         "cannot authenticate to %s: %s; check cert_file and key_file", endpoint,
                         error);
+    } else if (code == CURLE_SEND_ERROR && exchange->sends == 0 && store->url.scheme->uses_tls) {
+        /* If that rejection and the reset that follows it arrive first, the request cannot be sent,
+         * and libcurl never reads the alert. A reused connection is replaced without an error. */
+        store_call_fail(call, HENGE_REFUSED,
+                        "%s closed the connection right after the TLS handshake: %s; check "
+                        "cert_file and key_file",
+                        endpoint, error);
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
         store_call_fail(call, HENGE_REFUSED,
                         "cannot verify the certificate of %s: %s; check ca_file and the host name",
