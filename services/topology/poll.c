@@ -71,7 +71,7 @@ void topology_withdraw(struct henge_topology *topology) {
 
 struct topology_disk topology_disk_of(const struct henge_topology *topology) {
     return (struct topology_disk){topology->readiness.identity.disk_id,
-                                  topology->readiness.refill_epoch,
+                                  topology->readiness.refill_epoch, topology->followed_epoch,
                                   topology->existing.state == EXISTING_ACCEPTED};
 }
 

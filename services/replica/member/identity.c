@@ -147,6 +147,13 @@ enum copies { COPIES_REACHABLE, COPIES_UNKNOWN, COPIES_LOST };
 
 static enum copies other_copies(struct henge_topology *topology) {
     struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    henge_topology_status(topology, &status);
+    /* An epoch that arrived after the poll may have ended the refill, by making these records the
+     * last copy. The next poll follows it. */
+    if (status.epoch != topology_disk_of(topology).epoch) {
+        return COPIES_UNKNOWN;
+    }
     bool are_all_lost = true;
     for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
         const bool is_source = member.weight > 0 && !member.is_empty && !member.is_lost;

@@ -49,6 +49,7 @@ bool topology_rejects_records(const struct henge_topology *topology,
 
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
+    uint64_t epoch;                 /* of the last poll; the status and roster may be newer */
     bool is_accepted;               /* the topology has nothing more to ask about its records */
 };
 
