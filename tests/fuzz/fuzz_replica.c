@@ -12,12 +12,11 @@ static uint32_t first_slot, in_flight;
 static struct bytes_reader answers[ANSWERS_MAX];
 static uint32_t answers_count, answers_taken;
 
-/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
+/* The linker's --wrap option dictates these names. */
 enum henge_status __real_henge_reply_with_header(struct henge_messenger *, uint64_t, const void *,
                                                  size_t, const void *, size_t);
 enum henge_status __wrap_henge_reply_with_header(struct henge_messenger *, uint64_t, const void *,
                                                  size_t, const void *, size_t);
-/* NOLINTEND(cert-dcl51-cpp) */
 
 /* An empty replacement lets the real answer pass. A short one replaces only its header. */
 enum henge_status __wrap_henge_reply_with_header(struct henge_messenger *messenger, uint64_t id,

@@ -54,11 +54,10 @@ static struct {
     struct henge_record record; /* the first; without its bytes */
 } forwarded;
 
-/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
+/* The linker's --wrap option dictates these names. */
 __typeof__(henge_member_version) __real_henge_member_version, __wrap_henge_member_version;
 __typeof__(messenger_request_to_service) __real_messenger_request_to_service,
     __wrap_messenger_request_to_service;
-/* NOLINTEND(cert-dcl51-cpp) */
 
 enum henge_status __wrap_henge_member_version(const struct henge_member *member,
                                               struct henge_version *version_out) {

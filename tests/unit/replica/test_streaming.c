@@ -10,10 +10,9 @@ TestSuite(streaming, .init = replicas_begin, .fini = replicas_end);
 
 static uint32_t keys_per_hash = 1;
 
-/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
+/* The linker's --wrap option dictates these names. */
 uint64_t __real_henge_ring_hash(const void *key, size_t key_bytes);
 uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes);
-/* NOLINTEND(cert-dcl51-cpp) */
 
 /* A key is a number of four bytes. */
 uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes) {
