@@ -9,6 +9,9 @@ endfunction()
 function(henge_tool_parts target)
     add_library(${target} OBJECT ${ARGN})
     henge_tool_settings(${target})
+    if(NOT HENGE_FUZZ)
+        henge_rarely_runs(${target})
+    endif()
 endfunction()
 
 henge_tool_parts(tools_common

@@ -24,6 +24,7 @@ function(henge_bench source)
     cmake_parse_arguments(BENCH "" "" "LINK" ${ARGN})
     add_executable(bench_${name} ${source}.c)
     target_link_libraries(bench_${name} PRIVATE bench_report ${BENCH_LINK})
+    henge_rarely_runs(bench_${name})
 endfunction()
 
 henge_bench(ring/lookup LINK runtime)

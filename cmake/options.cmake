@@ -93,6 +93,13 @@ elseif(NOT HENGE_SANITIZE STREQUAL "")
     message(FATAL_ERROR "HENGE_SANITIZE is '${HENGE_SANITIZE}': empty, address or thread")
 endif()
 
+# For code in which tests spend little time. With AddressSanitizer, -O0 compiles three times as fast.
+function(henge_rarely_runs target)
+    if(HENGE_SANITIZE STREQUAL "address")
+        target_compile_options(${target} PRIVATE -O0)
+    endif()
+endfunction()
+
 if(HENGE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
 endif()

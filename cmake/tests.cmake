@@ -30,8 +30,9 @@ foreach(label unit stress sim integration)
     add_custom_target(${label}_tests)
 endforeach()
 
+# Every page of AddressSanitizer's quarantine costs a page fault, and the default is 256 MB.
 set(HENGE_TEST_ENVIRONMENT
-    "ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1"
+    "ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1:quarantine_size_mb=64:malloc_context_size=12"
     "UBSAN_OPTIONS=print_stacktrace=1"
     "TSAN_OPTIONS=halt_on_error=1")
 
