@@ -141,6 +141,9 @@ def from_replica_layer(upgrade, first, second, third):
     with open(f"/proc/{first.process.pid}/maps", encoding="utf-8") as maps:
         assert f"{BUILD}/libhenge.so" in maps.read()
     upgrade.restart(second, OLD)
+    # The released version takes writes and misses some, without maintaining the stored floor.
+    upgrade.restart(third, OLD)
+    upgrade.restart(third, NEW, signal.SIGKILL)
     upgrade.join_and_drain("kv-3", OLD)
 
 

@@ -4,7 +4,10 @@ henge_check_test(check_linearizability_checker SCRIPT test_linearizability.py)
 if(TARGET example_kv_unfenced)
     if(HENGE_SANITIZE STREQUAL "") # a sanitizer's runtime must be the first library
         add_library(hangs MODULE hangs.c)
-        add_dependencies(integration_tests hangs)
+        add_library(brief_tombstones MODULE brief_tombstones.c) # for run.py --upgrade-from
+        target_include_directories(brief_tombstones PRIVATE ${PROJECT_SOURCE_DIR}/include)
+        target_link_libraries(brief_tombstones PRIVATE ${CMAKE_DL_LIBS})
+        add_dependencies(integration_tests hangs brief_tombstones)
         set(hangs --hangs $<TARGET_FILE:hangs>)
         henge_integration_test(gray_failover SCRIPT gray_failover.py
             ARGUMENTS ${PROJECT_BINARY_DIR} disk_hangs tcp_blocked racks_split --steady 3 --no-targets

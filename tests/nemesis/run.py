@@ -5,6 +5,7 @@ history for linearizability and lost writes. The seed determines the faults, but
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 network namespaces are not available."""
 import argparse
 import collections
+import contextlib
 import glob
 import json
 import os
@@ -21,6 +22,7 @@ from harness.namespaces import enter_bridged_network  # noqa: E402
 from harness.process import logs_on_failure  # noqa: E402
 from harness.waiting import until  # noqa: E402
 import faults  # noqa: E402
+import upgrade  # noqa: E402
 from clients import HOT_KEYS, ClientThread, Workload  # noqa: E402
 
 
@@ -34,6 +36,9 @@ def parse_arguments():
                              "first program)")
     parser.add_argument("--hangs", type=os.path.abspath,
                         help="libhangs.so, without which no disk or thread is made to hang")
+    parser.add_argument("--upgrade-from", type=os.path.abspath, metavar="DIRECTORY",
+                        help="start with the programs of the same names in this directory, upgrade "
+                             "one member at a time, then downgrade one and upgrade it again")
     parser.add_argument("--members", type=int, default=5)
     parser.add_argument("--preset", choices=["lan", "local"], default="lan",
                         help="local detects failures sooner, and suspects members more often")
@@ -52,6 +57,8 @@ def parse_arguments():
     options = parser.parse_args()
     first_program = options.engines[0][0]
     options.tools = options.tools or os.path.join(os.path.dirname(first_program), "..", "tools")
+    if options.upgrade_from and options.fault not in (None, *(f.__name__ for f in upgrade.FAULTS)):
+        parser.error(f"--upgrade-from cannot be combined with the fault {options.fault}")
     return options
 
 
@@ -73,16 +80,37 @@ def episode(cluster, dice, main, counts):
     time.sleep(dice.uniform(0, 1.5))
 
 
-def inject_faults(cluster, workload, options):
-    dice, counts, deck = random.Random(options.seed), collections.Counter(), []
-    kinds = [fault for fault in faults.MAIN if options.fault in (None, fault.__name__)]
-    end = time.monotonic() + options.seconds
-    while time.monotonic() < end:
-        deck = deck or dice.sample(kinds, len(kinds))
-        episode(cluster, dice, deck.pop(), counts)
-        if options.expect_violation and violations(workload.snapshot()):
-            break
-    return counts
+class Nemesis:
+    def __init__(self, cluster, workload, options):
+        self.cluster, self.workload, self.options = cluster, workload, options
+        self.dice, self.counts, self.deck = random.Random(options.seed), collections.Counter(), []
+        self.clients_started = 0
+
+    @contextlib.contextmanager
+    def clients(self):
+        """Ends with a settled cluster, and a read of every key."""
+        count = HOT_KEYS * self.options.members
+        clients = [ClientThread(self.clients_started + number, self.options.seed, self.cluster,
+                                self.workload) for number in range(count)]
+        self.clients_started += count
+        for client in clients:
+            client.start()
+        yield
+        self.cluster.settle()
+        for client in clients:
+            client.stopping.set()
+        for client in clients:
+            client.join()
+        read_everything(self.cluster, self.workload)
+
+    def inject(self, kinds, seconds):
+        kinds = [fault for fault in kinds if self.options.fault in (None, fault.__name__)]
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            self.deck = self.deck or self.dice.sample(kinds, len(kinds))
+            episode(self.cluster, self.dice, self.deck.pop(), self.counts)
+            if self.options.expect_violation and violations(self.workload.snapshot()):
+                break
 
 
 def read_everything(cluster, workload):
@@ -102,24 +130,22 @@ def run(options, workload):
         cluster.variables["HENGE_TOPOLOGY_LEASE_MS"] = str(options.leases)
     if options.partitions:
         cluster.variables["HENGE_TOPOLOGY_PLACEMENT"] = "partitions"
+    if options.upgrade_from:
+        upgrade.prepare(cluster, options)
     cluster.settle()
     for member in cluster.members:
         print(f"{member.name}: {os.path.basename(member.program)}, "
               f"shards: {member.info().get('shards', 1)}", flush=True)
-    clients = [ClientThread(number, options.seed, cluster, workload)
-               for number in range(HOT_KEYS * options.members)]
-    for client in clients:
-        client.start()
-    counts = inject_faults(cluster, workload, options)
-    cluster.settle()
-    for client in clients:
-        client.stopping.set()
-    for client in clients:
-        client.join()
-    read_everything(cluster, workload)
+    nemesis = Nemesis(cluster, workload, options)
+    if options.upgrade_from:
+        upgrade.run(nemesis)
+    else:
+        with nemesis.clients():
+            nemesis.inject(faults.MAIN, options.seconds)
     # A restart resets a member's count, so this is a lower bound.
     leased = sum(member.info().get("leased_reads", 0) for member in cluster.members)
-    return {"epochs": cluster.epoch, "leased_reads": leased, "faults": dict(sorted(counts.items()))}
+    return {"epochs": cluster.epoch, "leased_reads": leased,
+            "faults": dict(sorted(nemesis.counts.items()))}
 
 
 def save(directory, history):
