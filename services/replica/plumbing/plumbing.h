@@ -9,7 +9,7 @@
 /* --- throttle.c --- */
 
 /* Call this for each operation that is done, whether it was submitted here or forwarded. */
-void throttle_note(struct henge_shard *shard, uint64_t latency_ns);
+void throttle_note(struct henge_shard *shard, bool is_read, uint64_t latency_ns);
 /* Call this for each page that is copied. The floor is higher while such a page lacks a copy. */
 void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore);
 /* Returns the part of its budgets that background work may use, which is above 0 and at most 1. */

@@ -29,14 +29,19 @@ struct task {
 
 enum { LATENCY_LEVELS = 64 };
 
-struct throttle {
-    double share;    /* of the budgets that background work may use, up to 1 */
-    double baseline; /* the level of the tail latency without background work; negative: unknown */
-    uint64_t sampled_ns, worked_ns, urgent_ns; /* when each last happened */
+/* The latencies of reads, or those of writes. */
+struct latencies {
+    double baseline; /* the level of the tail without background work; negative: unknown */
 
     /* The current window. */
     uint64_t began_ns;
     uint32_t samples, counts[LATENCY_LEVELS];
+};
+
+struct throttle {
+    double share; /* of the budgets that background work may use, up to 1 */
+    uint64_t sampled_ns, adjusted_ns, worked_ns, urgent_ns; /* when each last happened */
+    struct latencies reads, writes;
 };
 
 #endif

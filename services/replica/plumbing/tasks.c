@@ -128,7 +128,7 @@ void tasks_init(struct henge_shard *shard) {
     list_init(&shard->receiving.waiting);
     list_init(&shard->sending.waiting);
     shard->sending.largest_bytes = shard->replica->options.value_bytes_max;
-    shard->throttle.baseline = -1;
+    shard->throttle.reads.baseline = shard->throttle.writes.baseline = -1;
 }
 
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task)) {

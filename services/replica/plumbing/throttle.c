@@ -6,7 +6,8 @@
  * needs no requests of its own.
  *
  * Each window's 99th percentile is compared with a baseline, which is learned while there is no
- * background work. The share falls quickly if it is more than twice as high, and otherwise rises
+ * background work. Reads and writes have separate windows, because a delay that doubles the latency
+ * of reads can be lost in that of syncs. The share falls quickly if it is more than twice as high, and otherwise rises
  * slowly. What remains of the latency at the floor is not caused by background work, so the
  * baseline also follows it there, and a lasting overload does not keep the share down. */
 #include "services/replica/plumbing/plumbing.h"
@@ -67,51 +68,46 @@ static uint32_t level_of(uint64_t latency_ns) {
                                   LATENCY_LEVELS - 1);
 }
 
-static uint32_t tail_level(const struct throttle *throttle) {
+static uint32_t tail_level(const struct latencies *latencies) {
     uint32_t level = LATENCY_LEVELS - 1;
-    for (uint32_t slower = throttle->counts[level]; slower <= throttle->samples / 100;) {
-        slower += throttle->counts[--level];
+    for (uint32_t slower = latencies->counts[level]; slower <= latencies->samples / 100;) {
+        slower += latencies->counts[--level];
     }
     return level;
 }
 
-static void adjust(struct henge_shard *shard) {
+static void adjust(struct henge_shard *shard, struct latencies *latencies) {
     struct throttle *throttle = &shard->throttle;
-    const double tail = tail_level(throttle);
+    const double tail = tail_level(latencies);
     const double share = throttle_share(shard);
-    throttle->baseline = throttle->baseline < 0 ? tail : throttle->baseline;
-    const double excess = tail - throttle->baseline;
+    latencies->baseline = latencies->baseline < 0 ? tail : latencies->baseline;
+    const double excess = tail - latencies->baseline;
     const double error =
         excess > 0 ? SLOW_WINDOW_WEIGHT * clamp(excess, 0, LEVELS_PER_DOUBLING) : excess;
     /* A tail far below the baseline shows that the load has fallen since it was learned. */
-    if (throttle->worked_ns < throttle->began_ns || excess < -2 * LEVELS_PER_DOUBLING) {
-        throttle->baseline += QUIET_WEIGHT * error;
+    if (throttle->worked_ns < latencies->began_ns || excess < -2 * LEVELS_PER_DOUBLING) {
+        latencies->baseline += QUIET_WEIGHT * error;
     } else if (share <= share_min(shard)) {
-        throttle->baseline += FLOOR_WEIGHT * error;
+        latencies->baseline += FLOOR_WEIGHT * error;
     }
     if (!is_recent(shard, throttle->worked_ns)) {
         throttle->share = SHARE_MIN; /* new work starts slowly */
     } else if (excess > LEVELS_PER_DOUBLING) {
         throttle->share = share * DECREASE;
     } else {
-        const double windows = (double)(shard->now_ns - throttle->began_ns) / WINDOW_NS;
+        const double windows = (double)(shard->now_ns - throttle->adjusted_ns) / WINDOW_NS;
         throttle->share = share * clamp(1 + INCREASE_PER_WINDOW * windows, 1, 2);
     }
+    throttle->adjusted_ns = shard->now_ns;
 }
 
-static void window_begin(struct throttle *throttle, uint64_t now_ns) {
-    memset(throttle->counts, 0, sizeof(throttle->counts));
-    throttle->samples = 0;
-    throttle->began_ns = now_ns;
-}
-
-void throttle_note(struct henge_shard *shard, uint64_t latency_ns) {
-    struct throttle *throttle = &shard->throttle;
-    throttle->sampled_ns = shard->now_ns;
-    throttle->counts[level_of(latency_ns)]++;
-    if (++throttle->samples >= WINDOW_SAMPLES_MIN &&
-        shard->now_ns - throttle->began_ns >= WINDOW_NS) {
-        adjust(shard);
-        window_begin(throttle, shard->now_ns);
+void throttle_note(struct henge_shard *shard, bool is_read, uint64_t latency_ns) {
+    struct latencies *latencies = is_read ? &shard->throttle.reads : &shard->throttle.writes;
+    shard->throttle.sampled_ns = shard->now_ns;
+    latencies->counts[level_of(latency_ns)]++;
+    if (++latencies->samples >= WINDOW_SAMPLES_MIN &&
+        shard->now_ns - latencies->began_ns >= WINDOW_NS) {
+        adjust(shard, latencies);
+        *latencies = (struct latencies){latencies->baseline, .began_ns = shard->now_ns};
     }
 }
