@@ -151,6 +151,10 @@ static void report(struct henge_shard *shard, struct operation *operation,
         return;
     }
     operation->is_completed = true;
+    if (operation->duty != DUTY_NONE) { /* background work is no part of the load */
+        operation->done(operation->context, result);
+        return;
+    }
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED) {
         flow_note_end(shard, operation->charge, operation->submitted_ns, result);
@@ -202,30 +206,12 @@ void operation_fail(struct henge_shard *shard, const struct queue *queue,
 
 /* --- Batches --- */
 
-static void record_doubt(struct henge_shard *shard, const struct queue *queue) {
-    struct doubts *doubts = &shard->doubts[queue->hash % DOUBT_STRIPES];
-    const struct henge_record_version base = record_in(&queue->base).version;
-    const uint64_t base_sequence = version_epoch(base) >= queue->write_token ? base.low : 0;
-    const uint64_t sequence = record_in(&queue->write).version.low;
-    const bool ignores_base = queue->first->kind == HENGE_OP_PUT && queue->first->changes;
-    if (!ignores_base && doubts->last > base_sequence && doubts->last != sequence) {
-        doubts->fork_base =
-            doubts->fork_last == 0 ? base_sequence : time_earlier(doubts->fork_base, base_sequence);
-        doubts->fork_last = time_later(doubts->fork_last, sequence);
-    }
-    doubts->last = time_later(doubts->last, sequence);
-    shard->last_doubt = time_later(shard->last_doubt, sequence);
-}
-
 void queue_abandon(struct henge_shard *shard, struct queue *queue) {
     call_abandon(&queue->forward);
     storage_abandon(&queue->load);
     if (queue->round != NULL) {
         round_abandon(shard, queue->round);
         queue->round = NULL;
-    }
-    if (queue->state == QUEUE_WRITING && !MUTANT(FAILED_WRITE_TRUSTED)) {
-        record_doubt(shard, queue);
     }
 }
 
