@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_credentials.py DRIVER SLOW_CLIENT: credential files as people save, rotate and mix them up."""
+"""test_credentials.py DRIVER SLOW_CLIENT: credential files as people save, rotate and mix them."""
 import base64
 import os
 import pathlib
