@@ -7,6 +7,7 @@
 /* A key that was written this shortly before its primary failed is rewritten by its next read. */
 #define BATCH_NS (50 * NS_PER_MS)
 enum { BATCH_BYTES = 7 << 10 /* so that its buffer is recycled */, NOTICE_MS = 2000 };
+enum { GROUP_RECORDS = 16 };
 
 /* --- Sending --- */
 
@@ -65,18 +66,30 @@ static bool may_list_report(const struct henge_shard *shard, uint64_t hash) {
            shard->unsettled.bytes <= shard->unsettled.bytes_max / 4 * 3;
 }
 
+static void take_notice(struct henge_shard *shard, enum request_kind kind,
+                        const struct henge_record *record) {
+    struct entry *entry;
+    if (kind == REQUEST_REPORT) {
+        if (may_list_report(shard, record->hash)) {
+            (void)unsettled_add(shard, record, LINE_DUE);
+        }
+    } else if ((entry = unsettled_find(shard, record)) != NULL) {
+        unsettled_settle(shard, entry, record->version);
+    }
+}
+
+/* Records are taken in groups, so that their cache misses overlap. */
 void notices_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
-    struct henge_record record;
-    struct entry *entry;
-    while (wire_get_record(&reader, &record)) {
-        record.hash = key_hash(shard, &record);
-        if (request->kind == REQUEST_REPORT) {
-            if (may_list_report(shard, record.hash)) {
-                (void)unsettled_add(shard, &record, LINE_DUE);
-            }
-        } else if ((entry = unsettled_find(shard, &record)) != NULL) {
-            unsettled_settle(shard, entry, record.version);
+    struct henge_record records[GROUP_RECORDS];
+    for (size_t count = GROUP_RECORDS; count == GROUP_RECORDS;) {
+        for (count = 0; count < GROUP_RECORDS && wire_get_record(&reader, &records[count]);
+             count++) {
+            records[count].hash = key_hash(shard, &records[count]);
+            unsettled_prefetch(shard, records[count].hash);
+        }
+        for (size_t i = 0; i < count; i++) {
+            take_notice(shard, request->kind, &records[i]);
         }
     }
     respond_with(shard, (struct respondent){.id = id}, ANSWER_DONE);

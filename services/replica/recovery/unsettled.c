@@ -5,6 +5,8 @@
 #include "services/replica/recovery/recovery.h"
 
 enum { MEMORY_DIVISOR = 16, BITS_MIN = 6 };
+/* Most buckets are empty, because each step along a chain is a cache miss. */
+enum { SPARE_BITS = 2 };
 
 void unsettled_init(struct henge_shard *shard) {
     struct unsettled *list = &shard->unsettled;
@@ -57,6 +59,13 @@ struct entry *unsettled_find(const struct henge_shard *shard, const struct henge
         entry = entry->next_in_bucket;
     }
     return entry;
+}
+
+void unsettled_prefetch(const struct henge_shard *shard, uint64_t hash) {
+    const struct unsettled *list = &shard->unsettled;
+    if (list->count > 0) {
+        blocks_prefetch(*bucket_of(list, hash), sizeof(struct entry));
+    }
 }
 
 struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id) {
@@ -164,7 +173,7 @@ static struct entry *create(struct henge_shard *shard, const struct henge_record
     while (list->count > 0 && list->bytes + bytes > list->bytes_max) {
         evict_or_spare(shard);
     }
-    if (list->buckets == NULL || list->count >> list->bits != 0) {
+    if (list->buckets == NULL || list->count >> (list->bits - SPARE_BITS) != 0) {
         grow(shard);
     }
     struct entry *entry = list->buckets != NULL ? blocks_alloc(&shard->blocks, size) : NULL;

@@ -58,6 +58,9 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
     round->is_decided = true;
     blocks_prefetch(round->owner, sizeof(struct queue));
+    if (round->entry_id != 0) {
+        unsettled_prefetch(shard, round->hash);
+    }
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
     COUNT(shard, rounds_failed, !is_ok);
