@@ -16,6 +16,7 @@
 enum { REVIEWS_PER_STEP = 256, TURNS_MAX = 256, CHECK_MS = 3000 };
 /* After this many attempts in an epoch, an entry is parked between attempts. */
 enum { PROMPT_ATTEMPTS = 3 };
+enum { COMMITS_PER_RETRY = 32 };
 #define BACKOFF_NS (3 * NS_PER_S)
 /* Gossip may report an owner's new release only after the last epoch of its restart. */
 #define PARKED_NS_MAX (60 * NS_PER_S)
@@ -198,6 +199,19 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
 
 /* --- Reviews --- */
 
+/* Writes also fail or miss owners because of an overload, and repairing all of them would sustain
+ * it. So while that goes on, there is a retry budget: a small share of the writes that commit. */
+static bool may_retry(struct henge_shard *shard) {
+    struct settling *settling = &shard->settling;
+    const bool has_budget = settling->commits >= COMMITS_PER_RETRY;
+    if (has_budget) {
+        settling->commits =
+            time_earlier(settling->commits, (uint64_t)TURNS_MAX * COMMITS_PER_RETRY) -
+            COMMITS_PER_RETRY;
+    }
+    return has_budget || shard->now_ns >= settling->missed_ns + BACKOFF_NS;
+}
+
 static void report(struct henge_shard *shard, struct entry *entry, uint32_t primary) {
     const struct henge_record record = entry_record(entry);
     if (!MUTANT(NEVER_REPORTS)) {
@@ -218,17 +232,20 @@ static void review(struct henge_shard *shard, struct entry *entry) {
     unsettled_move(shard, entry, LINE_WAITING);
     entry->attempts = entry->epoch == (uint8_t)shard->epoch ? entry->attempts : 0;
     entry->epoch = (uint8_t)shard->epoch;
+    const bool is_in_flight = entry->uncommitted != 0 && queue_exists(shard, entry->hash);
     /* Attempts that will time out must leave turns for the others. */
-    if (entry->has_turn || outlook.is_any_suspected ||
+    if (entry->has_turn || is_in_flight || outlook.is_any_suspected ||
         (outlook.is_any_failing && shard->settling.running >= turns_max(shard) / 2)) {
         return;
     }
     if (outlook.may_check && primary != shard->self) {
         report(shard, entry, primary);
     } else if (outlook.may_check) {
-        attempt_begin(shard, entry, DUTY_LOAD);
+        if (!entry->is_sent || may_retry(shard)) {
+            attempt_begin(shard, entry, DUTY_LOAD);
+        }
     } else if (primary == shard->self && entry->is_sent && entry->acks < outlook.up) {
-        if (!outlook.is_any_failing && !outlook.is_any_full) {
+        if (!outlook.is_any_failing && !outlook.is_any_full && may_retry(shard)) {
             attempt_begin(shard, entry, DUTY_REWRITE);
         }
     } else {

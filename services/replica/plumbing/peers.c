@@ -252,7 +252,9 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
             lag_note_answer(&ended.target->times, ended.timed_kind, answer, ended.sent_ns,
                             shard->now_ns);
         }
-        COUNT(shard, writes_missed, ended.is_write && answer->status != ANSWER_DONE);
+        if (ended.is_write && answer->status != ANSWER_DONE) {
+            note_missed_write(shard, ended.sent_ns);
+        }
     }
     if (ended.owner != NULL) {
         ended.ended(shard, ended.owner, answer);

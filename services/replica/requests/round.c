@@ -229,7 +229,9 @@ static void ask_self(struct henge_shard *shard, const struct round_options *opti
 }
 
 static void note_missed(struct henge_shard *shard, const struct ballot *ballot) {
-    COUNT(shard, writes_missed, ballot->round->request.kind == REQUEST_WRITE);
+    if (ballot->round->request.kind == REQUEST_WRITE) {
+        note_missed_write(shard, shard->now_ns);
+    }
 }
 
 static bool is_blocked(const struct ballot *ballot) {
@@ -487,7 +489,6 @@ static void tally_write(struct henge_shard *shard, struct round *round) {
             round->ballots[i].call = NULL;
         }
     }
-    round->entry_id = 0;
 }
 
 /* Rule 3: only a committed write is tallied, since an owner that has a fork acknowledges it too. */
@@ -500,11 +501,16 @@ static void commit_write_round(struct henge_shard *shard, struct round *round) {
         }
         tally_write(shard, round);
     }
+    round->entry_id = 0;
+    shard->settling.commits++;
 }
 
 void round_abandon(struct henge_shard *shard, struct round *round) {
-    if (MUTANT(ABANDONED_WRITE_SETTLES) && round->entry_id != 0) {
-        tally_write(shard, round);
+    if (round->entry_id != 0) { /* the write has not committed */
+        shard->settling.missed_ns = shard->now_ns;
+        if (MUTANT(ABANDONED_WRITE_SETTLES)) {
+            tally_write(shard, round);
+        }
     }
     for (uint32_t i = 0; i < round->quorum.count; i++) {
         struct ballot *ballot = &round->ballots[i];
