@@ -76,6 +76,10 @@ struct henge_record {
     const void *value;
     size_t value_bytes;
     bool is_deleted; /* a tombstone, which is stored and returned like any other record */
+    /* A hint in a merge, which an engine may ignore: no record of this key has this version or a
+     * newer one, in the storage or earlier in the merge. So it may be stored without a lookup. The
+     * key may or may not have an older record. henge ignores the hint in a record that is yielded. */
+    bool is_newest;
 };
 
 /* Ties a storage to its member and shard, so that henge notices a missing, misplaced or outdated

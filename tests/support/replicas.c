@@ -65,6 +65,7 @@ static void merge_one(struct table *table, const struct henge_record *record) {
     struct row **link = place_of(table, record);
     if (has_key(*link, record)) {
         if (!henge_record_version_is_newer(record->version, (*link)->record.version)) {
+            replicas_require(!record->is_newest, "the hint is_newest is true");
             return;
         }
         unlink_row(table, link);

@@ -208,6 +208,7 @@ static bool call_yield(void *opaque, const struct henge_record *record) {
         return false;
     }
     struct henge_record kept = *record;
+    kept.is_newest = false; /* the simulation merges it again */
     kept.value_bytes = call->arguments.kind == CALL_GET ? record->value_bytes : 0;
     pthread_mutex_lock(&driver->lock);
     if (call->found_count == call->found_capacity) {

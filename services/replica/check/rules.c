@@ -4,6 +4,7 @@
  * violates one of them violates many of the others too. */
 #include "base/hash.h"
 #include "services/replica/check/expect.h"
+#include "services/replica/check/newest.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -559,6 +560,7 @@ static const struct rule {
     {"synced writes survive a crash", survives_crash},
     {"the first sync covers an earlier process's writes", syncs_inherited_writes},
     {"a killed process leaves whole records", keeps_records_whole},
+    {"the hint is_newest changes no result", merges_newest},
     {"discard erases only its range", discards},
 };
 

@@ -78,6 +78,7 @@
 #include "services/replica/plumbing/floor_state.h"
 #include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
+#include "services/replica/plumbing/newest.h"
 #include "services/replica/plumbing/list_state.h"
 #include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
@@ -136,6 +137,7 @@ struct storage {
     struct hash_range restoring; /* set by restore.c, and emptied by a report within it */
     uint64_t damage_sequence;    /* shard->sequence at the last report */
     struct damage damage;
+    struct newest newest;
 };
 
 struct commit {

@@ -74,6 +74,11 @@ void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
         engine->sync(engine->context, call);
         break;
     case STORAGE_MERGE:
+        /* Relaxed: a stale 0 only withholds the hint. */
+        newest_mark(
+            &storage->newest,
+            atomic_load_explicit(&shard->view->live_status->run_epoch, memory_order_relaxed),
+            (struct henge_record *)call->argument, call->count);
         engine->merge(engine->context, call, call->argument, call->count);
         break;
     case STORAGE_REMOVE:

@@ -129,8 +129,8 @@ static void write_keys(uint32_t first, uint32_t count, uint64_t version) {
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t at = i % BATCH, number = numbers[at] = first + i;
         fill_value(values[at], number, version);
-        records[at] = (struct henge_record){hash_at(number), {1, version}, &numbers[at], 4,
-                                            values[at],      VALUE_BYTES,  false};
+        records[at] = (struct henge_record){
+            hash_at(number), {1, version}, &numbers[at], 4, values[at], .value_bytes = VALUE_BYTES};
         versions[number] = version;
         if (at == BATCH - 1 || i == count - 1) {
             run(CALL_MERGE, records, at + 1);

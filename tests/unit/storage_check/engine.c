@@ -97,7 +97,8 @@ static void run_scan(struct engine *engine, const struct job *job) {
 static void run_merge(struct engine *engine, const struct job *job, size_t index) {
     struct henge_record record = job->records[index];
     struct henge_record *at = find(&engine->memory, &record);
-    bool is_forced = bug == BUG_IGNORES_VERSIONS || bug == BUG_VERSION_BEFORE_VALUE;
+    bool is_forced = bug == BUG_IGNORES_VERSIONS || bug == BUG_VERSION_BEFORE_VALUE ||
+                     job->records[bug == BUG_HINT_COVERS_MERGE ? 0 : index].is_newest;
     for (size_t i = 0; bug == BUG_LAST_IN_BATCH_WINS && i < index; i++) {
         is_forced |= has_same_key(&job->records[i], &record);
     }

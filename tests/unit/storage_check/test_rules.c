@@ -55,6 +55,7 @@ static const struct {
     {BUG_SYNC_DOES_NOTHING, "synced writes survive a crash", "yielded nothing"},
     {BUG_SYNCS_ONLY_OWN_WRITES, "the first sync covers an earlier process's", "yielded nothing"},
     {BUG_CLOSE_TEARS, "a killed process leaves whole records", "expected either"},
+    {BUG_HINT_COVERS_MERGE, "the hint is_newest changes no result", "some records are the newest"},
     {BUG_DISCARD_EXCEEDS_RANGE, "discard erases only its range", "\"key9\" yielded nothing"},
     /* Further bugs for rules that are listed above. */
     {BUG_DISCARD_UNCOVERS, "discard erases only its range", ":2 with the value"},
