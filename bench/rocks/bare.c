@@ -1,6 +1,6 @@
 /* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of examples/rocks.
  *
- * A write stores the same entries as rocks does, in a plain batch and without looking up the old
+ * A write stores the same entries as rocks does, in the same order, but without looking up the old
  * version. A read is one blocking lookup, whose value is checked like that of a client. */
 #include "bench/rocks/dataset.h"
 
@@ -16,25 +16,43 @@ struct reader {
     uint64_t seed, end_ns, count;
 };
 
+struct write {
+    struct stored_key key; /* must be first */
+    uint64_t number;
+};
+
+static int compare(const void *one, const void *other) {
+    return memcmp(one, other, sizeof(struct stored_key));
+}
+
+static void add_write(rocksdb_writebatch_t *batch, const struct dataset *dataset,
+                      struct write write, uint64_t sequence) {
+    const struct header header = header_of(dataset, sequence);
+    const char *const parts[] = {(const char *)&header,
+                                 value_of_number(&dataset->values, write.number)};
+    const size_t sizes[] = {sizeof(header), dataset->value_bytes};
+    rocksdb_writebatch_put(batch, write.key.bytes, sizeof(write.key), parts[0], sizes[0]);
+    write.key.bytes[0] = RECORD;
+    rocksdb_writebatch_putv(batch, 1, &(const char *){write.key.bytes},
+                            &(size_t){sizeof(write.key)}, 2, parts, sizes);
+}
+
 uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
     const uint64_t end_ns = clock_monotonic_ns() + load->duration_ms * NS_PER_MS;
     const struct storage_totals totals = totals_of(dataset);
+    struct write *writes = allocate(load->batch * sizeof(*writes));
     rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     uint64_t count = 0;
-    while (clock_monotonic_ns() < end_ns) {
+    for (uint64_t now_ns; (now_ns = clock_monotonic_ns()) < end_ns;) {
         char *error = NULL;
         for (uint64_t i = 0; i < load->batch; i++) {
             const uint64_t number = hash64_pair(load->seed, count++) % dataset->keys;
-            const struct header header = header_of(dataset, clock_monotonic_ns());
-            const char *const parts[] = {(const char *)&header,
-                                         value_of_number(&dataset->values, number)};
-            const size_t sizes[] = {sizeof(header), dataset->value_bytes};
-            struct stored_key key = stored_key_of(dataset, INDEX, number);
-            rocksdb_writebatch_put(batch, key.bytes, sizeof(key), parts[0], sizes[0]);
-            key.bytes[0] = RECORD;
-            rocksdb_writebatch_putv(batch, 1, &(const char *){key.bytes}, &(size_t){sizeof(key)}, 2,
-                                    parts, sizes);
+            writes[i] = (struct write){stored_key_of(dataset, INDEX, number), number};
+        }
+        qsort(writes, load->batch, sizeof(*writes), compare);
+        for (uint64_t i = 0; i < load->batch; i++) {
+            add_write(batch, dataset, writes[i], now_ns + i);
         }
         rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&totals, sizeof(totals));
         rocksdb_write(dataset->database.db, options, batch, &error);
@@ -45,6 +63,7 @@ uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
     }
     rocksdb_writebatch_destroy(batch);
     rocksdb_writeoptions_destroy(options);
+    free(writes);
     return count;
 }
 

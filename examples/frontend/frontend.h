@@ -37,6 +37,12 @@ void buffer_take(struct buffer *buffer, size_t size);
 void buffer_free(struct buffer *buffer);
 void *allocate(size_t size); /* zeroed; release with free() */
 
+/* Without the empty statement, GCC drops the calls of a function that only prefetches. */
+static inline void prefetch(const void *address) {
+    __builtin_prefetch(address);
+    __asm__ volatile("");
+}
+
 /* A thread's buffers have a budget of 512 MiB. Each of CLIENTS_MAX clients can always have
  * INPUT_MIN bytes of input and twice REPLIES_MIN of replies, and they share the rest. */
 enum { INPUT_MIN = 16 * 1024, REPLIES_MIN = 8 * 1024, SHARED_BYTES = 384 * 1024 * 1024 };

@@ -249,36 +249,13 @@ static bool await_checkpoint(struct store *store) {
 }
 
 /* --- Damage and space --- */
-struct tally {
-    struct tree *tree;
-    struct store_state *state;
-};
-
-static enum visit count_change(void *context, uint64_t hash, const struct record *record) {
-    const struct tally *tally = context;
-    struct damage damage = {0}; /* its discard will count again */
-    store_count(tally->state, tree_find(tally->tree, hash, record_key(record), true, &damage), -1);
-    store_count(tally->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
-    return KEEP;
-}
-
-/* Sets the totals to those of the tree with up to two memtables on top. */
-static void count(struct disk *disk, struct store_state *state, struct table *table,
-                  struct table *older) {
-    state->keys = tree_space(disk->files.tree)->state.keys;
-    state->bytes = tree_space(disk->files.tree)->state.bytes;
-    if (table != NULL) {
-        table_scan(table, older, 0, UINT64_MAX, count_change,
-                   &(struct tally){disk->files.tree, state});
-    }
-}
-
 /* The tree has lost records, which the memtables may or may not have replaced. */
 static void count_again(struct store *store) {
     struct disk *disk = store->disk;
-    count(disk, &store->state, disk->active, disk->frozen);
-    count(disk, &disk->checkpoint.state, disk->frozen, NULL);
-    count(disk, &disk->base, disk->phase == SEALING ? NULL : disk->frozen, NULL);
+    sizes_clear(&store->sizes);
+    totals_count(disk->files.tree, &store->state, disk->active, disk->frozen);
+    totals_count(disk->files.tree, &disk->checkpoint.state, disk->frozen, NULL);
+    totals_count(disk->files.tree, &disk->base, disk->phase == SEALING ? NULL : disk->frozen, NULL);
 }
 
 static bool rebuild_if_broken(struct store *store) {
@@ -331,8 +308,7 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
         memcpy(identity->words, record->bytes, record->key_size);
         return;
     }
-    store_count(&store->state, old, -1);
-    store_count(&store->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
+    totals_replace(store, hash, old, record);
     space_note(&store->disk->files, record);
     if (entry != NULL) {
         table_link(store->disk->active, entry);
@@ -364,6 +340,7 @@ static void roll_back(struct store *store, int error) {
         disk->phase = IDLE;
     }
     table_clear(disk->active);
+    sizes_clear(&store->sizes);
     store->state = disk->base;
     files_check_log(log_replay(disk->files.log, apply_again, store));
     store->is_dirty = false;
@@ -456,9 +433,10 @@ bool disk_must_wait(struct store *store, size_t bytes) {
            is_log_full(store, bytes);
 }
 
-/* Sets *entry, which is as in apply, to NULL if it takes it over. */
+/* Sets *entry, which is as in apply, to NULL if it takes it over. `old` is as in disk_replace, or
+ * NULL. */
 static bool write_record(struct store *store, uint64_t hash, const struct record *record,
-                         struct entry **entry) {
+                         const struct record *old, struct entry **entry) {
     struct disk *disk = store->disk;
     const size_t size = record_size(record);
     const uint64_t rollbacks = store->rollbacks;
@@ -469,8 +447,9 @@ static bool write_record(struct store *store, uint64_t hash, const struct record
     const bool has_key = !record_is_control(record, IDENTITY);
     struct damage damage = {0};
     /* A large value is verified by the checkpoint that overwrites it, or below if it stays. */
-    const struct record *old =
-        has_key ? find(store, hash, record_key(record), false, &damage) : NULL;
+    if (has_key && (old == NULL || store->rollbacks != rollbacks)) {
+        old = find(store, hash, record_key(record), false, &damage);
+    }
     if (has_key && !(pass_on(store, &damage) && disk_is_intact(store))) {
         return false;
     }
@@ -496,12 +475,17 @@ static bool write_record(struct store *store, uint64_t hash, const struct record
 }
 
 bool disk_write(struct store *store, uint64_t hash, const struct record *record) {
-    return write_record(store, hash, record, &(struct entry *){NULL});
+    return write_record(store, hash, record, NULL, &(struct entry *){NULL});
+}
+
+bool disk_replace(struct store *store, uint64_t hash, const struct record *record,
+                  const struct record *old) {
+    return record->time != 0 && write_record(store, hash, record, old, &(struct entry *){NULL});
 }
 
 bool disk_adopt(struct store *store, struct entry *entry) {
     const struct record *record = entry_record(entry);
-    const bool is_ok = record->time != 0 && write_record(store, entry->hash, record, &entry);
+    const bool is_ok = record->time != 0 && write_record(store, entry->hash, record, NULL, &entry);
     free(entry);
     return is_ok;
 }

@@ -134,6 +134,17 @@ int tree_write(struct tree *tree, struct checkpoint *checkpoint);
 /* Durably erases the damaged records of a range, and renews the snapshot. Not during a step. */
 int tree_discard(struct tree *tree, uint64_t first, uint64_t last);
 
+/* --- totals.c: the counts of keys and bytes --- */
+/* Sets the totals to those of the tree with up to two memtables on top. */
+void totals_count(struct tree *tree, struct store_state *state, struct table *table,
+                  struct table *older);
+/* Call it for each record or REMOVAL that enters the memtable. `old` may be NULL. */
+void totals_replace(struct store *store, uint64_t hash, const struct record *old,
+                    const struct record *record);
+void totals_begin_write(struct store *store, size_t records); /* of a merge; may find damage */
+/* Like store_put, for a record with henge_record.is_newest. */
+bool totals_put_newest(struct store *store, uint64_t hash, const struct record *record);
+
 /* --- space.c: the disk space --- */
 struct files {
     struct tree *tree;

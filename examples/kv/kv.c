@@ -120,6 +120,7 @@ static bool start(struct server *server, size_t members) {
         perror("kv: cannot start");
         return false;
     }
+    cluster->store.sizes.bytes_max = server_setting("KV_SIZES_MB", SIZES_MB, SETTING_MAX) << 20;
     if ((config.data_dir[0] != '\0' &&
          !watch(server,
                 disk_open(&cluster->store, config.data_dir,

@@ -9,6 +9,7 @@
 #include "examples/frontend/admin.h"
 #include "examples/frontend/drain.h"
 #include "examples/frontend/server.h"
+#include "examples/frontend/sizes.h"
 
 #include <henge/henge.h>
 #include <henge/messenger.h>
@@ -115,7 +116,8 @@ struct store {
     struct store_state state;
     /* slot_hash, or NULL for henge_ring_hash. Set it before disk_open. */
     uint64_t (*slot_hash)(const void *key, size_t key_bytes);
-    struct disk *disk; /* NULL: the records are in tables[0] */
+    struct disk *disk;  /* NULL: the records are in tables[0] */
+    struct sizes sizes; /* only on disk */
     /* A call that finds damage sets this and stops, so its result is void. If it is NULL, the
      * process exits instead: only a managed topology can restore a part of the store. */
     struct damage *damage;
@@ -177,6 +179,9 @@ void table_link(struct table *table, struct entry *entry); /* the same, but it t
 struct entry *table_take(struct table *table, uint64_t hash, struct slice key);
 void table_remove(struct table *table, uint64_t hash, struct slice key);
 void table_clear(struct table *table);
+void table_prefetch(const struct table *table, uint64_t hash); /* the bucket's first entry */
+/* Call it for each bucket of a walk over the table, whose entries are scattered in memory. */
+void table_prefetch_ahead(const struct table *table, size_t bucket);
 /* These return the first entry at or after a hash, and the next one, within one bucket. */
 const struct entry *table_seek(struct table *table, uint64_t hash);
 const struct entry *table_next(struct table *table, const struct entry *entry);
@@ -198,6 +203,9 @@ bool disk_is_intact(struct store *store);
 bool disk_discard(struct store *store, uint64_t first, uint64_t last); /* the damage in a range */
 void disk_measure(const struct store *store, struct henge_space *space);
 bool disk_write(struct store *store, uint64_t hash, const struct record *record);
+/* Like disk_write, without a lookup. `old` has the sizes of the key's record, and no version. */
+bool disk_replace(struct store *store, uint64_t hash, const struct record *record,
+                  const struct record *old);
 /* Like disk_write, but takes over a large entry instead of copying its record. */
 bool disk_adopt(struct store *store, struct entry *entry);
 bool disk_remove(struct store *store, uint64_t hash, struct slice key);

@@ -140,7 +140,8 @@ static bool merge_record(struct storage *storage, const struct henge_record *rec
     }
     record_append(scratch, record->version.high, record->version.low, key_of(record),
                   value_of(record));
-    const bool is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
+    const bool is_ok = (record->is_newest ? totals_put_newest : store_put)(
+        storage->store, record->hash, record_in_buffer(scratch));
     buffer_take(scratch, buffer_size(scratch));
     return is_ok;
 }
@@ -169,7 +170,9 @@ static enum progress write_next(struct storage *storage) {
     const struct henge_record *record = write->next;
     const size_t bytes = record->key_bytes + (write->removes ? 0 : value_of(record).size);
     if (write->end - record > 2 * (ptrdiff_t)STORE_PREFETCHES) {
-        store_prefetch(storage->store, record[2 * (size_t)STORE_PREFETCHES].hash);
+        const uint64_t later = record[2 * (size_t)STORE_PREFETCHES].hash;
+        store_prefetch(storage->store, later);
+        sizes_prefetch(&storage->store->sizes, later);
     }
     if (store_must_wait(storage->store, sizeof(struct record) + bytes + 7)) {
         return UNFINISHED;
@@ -241,7 +244,15 @@ static void start_write(struct storage *storage, struct storage_write write) {
 
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    start_write(context, (struct storage_write){call, records, .end = records + count});
+    struct storage *storage = context;
+    if (begin_access(storage)) {
+        totals_begin_write(storage->store, count);
+    }
+    if (end_access(storage, call)) {
+        henge_storage_done(call, HENGE_OK);
+    } else {
+        start_write(storage, (struct storage_write){call, records, .end = records + count});
+    }
 }
 
 static void erase(void *context, struct henge_storage_call *call,

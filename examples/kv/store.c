@@ -6,7 +6,7 @@
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 30) /* of all records, without a data directory */
 
-enum { DELETION_PAGE_BYTES = 1024 * 1024, LINE_BYTES = 64, PREFETCH_BYTES = 6 * LINE_BYTES };
+enum { DELETION_PAGE_BYTES = 1024 * 1024 };
 
 size_t record_size(const struct record *record) {
     const size_t value = record->value_size == NO_VALUE ? 0 : record->value_size;
@@ -81,11 +81,8 @@ uint64_t store_hash(const struct store *store, struct slice key) {
 void store_prefetch(struct store *store, uint64_t hash) {
     struct table *table = store->disk != NULL ? disk_memtable(store->disk) : store->tables;
     uint64_t *earlier = &store->prefetched[store->prefetches++ % STORE_PREFETCHES];
-    const char *entry = (const char *)table->buckets[*earlier >> STORE_SHIFT];
-    for (size_t offset = 0; entry != NULL && offset < PREFETCH_BYTES; offset += LINE_BYTES) {
-        __builtin_prefetch(entry + offset);
-    }
-    __builtin_prefetch(&table->buckets[hash >> STORE_SHIFT]);
+    table_prefetch(table, *earlier);
+    prefetch(&table->buckets[hash >> STORE_SHIFT]);
     *earlier = hash;
 }
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { CHAIN_MAX = 16, BRANCH_BITS = 4, FANOUT = 1 << BRANCH_BITS };
+enum { AHEAD_BUCKETS = 16, LINE_BYTES = 64, PREFETCH_LINES = 6 };
 
 struct branch {
     struct entry header; /* must be first; its `next` points to itself */
@@ -156,8 +157,30 @@ static void clear(struct entry **link) {
     }
 }
 
+static void prefetch_entry(const struct entry *entry) {
+    for (size_t i = 0; entry != NULL && i < PREFETCH_LINES; i++) {
+        prefetch((const char *)entry + i * LINE_BYTES);
+    }
+}
+
+/* The first entry of a bucket has arrived by the time that it is needed to find the second. */
+void table_prefetch_ahead(const struct table *table, size_t bucket) {
+    if (bucket + AHEAD_BUCKETS < STORE_BUCKETS) {
+        const struct entry *first = table->buckets[bucket + AHEAD_BUCKETS / 2];
+        prefetch_entry(table->buckets[bucket + AHEAD_BUCKETS]);
+        prefetch_entry(first != NULL ? first->next : NULL);
+    }
+}
+
+void table_prefetch(const struct table *table, uint64_t hash) {
+    prefetch_entry(table->buckets[hash >> STORE_SHIFT]);
+}
+
 void table_clear(struct table *table) {
     for (size_t i = 0; i < STORE_BUCKETS; i++) {
+        if (i + AHEAD_BUCKETS < STORE_BUCKETS && table->buckets[i + AHEAD_BUCKETS] != NULL) {
+            prefetch(table->buckets[i + AHEAD_BUCKETS]);
+        }
         if (table->buckets[i] != NULL) {
             clear(&table->buckets[i]);
         }

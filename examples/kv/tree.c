@@ -178,6 +178,7 @@ static int end(struct tree *tree, struct change *change, int error) {
 /* Writes whole hashes until they have dirtied about step_bytes, and advances the checkpoint. */
 static int write_entries(struct chain *chain, struct checkpoint *next) {
     for (; next->bucket < STORE_BUCKETS; next->hash = (uint64_t)++next->bucket << STORE_SHIFT) {
+        table_prefetch_ahead(next->table, next->bucket);
         const bool is_empty = next->table->buckets[next->bucket] == NULL;
         for (const struct entry *entry = is_empty ? NULL : table_seek(next->table, next->hash);
              entry != NULL; entry = table_next(next->table, entry)) {

@@ -23,6 +23,8 @@ enum { OPEN_FILES = 1024 }; /* for all shards together */
 enum { SHARD_MB_MIN = 8, SHARD_FILES_MIN = 20 };
 /* A disk holds at least this many tables per shard, so that compactions need a tenth of it. */
 enum { TABLES_PER_DISK = 400, TABLE_BYTES_MIN = 64 << 10, TABLE_BYTES_MAX = 64 << 20 };
+/* An open replays the manifest, which is the history of the tables since it was last rewritten. */
+enum { MANIFEST_BYTES_MAX = 16 << 20 };
 enum { SMALL_DISK_LEVEL0_FILES = 16 };
 /* RocksDB's defaults: the WAL's buffer, and the most that a memtable allocates at a time. */
 enum { WAL_BUFFER_BYTES = 1 << 20, ARENA_BLOCK_BYTES = 1 << 20, ARENA_BLOCKS_MIN = 8 };
@@ -102,6 +104,7 @@ static void choose_sizes(struct database *database) {
 }
 
 rocksdb_options_t *database_options(const struct database *database, char **error) {
+    const uint64_t manifest_bytes = 4 * database->table_bytes;
     char text[2048];
     snprintf(text, sizeof(text),
              "create_if_missing=true; keep_log_file_num=4; allow_fallocate=false;"
@@ -129,7 +132,8 @@ rocksdb_options_t *database_options(const struct database *database, char **erro
              "block_based_table_factory={block_cache=%uM; filter_policy=bloomfilter:10:false}",
              database->memtable_bytes, MEMTABLES, database_open_files_max(database->sizing.shards),
              database->table_bytes, BASE_LEVEL_TABLES * database->table_bytes,
-             COMPACTION_TABLES * database->table_bytes, 4 * database->table_bytes,
+             COMPACTION_TABLES * database->table_bytes,
+             manifest_bytes < MANIFEST_BYTES_MAX ? manifest_bytes : MANIFEST_BYTES_MAX,
              database_share(database->sizing.cache_mb, database->sizing.shards, SHARD_MB_MIN));
     rocksdb_options_t *defaults = rocksdb_options_create();
     rocksdb_options_t *options = rocksdb_options_create();

@@ -5,6 +5,8 @@
 #ifndef EXAMPLES_ROCKS_DATABASE_H
 #define EXAMPLES_ROCKS_DATABASE_H
 
+#include "examples/frontend/sizes.h"
+
 #include <henge/status.h>
 #include <pthread.h>
 #include <rocksdb/c.h>
@@ -21,9 +23,10 @@ struct sizing {
     uint32_t shards;
     uint32_t cache_mb;
     uint32_t memtable_mb; /* of each of the MEMTABLES */
+    uint32_t sizes_mb;
 };
 
-#define DEFAULT_SIZING ((struct sizing){1, CACHE_MB, MEMTABLE_MB})
+#define DEFAULT_SIZING ((struct sizing){1, CACHE_MB, MEMTABLE_MB, SIZES_MB})
 
 struct database {
     rocksdb_t *db;         /* may be NULL if is_read_only */

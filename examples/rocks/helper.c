@@ -61,6 +61,13 @@ enum henge_status helper_submit(struct helper *helper, struct job job) {
     return HANDED_OVER;
 }
 
+bool helper_has_backlog(struct helper *helper) {
+    pthread_mutex_lock(&helper->lock);
+    const bool has_backlog = helper->first != NULL;
+    pthread_mutex_unlock(&helper->lock);
+    return has_backlog;
+}
+
 void helper_stop(struct helper *helper) {
     if (helper->count == 0) {
         return;

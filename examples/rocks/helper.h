@@ -35,6 +35,7 @@ struct helper {
 /* Call helper_stop even if this fails. */
 bool helper_start(struct helper *helper, const char *name, uint32_t threads);
 enum henge_status helper_submit(struct helper *helper, struct job job); /* returns HANDED_OVER */
+bool helper_has_backlog(struct helper *helper); /* a job is waiting for a thread */
 void complete_call(struct henge_storage_call *call, enum henge_status status); /* or HANDED_OVER */
 /* Runs the remaining jobs first. Ignores a zeroed helper. */
 void helper_stop(struct helper *helper);

@@ -5,9 +5,15 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 enum { READERS = HELPER_THREADS_MAX, SHARD_READERS_MIN = 4 }; /* of all shards, and of one */
 enum { BLOCK_CACHE_TIER = 1 }; /* RocksDB's kBlockCacheTier, which includes the memtables */
+
+/* A lookup that misses is repeated by a reader. So while most of them miss, and the readers do not
+ * wait for the disk, the worker tries only a sample of the gets, to notice when that changes. */
+enum { SCORE_MAX = 256, SCORE_TO_SKIP = 128, SAMPLED_GETS = 16, QUICK_READ_NS = 50000 };
+enum { QUICK_MISS = 1, HIT = -1, SLOW_MISS = -8 };
 
 /* Decodes an entry of the records or the index. Returns false if it is malformed. */
 static bool decode(struct slice key, struct slice entry, struct henge_record *record_out) {
@@ -81,6 +87,21 @@ void reads_note_write(struct reads *reads, uint64_t hash, size_t bytes) {
     }
 }
 
+static void add_to_score(struct reads *reads, int change) {
+    const int score = atomic_load_explicit(&reads->cheap_misses, memory_order_relaxed) + change;
+    if (score >= 0 && score <= SCORE_MAX) {
+        atomic_store_explicit(&reads->cheap_misses, score, memory_order_relaxed);
+    }
+}
+
+static uint64_t clock_ns(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static enum henge_status run_missed_get(const struct job *job);
+
 /* Releases the database. On the worker, it hands the job over unless it is quick. */
 static enum henge_status look_up(const struct job *job, bool is_worker) {
     struct reads *reads = job->context;
@@ -97,7 +118,8 @@ static enum henge_status look_up(const struct job *job, bool is_worker) {
     }
     if (is_worker &&
         (take_miss(error, found != NULL, entry.size) || entry.size > WORKER_BYTES_MAX)) {
-        status = helper_submit(&reads->readers, *job);
+        status = helper_submit(&reads->readers,
+                               (struct job){run_missed_get, reads, job->call, .key = job->key});
     } else if (error != NULL) {
         status = reads_fail(reads, job->call, RECORD, job->key->hash, error);
     } else if (found != NULL && decode(key, entry, &record)) {
@@ -118,18 +140,46 @@ static enum henge_status run_get(const struct job *job) {
     return database_acquire(reads->database) ? look_up(job, false) : HENGE_SYSTEM;
 }
 
+static enum henge_status run_missed_get(const struct job *job) {
+    const uint64_t start_ns = clock_ns();
+    const enum henge_status status = run_get(job);
+    add_to_score(job->context, clock_ns() - start_ns < QUICK_READ_NS ? QUICK_MISS : SLOW_MISS);
+    return status;
+}
+
+/* Idle readers would have to be woken, which costs more than a lookup in vain. */
+static bool is_worth_trying(struct reads *reads) {
+    return atomic_load_explicit(&reads->cheap_misses, memory_order_relaxed) < SCORE_TO_SKIP ||
+           ++reads->gets % SAMPLED_GETS == 0 || !helper_has_backlog(&reads->readers);
+}
+
 void reads_get(struct reads *reads, struct henge_storage_call *call,
                const struct henge_record *wanted) {
     const struct job job = {run_get, reads, call, .key = wanted};
     const uint64_t hint =
         atomic_load_explicit(&reads->large[wanted->hash % LARGE_HINTS], memory_order_relaxed);
     const bool is_large = hint == wanted->hash || wanted->key_bytes > WORKER_BYTES_MAX;
-    complete_call(call, !is_large && database_try_acquire(reads->database)
-                            ? look_up(&job, true)
-                            : helper_submit(&reads->readers, job));
+    if (is_large || !is_worth_trying(reads) || !database_try_acquire(reads->database)) {
+        helper_submit(&reads->readers, job);
+        return;
+    }
+    const enum henge_status status = look_up(&job, true);
+    add_to_score(reads, status == HANDED_OVER ? 0 : HIT);
+    complete_call(call, status);
 }
 
 /* --- Scans --- */
+rocksdb_iterator_t *index_open(rocksdb_t *db, uint64_t first, uint64_t last, struct prefix *buffer,
+                               rocksdb_readoptions_t **options_out) {
+    const struct slice end = prefix_after(INDEX, last, buffer);
+    rocksdb_readoptions_t *options = *options_out = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(options, false); /* keep the hot blocks in the cache */
+    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
+    rocksdb_iter_seek(iterator, prefix_of(INDEX, first).bytes, PREFIX_BYTES);
+    return iterator;
+}
+
 /* Advances job->first as it goes. */
 static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct job *job) {
     for (; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
@@ -152,16 +202,12 @@ static enum henge_status run_scan(const struct job *job) {
     struct reads *reads = job->context;
     struct job rest = *job;
     struct prefix buffer;
-    const struct prefix first = prefix_of(INDEX, job->first);
-    const struct slice end = prefix_after(INDEX, job->last, &buffer);
     if (!database_acquire(reads->database)) {
         return HENGE_SYSTEM;
     }
-    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(options, false); /* keep the hot blocks in the cache */
-    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(reads->database->db, options);
-    rocksdb_iter_seek(iterator, first.bytes, PREFIX_BYTES);
+    rocksdb_readoptions_t *options;
+    rocksdb_iterator_t *iterator =
+        index_open(reads->database->db, job->first, job->last, &buffer, &options);
     const enum henge_status status = yield_all(iterator, &rest);
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */

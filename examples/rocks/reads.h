@@ -19,6 +19,10 @@ struct reads {
     /* A lookup in a memtable copies the value before it reveals the size, so this direct-mapped
      * table has the hashes of recently written large records. It is only a hint. */
     _Atomic uint64_t large[LARGE_HINTS];
+    /* Rises with each miss that a reader serves from the kernel's cache, and falls with hits and
+     * slow reads. Updates race, which is harmless. */
+    _Atomic int cheap_misses;
+    uint32_t gets; /* only for the worker */
 };
 
 /* Call reads_stop even if this fails. */
@@ -30,6 +34,11 @@ void reads_get(struct reads *reads, struct henge_storage_call *call,
 void reads_scan(struct reads *reads, struct henge_storage_call *call, uint64_t first,
                 uint64_t last);
 void reads_note_write(struct reads *reads, uint64_t hash, size_t bytes);
+
+/* Returns an iterator at the start of a range of the index. It refers to `buffer` and to the
+ * options, which the caller destroys after it. */
+rocksdb_iterator_t *index_open(rocksdb_t *db, uint64_t first, uint64_t last, struct prefix *buffer,
+                               rocksdb_readoptions_t **options_out);
 
 /* Returns whether a lookup with the options `in_memory` has missed, and then frees its error. */
 bool take_miss(char *error, bool is_found, size_t size);

@@ -78,7 +78,8 @@ static bool open_storages(struct member *member, const struct henge_config *conf
     const struct sizing sizing = {
         .shards = member->shards,
         .cache_mb = (uint32_t)server_setting("KV_CACHE_MB", CACHE_MB, SETTING_MAX),
-        .memtable_mb = (uint32_t)server_setting("KV_MEMTABLE_MB", MEMTABLE_MB, SETTING_MAX)};
+        .memtable_mb = (uint32_t)server_setting("KV_MEMTABLE_MB", MEMTABLE_MB, SETTING_MAX),
+        .sizes_mb = (uint32_t)server_setting("KV_SIZES_MB", SIZES_MB, SETTING_MAX)};
     (void)mkdir(config->data_dir, 0700); /* if this fails, storage_open explains why */
     for (uint32_t i = 0; i < member->shards; i++) {
         snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);

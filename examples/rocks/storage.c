@@ -1,10 +1,12 @@
 /* storage.c - the storage callbacks, on RocksDB. format.h has the layout of the keys.
  *
- * A write has two stages: it builds a batch, for which it looks up each key, and then writes it.
- * The worker does each stage itself if that is quick and needs no I/O, which saves a small write
- * two thread switches. Otherwise a reader builds the batch, and the sync thread writes it. */
+ * A write has two stages: it builds a batch (batch.h), for which it may look up keys, and then
+ * writes it. The worker does each stage itself if that is quick and needs no I/O, which saves a
+ * small write two thread switches. Otherwise a reader builds the batch, and the sync thread writes
+ * it. */
 #include "examples/rocks/storage.h"
 
+#include "examples/rocks/batch.h"
 #include "examples/rocks/damage.h"
 #include "examples/rocks/reads.h"
 
@@ -16,11 +18,6 @@ enum { UNCACHED_FILES = 18 };     /* the tables of compactions, scans and reader
 enum { EXTENTS_MAX = 1024 };      /* that one discard heals */
 enum { RECORD_COST_BYTES = 256 }; /* bounds the overhead of a record in the WAL and the memtable */
 
-struct storage;
-/* `key` is that of the index, and `old` its current header, or NULL. */
-typedef void record_writer(struct storage *storage, const struct henge_record *record, char *key,
-                           const struct header *old);
-
 struct storage {
     struct database database;
     struct space space;
@@ -29,14 +26,11 @@ struct storage {
     struct helper syncer;
     atomic_bool is_syncing;
     int64_t buffer_bytes; /* that can still be written without I/O; each sync renews it */
-    /* The write in flight, and the totals and the state once it has succeeded. */
-    const struct henge_record *next, *end; /* the records that are not in the batch yet */
-    record_writer *apply;
+    /* The write in flight, and the state once it has succeeded. */
+    struct batch batch;
     int64_t cost_bytes;
-    rocksdb_writebatch_wi_t *batch;
     atomic_bool has_batch; /* which depends on the database's contents, so it must stay open */
     bool is_saving;
-    struct storage_totals totals;
     struct henge_storage_state state;
     bool needs_recount;           /* a discard could not count what it has erased */
     _Atomic uint64_t keys, bytes; /* a copy of the totals for other threads */
@@ -84,8 +78,8 @@ static bool load(struct storage *storage, const char *key, void *out, size_t out
 
 /* --- Writes --- */
 static void publish_totals(struct storage *storage) {
-    atomic_store_explicit(&storage->keys, storage->totals.keys, memory_order_relaxed);
-    atomic_store_explicit(&storage->bytes, storage->totals.bytes, memory_order_relaxed);
+    atomic_store_explicit(&storage->keys, storage->batch.totals.keys, memory_order_relaxed);
+    atomic_store_explicit(&storage->bytes, storage->batch.totals.bytes, memory_order_relaxed);
 }
 
 struct storage_totals storage_totals(void *context) {
@@ -97,9 +91,11 @@ struct storage_totals storage_totals(void *context) {
 static enum henge_status end_write(struct storage *storage, enum henge_status status) {
     if (status == HENGE_OK) {
         publish_totals(storage);
+    } else {
+        sizes_clear(&storage->batch.sizes);
     }
-    storage->totals = storage_totals(storage);
-    rocksdb_writebatch_wi_clear(storage->batch);
+    storage->batch.totals = storage_totals(storage);
+    batch_end(&storage->batch);
     storage->has_batch = false;
     return status;
 }
@@ -113,8 +109,9 @@ static enum henge_status run_recovery(const struct job *job) {
         space_allows_reopen(&storage->database)) {
         if (database_reopen(&storage->database) == HENGE_OK) {
             database_resume(&storage->database);
+            sizes_clear(&storage->batch.sizes);
             storage->needs_recount |=
-                !load(storage, TOTALS_KEY, &storage->totals, sizeof(storage->totals));
+                !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals));
             publish_totals(storage);
             fprintf(stderr, "rocks: %s accepts writes again\n", storage->database.directory);
             storage->failure = HENGE_OK;
@@ -150,7 +147,7 @@ static enum henge_status run_write(const struct job *job) {
     if (storage->failure != HENGE_OK) {
         return end_write(storage, storage->failure);
     }
-    rocksdb_write_writebatch_wi(database->db, storage->writes, storage->batch, &error);
+    rocksdb_write(database->db, storage->writes, storage->batch.entries, &error);
     if (!take_damage(error, &table)) {
         return end_write(storage, note_failure(storage, status_of(error)));
     }
@@ -166,7 +163,7 @@ static enum henge_status run_write(const struct job *job) {
     status = status == HENGE_OK ? reopen_after_compaction(storage) : status;
     if (status == HENGE_OK) {
         error = NULL;
-        rocksdb_write_writebatch_wi(database->db, storage->writes, storage->batch, &error);
+        rocksdb_write(database->db, storage->writes, storage->batch.entries, &error);
         status = status_of(error);
         database_resume(database);
     }
@@ -187,8 +184,8 @@ static bool try_write(struct storage *storage) {
     }
     storage->buffer_bytes -= storage->cost_bytes;
     if (storage->failure == HENGE_OK) {
-        rocksdb_write_writebatch_wi(storage->database.db, storage->writes_without_stall,
-                                    storage->batch, &error);
+        rocksdb_write(storage->database.db, storage->writes_without_stall, storage->batch.entries,
+                      &error);
     }
     /* Compaction has fallen behind, or has failed. */
     if (error != NULL && (strstr(error, "Write stall") != NULL || damage_parse(error, &block))) {
@@ -201,55 +198,12 @@ static bool try_write(struct storage *storage) {
 
 static enum henge_status commit(struct storage *storage, struct henge_storage_call *call,
                                 bool is_worker) {
-    rocksdb_writebatch_wi_put(storage->batch, TOTALS_KEY, 1, (const char *)&storage->totals,
-                              sizeof(storage->totals));
+    rocksdb_writebatch_put(storage->batch.entries, TOTALS_KEY, 1,
+                           (const char *)&storage->batch.totals, sizeof(storage->batch.totals));
     return is_worker && try_write(storage)
                ? end_write(storage, storage->failure)
                : helper_submit(&storage->syncer,
                                (struct job){.run = run_write, .context = storage, .call = call});
-}
-
-static void put_record(struct storage *storage, const struct henge_record *record, char *key) {
-    const struct header header = {.version = record->version,
-                                  .value_bytes =
-                                      record->is_deleted ? 0 : (uint32_t)record->value_bytes,
-                                  .is_deleted = record->is_deleted};
-    const char *const parts[] = {(const char *)&header, record->value}, *const key_part = key;
-    const size_t sizes[] = {sizeof(header), header.value_bytes};
-    const size_t key_bytes = PREFIX_BYTES + record->key_bytes;
-    rocksdb_writebatch_wi_put(storage->batch, key, key_bytes, parts[0], sizes[0]);
-    key[0] = RECORD;
-    rocksdb_writebatch_wi_putv(storage->batch, 1, &key_part, &key_bytes, sizes[1] > 0 ? 2 : 1,
-                               parts, sizes);
-    count_record(&storage->totals, record->key_bytes, &header, 1);
-    reads_note_write(&storage->reads, record->hash, header.value_bytes);
-}
-
-static void retire(struct storage *storage, const struct henge_record *record,
-                   const struct header *old) {
-    count_record(&storage->totals, record->key_bytes, old, -1);
-    space_note_garbage(&storage->space, record->key_bytes + old->value_bytes);
-}
-
-static void merge_record(struct storage *storage, const struct henge_record *record, char *key,
-                         const struct header *old) {
-    if (old != NULL && !henge_record_version_is_newer(record->version, old->version)) {
-        return;
-    }
-    if (old != NULL) {
-        retire(storage, record, old);
-    }
-    put_record(storage, record, key);
-}
-
-static void erase_record(struct storage *storage, const struct henge_record *record, char *key,
-                         const struct header *old) {
-    if (old != NULL && !henge_record_version_is_newer(old->version, record->version)) {
-        rocksdb_writebatch_wi_delete(storage->batch, key, PREFIX_BYTES + record->key_bytes);
-        key[0] = RECORD;
-        rocksdb_writebatch_wi_delete(storage->batch, key, PREFIX_BYTES + record->key_bytes);
-        retire(storage, record, old);
-    }
 }
 
 static enum henge_status run_build(const struct job *job);
@@ -259,17 +213,17 @@ static enum henge_status hand_to_reader(struct storage *storage, struct henge_st
                          (struct job){.run = run_build, .context = storage, .call = call});
 }
 
-/* Looks up the next key in the index, as the batch will leave it. henge has one write in flight per
- * storage, so nothing intervenes between a lookup and the write. */
+/* Looks up the next key in the index. henge has one write in flight per storage, so nothing
+ * intervenes between a lookup and the write. */
 static enum henge_status add_next(struct storage *storage, struct henge_storage_call *call,
                                   bool is_worker) {
-    const struct henge_record *record = storage->next;
+    const struct henge_record *record = batch_next(&storage->batch);
     struct reads *reads = &storage->reads;
     char *key = key_create(INDEX, record), *error = NULL;
     size_t size = 0;
     enum henge_status status = HENGE_OK;
-    struct header *old = (struct header *)(void *)rocksdb_writebatch_wi_get_from_batch_and_db(
-        storage->batch, storage->database.db, is_worker ? reads->in_memory : reads->anywhere, key,
+    struct header *old = (struct header *)(void *)rocksdb_get(
+        storage->database.db, is_worker ? reads->in_memory : reads->anywhere, key,
         PREFIX_BYTES + record->key_bytes, &size, &error);
     if (is_worker && take_miss(error, old != NULL, size)) {
         status = hand_to_reader(storage, call);
@@ -279,8 +233,7 @@ static enum henge_status add_next(struct storage *storage, struct henge_storage_
     } else if (old != NULL && size != sizeof(*old)) {
         status = end_write(storage, malformed());
     } else {
-        storage->apply(storage, record, key, old);
-        storage->next++;
+        batch_add(&storage->batch, old);
     }
     rocksdb_free(old);
     free(key);
@@ -290,42 +243,44 @@ static enum henge_status add_next(struct storage *storage, struct henge_storage_
 static enum henge_status build(struct storage *storage, struct henge_storage_call *call,
                                bool is_worker) {
     enum henge_status status = HENGE_OK;
-    while (status == HENGE_OK && storage->next != storage->end) {
-        status = add_next(storage, call, is_worker);
+    while (status == HENGE_OK && batch_next(&storage->batch) != NULL) {
+        status = batch_add_blindly(&storage->batch) ? HENGE_OK : add_next(storage, call, is_worker);
     }
     return status == HENGE_OK ? commit(storage, call, is_worker) : status;
 }
 
 static enum henge_status run_build(const struct job *job) {
-    return build(job->context, job->call, false);
+    struct storage *storage = job->context;
+    batch_scan_if_due(&storage->batch, storage->database.db);
+    return build(storage, job->call, false);
 }
 
 static void write_records(struct storage *storage, struct henge_storage_call *call,
-                          const struct henge_record *records, size_t count, record_writer *apply) {
+                          const struct henge_record *records, size_t count, bool removes) {
     if (!begin_write(storage, call)) {
         return;
     }
     storage->has_batch = true;
     storage->is_saving = false;
-    storage->apply = apply;
-    storage->next = storage->end = records;
+    batch_begin(&storage->batch, records, count, removes);
     storage->cost_bytes = RECORD_COST_BYTES; /* the totals */
-    for (size_t i = 0; i < count; i++, storage->end++) {
+    for (size_t i = 0; i < count; i++) {
         storage->cost_bytes +=
             RECORD_COST_BYTES + (int64_t)(2 * records[i].key_bytes + records[i].value_bytes);
     }
-    complete_call(call, storage->cost_bytes > WORKER_BYTES_MAX ? hand_to_reader(storage, call)
-                                                               : build(storage, call, true));
+    complete_call(call, storage->cost_bytes > WORKER_BYTES_MAX || storage->batch.is_scan_due
+                            ? hand_to_reader(storage, call)
+                            : build(storage, call, true));
 }
 
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    write_records(context, call, records, count, merge_record);
+    write_records(context, call, records, count, false);
 }
 
 static void erase(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    write_records(context, call, records, count, erase_record);
+    write_records(context, call, records, count, true);
 }
 
 static void save(void *context, struct henge_storage_call *call,
@@ -335,8 +290,8 @@ static void save(void *context, struct henge_storage_call *call,
         storage->is_saving = true;
         storage->cost_bytes = RECORD_COST_BYTES;
         storage->state = *state;
-        rocksdb_writebatch_wi_put(storage->batch, STATE_KEY, 1, (const char *)state,
-                                  sizeof(*state));
+        rocksdb_writebatch_put(storage->batch.entries, STATE_KEY, 1, (const char *)state,
+                               sizeof(*state));
         complete_call(call, commit(storage, call, true));
     }
 }
@@ -368,8 +323,8 @@ static enum henge_status write_synced(struct storage *storage, rocksdb_writebatc
     enum henge_status status = HENGE_OK;
     rocksdb_writebatch_put(batch, STATE_KEY, 1, (const char *)&storage->state,
                            sizeof(storage->state));
-    rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&storage->totals,
-                           sizeof(storage->totals));
+    rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&storage->batch.totals,
+                           sizeof(storage->batch.totals));
     rocksdb_write(database->db, storage->writes, batch, &error);
     if (damage_parse(error, &block)) {
         rocksdb_free(error);
@@ -391,8 +346,8 @@ static enum henge_status heal(struct storage *storage, struct extent extent) {
     enum henge_status status = damage_cover(database->db, extent, batch);
     if (status == HENGE_OK) {
         storage->needs_recount |= !damage_count(database->db, extent.records, &erased);
-        storage->totals.keys -= erased.keys;
-        storage->totals.bytes -= erased.bytes;
+        storage->batch.totals.keys -= erased.keys;
+        storage->batch.totals.bytes -= erased.bytes;
         status = write_synced(storage, batch);
     }
     if (status == HENGE_OK) {
@@ -403,7 +358,7 @@ static enum henge_status heal(struct storage *storage, struct extent extent) {
     if (status == HENGE_OK && storage->needs_recount &&
         damage_count(database->db, (struct range){0, UINT64_MAX}, &all)) {
         storage->needs_recount = false;
-        storage->totals = all;
+        storage->batch.totals = all;
         rocksdb_writebatch_clear(batch);
         status = write_synced(storage, batch);
     }
@@ -414,6 +369,7 @@ static enum henge_status heal(struct storage *storage, struct extent extent) {
 static enum henge_status run_discard(const struct job *job) {
     struct storage *storage = job->context;
     enum henge_status status = storage->failure;
+    sizes_clear(&storage->batch.sizes);
     for (int i = 0; i < EXTENTS_MAX && status == HENGE_OK; i++) {
         struct extent extent;
         status = damage_find(storage->database.db, (struct range){job->first, job->last}, &extent);
@@ -450,7 +406,7 @@ void storage_close(void *context) {
     helper_stop(&storage->syncer);
     space_stop(&storage->space);
     database_close(&storage->database);
-    rocksdb_writebatch_wi_destroy(storage->batch);
+    batch_close(&storage->batch);
     rocksdb_writeoptions_destroy(storage->writes_without_stall);
     rocksdb_writeoptions_destroy(storage->writes);
     free(storage);
@@ -459,7 +415,7 @@ void storage_close(void *context) {
 static bool start_helpers(struct storage *storage) {
     if (reads_start(&storage->reads, &storage->database) &&
         helper_start(&storage->syncer, "rocks-sync", 1) &&
-        space_start(&storage->space, &storage->database, storage->totals.bytes)) {
+        space_start(&storage->space, &storage->database, storage->batch.totals.bytes)) {
         return true;
     }
     fprintf(stderr, "rocks: cannot start a thread; check the limit on threads\n");
@@ -471,7 +427,8 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
     storage->writes = rocksdb_writeoptions_create();
     storage->writes_without_stall = rocksdb_writeoptions_create();
     rocksdb_writeoptions_set_no_slowdown(storage->writes_without_stall, true);
-    storage->batch = rocksdb_writebatch_wi_create(0, true);
+    batch_open(&storage->batch, &storage->reads, &storage->space,
+               ((size_t)sizing.sizes_mb << 20) / sizing.shards);
     *storage_out = (struct henge_storage){.size_bytes = sizeof(*storage_out),
                                           .context = storage,
                                           .get = get,
@@ -483,7 +440,7 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
                                           .discard = discard};
     if (!database_open(&storage->database, directory, sizing) ||
         !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||
-        !load(storage, TOTALS_KEY, &storage->totals, sizeof(storage->totals)) ||
+        !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals)) ||
         !start_helpers(storage)) {
         storage_close(storage);
         return false;

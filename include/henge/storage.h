@@ -78,7 +78,7 @@ struct henge_record {
     bool is_deleted; /* a tombstone, which is stored and returned like any other record */
     /* A hint in a merge, which an engine may ignore: no record of this key has this version or a
      * newer one, in the storage or earlier in the merge. So it may be stored without a lookup. The
-     * key may or may not have an older record. henge ignores the hint in a record that is yielded. */
+     * key may or may not have an older record. henge ignores the hint in a yielded record. */
     bool is_newest;
 };
 

@@ -3,7 +3,7 @@
  * Each run is a child process, which checks what it has recovered, makes random changes, and then
  * closes the store or crashes. The map is small, so a checkpoint is usually in progress. Writes to
  * the log fail at random, and LMDB's commits can be made to fail or to hang. */
-#include "examples/kv/kv.h"
+#include "examples/kv/disk.h"
 #include "services/replica/plumbing/call_handler.h"
 
 #include <errno.h>
@@ -198,7 +198,10 @@ static bool change(void) {
         is_ok = store_remove(&store, hash_of(key), key_of(&key));
         current.versions[key] = is_ok ? 0 : current.versions[key];
     } else {
-        is_ok = store_put(&store, hash_of(key), record_of(key, version, version % VALUE_BYTES));
+        const bool is_newest = version > current.versions[key] && choice % 4 != 0;
+        totals_begin_write(&store, 1);
+        is_ok = (is_newest ? totals_put_newest : store_put)(
+            &store, hash_of(key), record_of(key, version, version % VALUE_BYTES));
         current.versions[key] =
             is_ok && version > current.versions[key] ? version : current.versions[key];
     }
@@ -227,6 +230,7 @@ static void change_and_commit(bool may_fail) {
 }
 
 static void open_store(size_t map_bytes) {
+    store.sizes.bytes_max = 1 << 20;
     disk_open(&store, directory, map_bytes);
     current = *durable;
     check_range(0, 0);

@@ -1,7 +1,8 @@
 # examples/rocks. tests/nemesis runs it under faults, in one cluster with kv.
 set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
 add_dependencies(integration_tests example_rocks)
-set(storage damage.c database.c helper.c logs.c reads.c space.c storage.c ../frontend/buffer.c)
+set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
+    ../frontend/buffer.c ../frontend/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 foreach(test storage_check damage reclaim worker)
     henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}

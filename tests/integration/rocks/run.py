@@ -40,7 +40,7 @@ def wrong_starts(cluster, member):
     refuses(member, "Address already in use")
     member.stop(signal.SIGINT)
     refuses(member, "KV_SHARDS must be", KV_SHARDS="129")
-    for name in ("KV_CACHE_MB", "KV_MEMTABLE_MB", "KV_PIN"):
+    for name in ("KV_CACHE_MB", "KV_MEMTABLE_MB", "KV_SIZES_MB", "KV_PIN"):
         refuses(member, f"{name} must be", **{name: "0"})
     refuses(member, "HENGE_DATA_DIR", HENGE_DATA_DIR="")
     for shards in ("1", "3"):

@@ -16,7 +16,7 @@ static void shell(const char *command) {
 }
 
 /* A sync covers only the new WAL, so the earlier ones may still be in the page cache. Recovery
- * must not need them again. */
+ * must not need them again. RocksDB deletes them too, in the background. */
 static enum henge_status open_storage(void *context, const char *directory,
                                       struct henge_storage *storage_out) {
     (void)context;
@@ -24,7 +24,7 @@ static enum henge_status open_storage(void *context, const char *directory,
     if (!storage_open(path, DEFAULT_SIZING, storage_out)) {
         return HENGE_SYSTEM;
     }
-    shell("find \"$SHARD\" -name '*.log' -size +0 -delete");
+    shell("find \"$SHARD\" -ignore_readdir_race -name '*.log' -size +0 -delete");
     return HENGE_OK;
 }
 

@@ -14,10 +14,11 @@
 #define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
 
 enum { KEYS = 3000, SMALL_BYTES = 100, LARGE_BYTES = 2 << 20 };
+enum { ROUNDS = 200, CHANGES = 100 };
 enum { FILES_MAX = 80 }; /* so few that RocksDB opens only two tables at its start */
 enum { MEDIUM_BYTES = 100000, MEDIUM_KEYS = 100 }; /* together, more than a memtable */
 
-static const struct sizing sizing = {.shards = 1, .cache_mb = 8, .memtable_mb = 8};
+static const struct sizing sizing = {.shards = 1, .cache_mb = 8, .memtable_mb = 8, .sizes_mb = 1};
 static char directory[] = "/tmp/henge-rocks-XXXXXX", value[LARGE_BYTES];
 static struct henge_storage storage;
 static pthread_t worker;
@@ -163,6 +164,80 @@ static void check_large_writes(void) {
     CHECK(count_io() == io);
 }
 
+/* --- Writes without a lookup --- */
+static struct henge_record model[KEYS]; /* a version of 0: the key is absent */
+
+static void check_totals(void) {
+    struct storage_totals expected = {0};
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (model[key].version.low != 0) {
+            expected.keys += !model[key].is_deleted;
+            expected.bytes += sizeof(key) + model[key].value_bytes;
+        }
+    }
+    const struct storage_totals totals = storage_totals(storage.context);
+    CHECK(totals.keys == expected.keys && totals.bytes == expected.bytes);
+}
+
+/* Keys repeat within the call. Some records are outdated, and some too large for the cache. */
+static void change_randomly(uint64_t *clock, bool removes) {
+    struct henge_record records[CHANGES];
+    const uint32_t first = (uint32_t)lrand48() % (KEYS - 2 * CHANGES);
+    for (struct henge_record *record = records; record < records + CHANGES; record++) {
+        const uint32_t key = first + (uint32_t)lrand48() % (2 * CHANGES);
+        const size_t bytes =
+            (size_t)(lrand48() % 8 == 0 ? SIZES_VALUE_MAX - 1 : 0) + (size_t)lrand48() % 4;
+        *record = record_of(key, ++*clock - (uint64_t)lrand48() % 2 * CHANGES, bytes);
+        record->is_deleted = bytes == 1;
+        record->value_bytes *= !record->is_deleted;
+        const uint64_t stored = model[key].version.low;
+        if (removes && record->version.low >= stored) {
+            model[key].version.low = 0;
+        } else if (!removes && record->version.low > stored) {
+            record->is_newest = lrand48() % 8 != 0;
+            model[key] = *record;
+        }
+    }
+    (removes ? storage.remove : storage.merge)(storage.context, (void *)&call, records, CHANGES);
+    await(0);
+    check_totals();
+}
+
+static bool merge_newest(uint32_t key, uint64_t version) {
+    const unsigned earlier = on_worker;
+    model[key] = record_of(key, version, SMALL_BYTES);
+    model[key].is_newest = true;
+    storage.merge(storage.context, (void *)&call, &model[key], 1);
+    return await(earlier);
+}
+
+/* The first writes pay for a scan, after which the others need no block of the index. */
+static void check_blind_writes(void) {
+    uint64_t clock = KEYS;
+    uint32_t handed_over = 0;
+    merge(0, KEYS, clock, SMALL_BYTES);
+    sync_all();
+    reopen();
+    for (uint32_t key = 0; key < KEYS; key++) {
+        handed_over += !merge_newest(key, clock + 1) && key >= KEYS / 4;
+        if (key % 500 == 0) {
+            sync_all(); /* which renews the WAL's buffer */
+        }
+    }
+    CHECK(handed_over < KEYS / 200);
+    check_totals();
+    for (uint32_t round = 1; round <= ROUNDS; round++) {
+        change_randomly(&clock, round % 5 == 0);
+        if (round % (ROUNDS / 2) == 0) {
+            sync_all();
+            reopen();
+        }
+    }
+    for (uint32_t key = 0; key < KEYS; key++) {
+        get(key, model[key].version.low);
+    }
+}
+
 int main(void) {
     char command[64];
     worker = pthread_self();
@@ -190,6 +265,7 @@ int main(void) {
     reopen();
     check_cold_writes();
     check_large_writes();
+    check_blind_writes();
     storage_close(storage.context);
     snprintf(command, sizeof(command), "rm -r %s", directory);
     return system(command) != 0; /* NOLINT(cert-env33-c) */
