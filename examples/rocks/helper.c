@@ -2,6 +2,7 @@
 
 #include "examples/frontend/frontend.h"
 
+#include <sched.h>
 #include <stdlib.h>
 
 void complete_call(struct henge_storage_call *call, enum henge_status status) {
@@ -43,6 +44,12 @@ bool helper_start(struct helper *helper, const char *name, uint32_t threads) {
         (void)pthread_setname_np(helper->threads[helper->count], name);
     }
     return true;
+}
+
+void helper_defer_wakeups(const struct helper *helper) {
+    for (uint32_t i = 0; i < helper->count; i++) {
+        (void)pthread_setschedparam(helper->threads[i], SCHED_BATCH, &(struct sched_param){0});
+    }
 }
 
 /* Wakes one thread, which wakes the next, so that a burst costs the caller only one wakeup. */

@@ -34,6 +34,8 @@ struct helper {
 
 /* Call helper_stop even if this fails. */
 bool helper_start(struct helper *helper, const char *name, uint32_t threads);
+/* Keeps its threads from preempting the one that submits, so that a burst costs one switch. */
+void helper_defer_wakeups(const struct helper *helper);
 enum henge_status helper_submit(struct helper *helper, struct job job); /* returns HANDED_OVER */
 bool helper_has_backlog(struct helper *helper); /* a job is waiting for a thread */
 void complete_call(struct henge_storage_call *call, enum henge_status status); /* or HANDED_OVER */

@@ -13,7 +13,7 @@ enum { BLOCK_CACHE_TIER = 1 }; /* RocksDB's kBlockCacheTier, which includes the 
 /* A lookup that misses is repeated by a reader. So while most of them miss, and the readers do not
  * wait for the disk, the worker tries only a sample of the gets, to notice when that changes. */
 enum { SCORE_MAX = 256, SCORE_TO_SKIP = 128, SAMPLED_GETS = 16, QUICK_READ_NS = 50000 };
-enum { QUICK_MISS = 1, HIT = -1, SLOW_MISS = -8 };
+enum { QUICK_MISS = 1, HIT = -1, SLOW_MISS = -4 };
 
 /* Decodes an entry of the records or the index. Returns false if it is malformed. */
 static bool decode(struct slice key, struct slice entry, struct henge_record *record_out) {
@@ -235,9 +235,12 @@ bool reads_start(struct reads *reads, struct database *database) {
     for (uint64_t i = 0; i < LARGE_HINTS; i++) {
         reads->large[i] = ~i; /* which belongs in another slot */
     }
-    return helper_start(&reads->scanner, "rocks-scan", 1) &&
-           helper_start(&reads->readers, "rocks-read",
-                        database_share(READERS, database->sizing.shards, SHARD_READERS_MIN));
+    const bool is_started =
+        helper_start(&reads->scanner, "rocks-scan", 1) &&
+        helper_start(&reads->readers, "rocks-read",
+                     database_share(READERS, database->sizing.shards, SHARD_READERS_MIN));
+    helper_defer_wakeups(&reads->readers);
+    return is_started;
 }
 
 void reads_stop(struct reads *reads) {
