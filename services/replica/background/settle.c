@@ -151,7 +151,7 @@ static bool may_check(const struct henge_shard *shard, const struct entry *entry
 static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
     struct attempt *attempt = (struct attempt *)turn;
     const struct entry *entry = entry_of(shard, attempt);
-    if (queue == NULL || entry == NULL) {
+    if (queue == NULL || entry == NULL || !may_settle(shard, &queue->quorum)) {
         attempt_end(shard, attempt, turn->status == HENGE_SYSTEM);
         return;
     }

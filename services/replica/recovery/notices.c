@@ -60,10 +60,13 @@ void notify_settled(struct henge_shard *shard, const struct henge_record *record
 
 /* --- Receiving --- */
 
-/* A report can wait, so it leaves space for the writes in flight. */
+/* A report can wait, so it leaves space for the writes in flight. But a shard that has nothing to
+ * settle always takes one, or full lists could wait for each other forever. */
 static bool may_list_report(const struct henge_shard *shard, uint64_t hash) {
+    const struct unsettled *list = &shard->unsettled;
     return shard_has(shard, hash) && henge_view_primary(shard->view, hash, NULL) == shard->self &&
-           shard->unsettled.bytes <= shard->unsettled.bytes_max / 4 * 3;
+           (list->bytes <= list->bytes_max / 4 * 3 ||
+            (shard->settling.running == 0 && list_is_empty(&list->lines[LINE_DUE])));
 }
 
 static void take_notice(struct henge_shard *shard, enum request_kind kind,
@@ -97,6 +100,16 @@ void notices_receive(struct henge_shard *shard, const struct request *request, u
 
 /* --- Tallies --- */
 
+bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quorum) {
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
+        if (owner != NULL && owner->disk == TOPOLOGY_DISK_MISSING) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void tally_free(struct henge_shard *shard, struct tally *tally) {
     list_remove(&tally->link);
     blocks_release(&shard->blocks, tally, sizeof(*tally));
@@ -110,7 +123,7 @@ static void tally_update(struct henge_shard *shard, const struct tally *tally) {
     }
     const bool is_newest = !henge_record_version_is_newer(entry->newest, tally->version);
     entry->acks = is_newest ? tally->acks : entry->acks;
-    if ((tally->acks == tally->count || MUTANT(SETTLED_BY_QUORUM)) &&
+    if (tally->may_settle && (tally->acks == tally->count || MUTANT(SETTLED_BY_QUORUM)) &&
         (is_newest || !MUTANT(ACKS_OF_NEWEST_ONLY))) {
         struct henge_record record = entry_record(entry);
         record.version = tally->version;

@@ -114,6 +114,7 @@ struct tally {
     uint64_t hash, entry_id;
     struct henge_record_version version;
     uint8_t count, acks, awaited; /* owners; `awaited` are those whose calls are in flight */
+    bool may_settle;
     uint16_t owners[HENGE_QUORUM_SLOTS_MAX];
 };
 
@@ -125,6 +126,9 @@ void notice_send(struct henge_shard *shard, uint32_t slot, enum request_kind kin
 void notify_settled(struct henge_shard *shard, const struct henge_record *record,
                     const uint16_t *owners, uint32_t count);
 void notices_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+/* Rule 3: returns false while an owner runs on a new disk and its former one may yet return. That
+ * disk would count as intact, without the writes that the new one has acknowledged. */
+bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quorum);
 /* Settles the version once all owners have acknowledged it. Returns the owner for the awaited
  * calls, whose callback is tally_count, or NULL if there are none or if out of memory. */
 struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields);

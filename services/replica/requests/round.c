@@ -45,6 +45,7 @@ struct round {
     bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
     bool is_persistent, has_failures, was_repeated;
     bool has_deferred; /* a ballot has been skipped or blocked */
+    bool may_settle;   /* WRITE: all owners had their own disks when it began */
     struct ballot ballots[];
 };
 
@@ -304,6 +305,7 @@ static void list_write(struct henge_shard *shard, struct round *round,
     struct henge_record record = record_in(options->record);
     record.hash = round->hash;
     round->version = record.version;
+    round->may_settle = may_settle(shard, &round->quorum);
     struct entry *entry = unsettled_add(shard, &record, LINE_WAITING);
     if (entry != NULL) {
         round->entry_id = entry->id;
@@ -472,6 +474,7 @@ static void tally_write(struct henge_shard *shard, struct round *round) {
     struct tally fields = {.hash = round->hash,
                            .entry_id = round->entry_id,
                            .version = round->version,
+                           .may_settle = round->may_settle,
                            .count = (uint8_t)round->quorum.count,
                            .acks = (uint8_t)round->acks};
     memcpy(fields.owners, round->quorum.slots, sizeof(fields.owners));
