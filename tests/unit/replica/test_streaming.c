@@ -92,6 +92,7 @@ Test(streaming, repair_sends_bytes_in_proportion_to_the_difference) {
 Test(streaming, repair_replaces_old_versions) {
     enum { KEYS = 5000 };
     replicas_form(3, (uint32_t[]){1, 3, 2});
+    replicas_run(5000); /* until the floors are up, so that only the pass repairs the records */
     load(KEYS, 10);
     for (uint32_t key = 0; key < KEYS; key += 100) {
         store(1, key, 2, 20);
