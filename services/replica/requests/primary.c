@@ -296,7 +296,7 @@ static void choose_base(struct henge_shard *shard, struct queue *queue) {
     /* If the storage has silently lost the record, a write would make that loss permanent. */
     const bool is_trusted =
         (!(is_absent && batch_may_write(queue)) && is_base_trusted(shard, queue)) ||
-        (is_absent ? MUTANT(ABSENCE_TRUSTED) : MUTANT(RECOVERY_SKIPPED));
+        (is_absent && MUTANT(ABSENCE_TRUSTED)) || (!is_absent && MUTANT(RECOVERY_SKIPPED));
     if (is_trusted || is_base_current(queue)) {
         execute_on_own_copy(shard, queue, is_trusted);
     } else {
