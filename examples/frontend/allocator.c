@@ -26,10 +26,18 @@ static bool set_in_arena(unsigned arena, const char *setting, void *value, size_
     return mallctl(name, NULL, NULL, value, value_bytes) == 0;
 }
 
+static void keep_free_pages(unsigned arena) {
+    size_t never = SIZE_MAX;
+    ssize_t decay_ms = DECAY_MS;
+    if (set_in_arena(arena, "dirty_decay_ms", &decay_ms, sizeof(decay_ms))) {
+        /* Versions before 5.3 lack this setting, and do not need it. */
+        (void)set_in_arena(arena, "oversize_threshold", &never, sizeof(never));
+    }
+}
+
 void allocator_tune(void) {
     unsigned arena;
-    size_t arena_bytes = sizeof(arena), threads = 1, never = SIZE_MAX;
-    ssize_t decay_ms = DECAY_MS;
+    size_t arena_bytes = sizeof(arena), threads = 1;
     bool is_on = true;
     if (mallctl == NULL) {
         return;
@@ -39,12 +47,22 @@ void allocator_tune(void) {
     if (block != NULL &&
         mallctl("arenas.lookup", &arena, &arena_bytes, (void *)&block, sizeof(block)) == 0 &&
         mallctl("max_background_threads", NULL, NULL, &threads, sizeof(threads)) == 0 &&
-        mallctl("background_thread", NULL, NULL, &is_on, sizeof(is_on)) == 0 &&
-        set_in_arena(arena, "dirty_decay_ms", &decay_ms, sizeof(decay_ms))) {
-        /* Versions before 5.3 lack this setting, and do not need it. */
-        (void)set_in_arena(arena, "oversize_threshold", &never, sizeof(never));
+        mallctl("background_thread", NULL, NULL, &is_on, sizeof(is_on)) == 0) {
+        keep_free_pages(arena);
     }
     free(block);
+}
+
+/* A thread that has chosen its arena also takes its large blocks from there. */
+void allocator_isolate_thread(void) {
+    unsigned arena;
+    bool is_on = false;
+    size_t arena_bytes = sizeof(arena), is_on_bytes = sizeof(is_on);
+    if (mallctl != NULL && mallctl("background_thread", &is_on, &is_on_bytes, NULL, 0) == 0 &&
+        is_on && mallctl("arenas.create", &arena, &arena_bytes, NULL, 0) == 0 &&
+        mallctl("thread.arena", NULL, NULL, &arena, sizeof(arena)) == 0) {
+        keep_free_pages(arena);
+    }
 }
 
 void allocator_prefer_huge_pages(void *memory, size_t size) {

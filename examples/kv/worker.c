@@ -1,12 +1,15 @@
 /* worker.c - a thread that does blocking disk I/O or long copies for the event loop. */
 #include "examples/kv/disk.h"
 
+#include "examples/frontend/allocator.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
 
 static void *run(void *context) {
     struct worker *worker = context;
+    allocator_isolate_thread();
     for (;;) {
         while (sem_wait(&worker->start) != 0) {
         }

@@ -1,5 +1,6 @@
 #include "examples/rocks/helper.h"
 
+#include "examples/frontend/allocator.h"
 #include "examples/frontend/frontend.h"
 
 #include <sched.h>
@@ -28,6 +29,7 @@ static struct job *take_job(struct helper *helper) {
 }
 
 static void *run_jobs(void *helper) {
+    allocator_isolate_thread();
     for (struct job *job; (job = take_job(helper)) != NULL; free(job)) {
         complete_call(job->call, job->run(job));
     }

@@ -82,7 +82,7 @@ foreach(scenario protocol ring clients)
     henge_waits(10 kv_routing_${scenario})
 endforeach()
 
-set(sources ../frontend/buffer.c ../frontend/sizes.c totals.c
+set(sources ../frontend/allocator.c ../frontend/buffer.c ../frontend/sizes.c totals.c
     chain.c disk.c files.c log.c pages.c salvage.c space.c storage.c
     store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)

@@ -2,7 +2,7 @@
 set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
-    ../frontend/buffer.c ../frontend/sizes.c)
+    ../frontend/allocator.c ../frontend/buffer.c ../frontend/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 foreach(test storage_check damage reclaim worker)
     henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}
