@@ -198,12 +198,11 @@ static bool may_ask(struct henge_shard *shard, uint32_t slot, bool is_ready) {
            (is_ready ? roster_is_up(shard->view, slot) : henge_view_is_up(shard->view, slot));
 }
 
-/* Returns whether the shard is ready for the range, or is not its primary. */
+/* Returns whether the shard is ready for a range of which it is the primary. */
 static bool visit_range(struct henge_shard *shard, uint64_t hash) {
     struct henge_quorum quorum;
-    const enum henge_status status = henge_quorum_begin(shard->view, hash, &quorum);
-    if (status != HENGE_OK) {
-        return status == HENGE_STALE;
+    if (henge_quorum_begin(shard->view, hash, &quorum) != HENGE_OK) {
+        return false;
     }
     bool is_ready = quorum.since_epoch <= shard->collection.ready_epoch;
     for (uint32_t i = 0; i < quorum.count; i++) {
@@ -220,10 +219,18 @@ static bool visit_range(struct henge_shard *shard, uint64_t hash) {
     return is_ready;
 }
 
-/* The keys of a range have the same owners in both rings, and the same token. */
+/* The next owners and the token can change within a range. `fence` only moves forward. */
+static uint64_t piece_last(const struct henge_shard *shard, uint64_t first, uint32_t *fence) {
+    const struct topology_record *record = &shard->view->topology->record;
+    while (*fence < record->fences_count && record->fences[*fence].until < first) {
+        ++*fence;
+    }
+    return time_earlier(*fence < record->fences_count ? record->fences[*fence].until : UINT64_MAX,
+                        ring_range_last(henge_view_ring(shard->view, HENGE_RING_NEXT), first));
+}
+
 static void walk(struct henge_shard *shard, struct task *task) {
     struct collection *collection = &shard->collection;
-    const struct topology_record *record = &shard->view->topology->record;
     const struct topology_member *self = roster_at(shard->view, shard->self);
     uint32_t fence = 0;
     if (collection->cursor == 0) {
@@ -232,16 +239,13 @@ static void walk(struct henge_shard *shard, struct task *task) {
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint64_t first = collection->cursor;
-        while (fence < record->fences_count && record->fences[fence].until < first) {
-            fence++;
+        uint64_t last = ring_range_last(henge_view_ring(shard->view, HENGE_RING_CURRENT), first);
+        if (henge_view_primary(shard->view, first, NULL) == shard->self) {
+            last = time_earlier(last, piece_last(shard, first, &fence));
+            const bool is_ready = visit_range(shard, first);
+            collection->is_ready &= is_ready;
+            collection->is_done &= is_ready;
         }
-        uint64_t last = fence < record->fences_count ? record->fences[fence].until : UINT64_MAX;
-        for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
-            last = time_earlier(last, ring_range_last(henge_view_ring(shard->view, which), first));
-        }
-        const bool is_ready = visit_range(shard, first);
-        collection->is_ready &= is_ready;
-        collection->is_done &= is_ready;
         collection->cursor = last + 1;
         if (last == UINT64_MAX) {
             collection->ready_epoch = collection->is_ready ? shard->epoch : collection->ready_epoch;
