@@ -16,8 +16,8 @@
  *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
- *   recovery/     trust.c       when a primary may rely on its own copy
- *                 unsettled.c   the list of keys that may be unsettled
+ *   recovery/     unsettled.c   the list of keys that may be unsettled
+ *                 trust.c       when a primary may rely on its own copy
  *                 notices.c     settles acknowledged writes, and notifies the other owners
  *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists
@@ -86,7 +86,7 @@
 #include "services/replica/plumbing/wire.h"
 #include "services/topology/member/extensions.h"
 
-enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 };
+enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13 };
 enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
 
 struct fence {
@@ -289,10 +289,6 @@ struct henge_shard {
     struct budgets budgets;
     struct flow flows[BUDGET_USERS], all_flows;
     struct queues queues;
-    uint64_t last_doubt;
-    struct doubts {
-        uint64_t last, fork_base, fork_last;
-    } doubts[DOUBT_STRIPES]; /* no longer read */
 };
 
 struct last_change {
