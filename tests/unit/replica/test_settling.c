@@ -82,6 +82,27 @@ Test(settling, a_missed_write_is_repaired_and_leaves_the_lists) {
     }
 }
 
+/* The value puts each member's budget in debt for minutes. */
+Test(settling, a_missed_write_does_not_wait_for_a_scrub) {
+    static const uint8_t value[512 << 10];
+    replicas.has_checksums = true;
+    form(3);
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas_store(i, (struct henge_record){.version = {1, 1},
+                                                .key = "large",
+                                                .key_bytes = sizeof("large"),
+                                                .value = value,
+                                                .value_bytes = sizeof(value)});
+        henge_replica_set_stream_rate(replicas.members[i].replica, 2048);
+        henge_replica_repair(replicas.members[i].replica);
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        REPLICAS_AWAIT(replicas_stats(i).records_verified == 1);
+    }
+    expect_repair_of_missed_write();
+    cr_expect_eq(replicas_stats(LAST).repairs_pending, 1);
+}
+
 Test(settling, a_missed_write_reaches_an_older_release) {
     form(3);
     imitate_older_release();
