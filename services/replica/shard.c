@@ -2,6 +2,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/plumbing/relay.h"
+#include "services/replica/recovery/list_file.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */
@@ -375,6 +376,9 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
     *next_ns_out = TIME_NEVER;
     if (status != HENGE_OK) {
         if (!shard->is_closed) {
+            if (status == HENGE_STOPPED && shard->is_stopping) {
+                list_file_save(shard);
+            }
             shard_close(shard, HENGE_STOPPED);
             (void)exchange(shard);
         }

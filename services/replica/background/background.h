@@ -174,9 +174,8 @@ bool identity_allows_fetch(struct henge_replica *replica);
 
 enum stop_step {
     STOP_NONE = 0,
-    STOP_QUIET,       /* the shard has no write in flight as a primary, and begins none */
-    STOP_HANDED_OVER, /* it has no primaries and no operations, and other shards know that */
-    STOP_FINISHED     /* it has saved an infinite floor, or given up */
+    STOP_QUIET,   /* the shard has no write in flight as a primary, and begins none */
+    STOP_FINISHED /* it has no primaries and no operations, and other shards know that */
 };
 
 /* Any shard. */

@@ -10,7 +10,7 @@
  *
  * The bytes sent are thus proportional to the difference between the two copies, and no digests are
  * stored. A member that is catching up compares only until its list has the keys that it has missed
- * (catch_up.c). It then pulls those, so the time does not depend on the size of the range either. */
+ * (catch_up.c), and then pulls those. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 

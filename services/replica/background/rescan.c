@@ -6,6 +6,7 @@
  *
  * A page is repeated after a failure of the storage, and the whole rescan after an eviction. */
 #include "services/replica/background/background.h"
+#include "services/replica/recovery/list_file.h"
 
 #define FAILURE_PAUSE_NS NS_PER_S
 
@@ -98,6 +99,12 @@ static void run(struct henge_shard *shard, struct task *task) {
 void rescan_step(struct henge_shard *shard) {
     struct rescan *rescan = &shard->rescan;
     struct floor *floor = &shard->floor;
+    if (!rescan->has_begun && shard->view->topology != NULL) {
+        rescan->has_begun = true;
+        if (list_file_load(shard) && floor->evictions == 0) {
+            close_gap(shard);
+        }
+    }
     counter_set(STAT(shard, rescans_pending), gap_is_open(shard));
     if (rescan->is_busy || !gap_is_open(shard) || !shard->is_open ||
         shard->view->topology == NULL) {

@@ -43,6 +43,8 @@ void stamp_open(struct henge_replica *replica) {
     stamp = is_inherited ? stamp : (uint32_t)runs.current | 1;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         checkpoint_init(replica->shards[i], stamp, is_inherited);
+        replica->shards[i]->floor.run = runs.current;
+        replica->shards[i]->floor.previous_run = is_inherited ? runs.previous : 0;
     }
     if (config->data_dir[0] != '\0') {
         char text[TEXT_BYTES];

@@ -4,9 +4,9 @@
  *   ones.
  * - The member then withdraws its report, so that a coordinator marks it down and its primaries
  *   move. It still votes, but rejects forwarded operations, which their senders retry.
- * - It goes on until its own operations have completed and nothing has been forwarded to it for a
+ * - It stops once its own operations have completed and nothing has been forwarded to it for a
  *   while, because an operation that arrived as the connection closed would be in doubt.
- * - Finally it rejects writes until its lists are empty, so that its next start needs no rescan. */
+ * - A shard whose list is empty then saves an infinite floor, and any other saves its list. */
 #include "services/replica/background/background.h"
 #include "services/topology/member/extensions.h"
 
@@ -20,7 +20,7 @@ static enum stop_step step_of(struct henge_shard *shard) {
     }
     if (shard->epoch == 0 ||
         atomic_load_explicit(&shard->replica->has_no_successor, memory_order_relaxed)) {
-        return STOP_HANDED_OVER;
+        return STOP_FINISHED;
     }
     if (self != NULL && self->weight > 0 && self->status != TOPOLOGY_DOWN) {
         return STOP_QUIET;
@@ -29,20 +29,16 @@ static enum stop_step step_of(struct henge_shard *shard) {
     return shard->queues.count == 0 &&
                    shard->now_ns >=
                        time_later(shard->handed_over_ns, shard->forwarded_ns) + LINGER_NS
-               ? STOP_HANDED_OVER
+               ? STOP_FINISHED
                : STOP_QUIET;
 }
 
 void stop_shard_step(struct henge_shard *shard) {
     shard->is_stopping = counter_get(&shard->replica->stop_timeout_ms) != 0;
     if (shard->is_stopping) {
-        const enum stop_step step = step_of(shard);
-        const bool is_closed =
-            atomic_load_explicit(&shard->replica->is_handed_over, memory_order_relaxed) &&
-            checkpoint_close(shard);
-        atomic_store_explicit(&shard->stop_step,
-                              step == STOP_HANDED_OVER && is_closed ? STOP_FINISHED : step,
-                              memory_order_relaxed);
+        enum stop_step step = step_of(shard);
+        step = step == STOP_FINISHED && !checkpoint_close(shard) ? STOP_QUIET : step;
+        atomic_store_explicit(&shard->stop_step, step, memory_order_relaxed);
         shard_wake_at(shard, shard->now_ns + CHECK_NS);
     }
 }
@@ -80,9 +76,6 @@ void stop_member_step(struct henge_shard *shard) {
     }
     if (!has_other_coordinator(replica)) {
         atomic_store_explicit(&replica->has_no_successor, true, memory_order_relaxed);
-    }
-    if (step == STOP_HANDED_OVER) {
-        atomic_store_explicit(&replica->is_handed_over, true, memory_order_relaxed);
     }
     if (step == STOP_FINISHED || elapsed_ns >= timeout_ns || MUTANT(STOPS_ABRUPTLY)) {
         replica_end(replica, HENGE_STOPPED);

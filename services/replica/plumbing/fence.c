@@ -59,9 +59,7 @@ void fence_release(struct henge_shard *shard, uint64_t hold) {
 uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,
                      uint64_t token, bool is_write) {
     const struct fence *fence = &shard->fence;
-    /* A shard that is about to stop lets its list drain. */
-    if (!shard->is_open || sender == HENGE_NO_SLOT || !shard_has(shard, hash) ||
-        (is_write && shard->floor.closing != FLOOR_OPEN)) {
+    if (!shard->is_open || sender == HENGE_NO_SLOT || !shard_has(shard, hash)) {
         return 0;
     }
     if (henge_view_admit(shard->view, hash, sender, token) == HENGE_OK ||

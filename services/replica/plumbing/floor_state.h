@@ -59,9 +59,11 @@ struct floor {
     uint64_t advertised; /* a serial */
     bool is_unsynced;    /* no sync has been requested since the last save */
     bool is_verified;    /* a peer has confirmed that the serial is not outdated */
-    enum { FLOOR_OPEN = 0, FLOOR_DRAINING, FLOOR_SAVING, FLOOR_CLOSED } closing;
-    uint32_t fewest;      /* entries, while it is draining */
-    uint64_t progress_ns; /* when that last fell */
+    bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
+    uint64_t closing_ns; /* when it began that save, or 0 */
+
+    /* list_file.c */
+    uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
 
     /* The gap has the versions from the floor on that are covered by one of these. */
     uint64_t start_epoch; /* those of earlier epochs; UINT64_MAX: the start is not recorded yet */
@@ -75,7 +77,7 @@ struct floor {
 
 struct rescan {
     struct task task; /* must be first */
-    bool is_busy, is_flushed;
+    bool has_begun, is_busy, is_flushed;
     uint64_t evictions; /* when it began */
     uint64_t cursor, due_ns;
     uint64_t covered, failures; /* of the current page */

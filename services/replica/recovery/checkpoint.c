@@ -6,8 +6,7 @@
 #include "services/replica/recovery/recovery.h"
 
 #define PERIOD_NS (1500 * NS_PER_MS)
-/* How long a graceful stop waits for the list to get shorter. */
-#define CLOSE_WAIT_NS (SETTLE_WAIT_NS + 500 * NS_PER_MS)
+#define CLOSE_WAIT_NS NS_PER_S /* for the last save of a graceful stop */
 enum { SERIAL_MS = 5000 };
 
 /* --- Serials --- */
@@ -124,26 +123,19 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
 static void closed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     (void)owner;
     (void)answer; /* after a failure, the next start has a gap */
-    shard->floor.closing = FLOOR_CLOSED;
+    shard->floor.is_closed = true;
 }
 
+/* A later write lowers the floor again, like any other. */
 bool checkpoint_close(struct henge_shard *shard) {
     struct floor *floor = &shard->floor;
-    const struct unsettled *list = &shard->unsettled;
-    if (floor->closing == FLOOR_OPEN || list->count < floor->fewest) {
-        floor->closing = floor->closing == FLOOR_OPEN ? FLOOR_DRAINING : floor->closing;
-        floor->fewest = list->count;
-        floor->progress_ns = shard->now_ns;
-    }
-    const bool is_draining = floor->closing == FLOOR_DRAINING;
-    if (is_draining && !gap_is_open(shard) && (list->count == 0 || MUTANT(STOP_IGNORES_LIST))) {
+    if (floor->closing_ns == 0) {
+        if (gap_is_open(shard) || (shard->unsettled.count > 0 && !MUTANT(STOP_IGNORES_LIST))) {
+            return true;
+        }
         floor->value = FLOOR_INFINITE;
-        floor->closing = commit_call(shard, commit_save(shard, true), closed, floor) != NULL
-                             ? FLOOR_SAVING
-                             : FLOOR_CLOSED;
-    } else if ((is_draining && (gap_is_open(shard) || !list_is_empty(&list->lines[LINE_PARKED]))) ||
-               shard->now_ns >= floor->progress_ns + CLOSE_WAIT_NS) {
-        floor->closing = FLOOR_CLOSED;
+        floor->closing_ns = shard->now_ns;
+        floor->is_closed = commit_call(shard, commit_save(shard, true), closed, floor) == NULL;
     }
-    return floor->closing == FLOOR_CLOSED;
+    return floor->is_closed || shard->now_ns >= floor->closing_ns + CLOSE_WAIT_NS;
 }

@@ -166,7 +166,8 @@ struct shard {
     bool is_complete;
     int rescan, rescan_step; /* the ID of its current attempt, and its progress */
     int serial, synced_serial;
-    bool is_verified; /* a peer has compared its serial since the start */
+    bool has_saved_list; /* it has stopped with a list, but without a gap */
+    bool is_verified;    /* a peer has compared its serial since the start */
 
     struct key_state keys[KEYS];
     struct link links[SHARDS_MAX];

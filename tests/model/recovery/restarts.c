@@ -46,7 +46,12 @@ static void open_shard(struct shard *shard, int epoch) {
     }
     TRACE("%c%d starts with floor %d\n", NAME(shard), shard->floor);
     shard->is_complete = true;
-    if (shard->floor != INFINITE) {
+    if (old.has_saved_list && shard->serial != 0) {
+        for (int key = 0; key < KEYS; key++) {
+            enlist(shard, key, old.keys[key].entry.newest != 0 ? old.keys[key].entry.oldest : 0);
+            enlist(shard, key, old.keys[key].entry.newest);
+        }
+    } else if (shard->floor != INFINITE) {
         open_gap(shard, member->born * EPOCH);
     }
 }
@@ -75,6 +80,11 @@ void create_world(uint64_t seed, unsigned legacy_members, unsigned sharded_membe
     }
 }
 
+static void cut_power(struct shard *shard) {
+    storage_lose_unsynced(&shard->storage);
+    shard->storage.durable = shard->storage.visible;
+}
+
 /* Rule 5: with nothing listed and no gap, every record is settled, so the floor is infinite. */
 static void stop_shard(struct shard *shard) {
     bool is_clean = shard->gap == 0 && shard->serial != 0;
@@ -85,12 +95,12 @@ static void stop_shard(struct shard *shard) {
         shard->floor = INFINITE;
         storage_save(shard);
         storage_sync(shard);
+    } else if (shard->gap == 0 && !member_of(shard)->is_legacy) {
+        shard->has_saved_list = pick(4) != 0; /* the file is not synced */
+        if (pick(2) == 0) {
+            cut_power(shard);
+        }
     }
-}
-
-static void cut_power(struct shard *shard) {
-    storage_lose_unsynced(&shard->storage);
-    shard->storage.durable = shard->storage.visible;
 }
 
 static struct epoch *start_process(int m, bool is_legacy) {

@@ -1,5 +1,8 @@
 /* What a restart costs, and what a member notices about its storage. */
 #include "tests/unit/replica/members.h"
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
 
 TestSuite(restarts, .init = replicas_begin, .fini = replicas_end);
 
@@ -119,6 +122,47 @@ Test(restarts, a_graceful_stop_under_load_needs_no_rescan) {
     stop(subject, true);
     cr_expect_lt(miss_writes_and_return(), OLD_KEYS / 2);
     cr_expect_eq(replicas_stats(2).rescans_pending, 0);
+}
+
+Test(restarts, a_graceful_stop_keeps_the_keys_that_a_down_owner_has_missed) {
+    form((uint32_t[]){1, 3, 2}, 0);
+    replicas_close(&replicas.members[1]);
+    REPLICAS_AWAIT(status_of(0).down == 1);
+    execute(HENGE_OP_PUT, 0, MISSED);
+    stop(subject, false);
+    start(subject);
+    cr_expect_eq(replicas_stats(2).rescans_pending, 0);
+    cr_expect_eq(replicas_stats(2).keys_unsettled, MISSED);
+}
+
+/* The rescan is held up, so that the test can see it. */
+static void expect_saved_list_to_be_ignored(void) {
+    subject->tables[0].fails_scans = true;
+    start(subject);
+    cr_expect_eq(replicas_stats(2).rescans_pending, 1);
+    cr_expect_eq(replicas_stats(2).keys_unsettled, 0);
+}
+
+static const char *stop_with_a_list(void) {
+    static char path[PATH_MAX];
+    form((uint32_t[]){1, 1, 1}, 0);
+    stop(subject, true);
+    const char *name = henge_node_name(subject->node);
+    (void)snprintf(path, sizeof(path), "%s/%s/%s.list-0", replicas_directory(), name, name);
+    cr_assert_eq(access(path, F_OK), 0, "%s", path);
+    return path;
+}
+
+Test(restarts, a_truncated_list_is_ignored) {
+    cr_assert_eq(truncate(stop_with_a_list(), 48), 0);
+    expect_saved_list_to_be_ignored();
+}
+
+Test(restarts, the_list_of_an_earlier_run_is_ignored) {
+    (void)stop_with_a_list();
+    cr_assert_eq(replicas_open(subject, 1), HENGE_OK);
+    replicas_close(subject);
+    expect_saved_list_to_be_ignored();
 }
 
 Test(restarts, after_a_rolling_restart_reads_write_nothing) {
