@@ -16,7 +16,7 @@ struct reader {
     uint64_t seed, end_ns, count;
 };
 
-struct write {
+struct update {
     struct stored_key key; /* must be first */
     uint64_t number;
 };
@@ -26,21 +26,22 @@ static int compare(const void *one, const void *other) {
 }
 
 static void add_write(rocksdb_writebatch_t *batch, const struct dataset *dataset,
-                      struct write write, uint64_t sequence) {
+                      struct update update, uint64_t sequence) {
     const struct header header = header_of(dataset, sequence);
     const char *const parts[] = {(const char *)&header,
-                                 value_of_number(&dataset->values, write.number)};
+                                 value_of_number(&dataset->values, update.number)};
     const size_t sizes[] = {sizeof(header), dataset->value_bytes};
-    rocksdb_writebatch_put(batch, write.key.bytes, sizeof(write.key), parts[0], sizes[0]);
-    write.key.bytes[0] = RECORD;
-    rocksdb_writebatch_putv(batch, 1, &(const char *){write.key.bytes},
-                            &(size_t){sizeof(write.key)}, 2, parts, sizes);
+    const char *const key = update.key.bytes;
+    const size_t key_bytes = sizeof(update.key);
+    rocksdb_writebatch_put(batch, key, key_bytes, parts[0], sizes[0]);
+    update.key.bytes[0] = RECORD;
+    rocksdb_writebatch_putv(batch, 1, &key, &key_bytes, 2, parts, sizes);
 }
 
 uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
     const uint64_t end_ns = clock_monotonic_ns() + load->duration_ms * NS_PER_MS;
     const struct storage_totals totals = totals_of(dataset);
-    struct write *writes = allocate(load->batch * sizeof(*writes));
+    struct update *writes = allocate(load->batch * sizeof(*writes));
     rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     uint64_t count = 0;
@@ -48,7 +49,7 @@ uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
         char *error = NULL;
         for (uint64_t i = 0; i < load->batch; i++) {
             const uint64_t number = hash64_pair(load->seed, count++) % dataset->keys;
-            writes[i] = (struct write){stored_key_of(dataset, INDEX, number), number};
+            writes[i] = (struct update){stored_key_of(dataset, INDEX, number), number};
         }
         qsort(writes, load->batch, sizeof(*writes), compare);
         for (uint64_t i = 0; i < load->batch; i++) {
