@@ -89,7 +89,10 @@ void notices_receive(struct henge_shard *shard, const struct request *request, u
         for (count = 0; count < GROUP_RECORDS && wire_get_record(&reader, &records[count]);
              count++) {
             records[count].hash = key_hash(shard, &records[count]);
-            unsettled_prefetch(shard, records[count].hash);
+            unsettled_prefetch_bucket(shard, records[count].hash);
+        }
+        for (size_t i = 0; i < count; i++) {
+            unsettled_prefetch_entry(shard, records[i].hash);
         }
         for (size_t i = 0; i < count; i++) {
             take_notice(shard, request->kind, &records[i]);

@@ -37,8 +37,9 @@ struct entry *unsettled_add(struct henge_shard *shard, const struct henge_record
                             enum line line);
 /* Ignores the version. Returns NULL if the key is not listed. */
 struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key);
-/* An entry has usually left the cache by the time that it is settled. */
-void unsettled_prefetch(const struct henge_shard *shard, uint64_t hash);
+/* Both have usually left the cache by the time that a key is settled. Call them in order. */
+void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash);
+void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash);
 struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id);
 /* Drops the entry if it has no newer version, and otherwise raises its `oldest`. */
 void unsettled_settle(struct henge_shard *shard, struct entry *entry,

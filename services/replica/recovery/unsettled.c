@@ -3,6 +3,7 @@
  * The table is indexed by the top bits of a scrambled hash, so a position in it keeps its meaning
  * when it grows. */
 #include "services/replica/recovery/recovery.h"
+#include <limits.h>
 
 enum { MEMORY_DIVISOR = 16, BITS_MIN = 6 };
 /* Most buckets are empty, because each step along a chain is a cache miss. */
@@ -18,19 +19,46 @@ void unsettled_init(struct henge_shard *shard) {
 
 /* --- The table --- */
 
+/* The buckets are followed by a bit for each, which is set if it has entries. Unlike the buckets,
+ * the bits stay in the cache, and most searches are for a key that is not listed. */
 static size_t table_bytes(uint32_t bits) {
-    return sizeof(struct entry *) << bits;
+    return (sizeof(struct entry *) << bits) + ((size_t)1 << bits) / CHAR_BIT;
+}
+
+static uint8_t *byte_of(const struct unsettled *list, size_t index) {
+    return (uint8_t *)(list->buckets + ((size_t)1 << list->bits)) + index / CHAR_BIT;
 }
 
 /* Many of a shard's keys have the same high and low bits (Knuth's multiplicative hashing). */
-static struct entry **bucket_of(const struct unsettled *list, uint64_t hash) {
-    return &list->buckets[hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - list->bits)];
+static size_t index_of(const struct unsettled *list, uint64_t hash) {
+    return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - list->bits));
+}
+
+static struct entry *first_of(const struct unsettled *list, uint64_t hash) {
+    if (list->buckets == NULL) {
+        return NULL;
+    }
+    const size_t index = index_of(list, hash);
+    return (*byte_of(list, index) >> index % CHAR_BIT & 1) != 0 ? list->buckets[index] : NULL;
 }
 
 static void chain(struct unsettled *list, struct entry *entry) {
-    struct entry **bucket = bucket_of(list, entry->hash);
-    entry->next_in_bucket = *bucket;
-    *bucket = entry;
+    const size_t index = index_of(list, entry->hash);
+    entry->next_in_bucket = first_of(list, entry->hash);
+    list->buckets[index] = entry;
+    *byte_of(list, index) |= (uint8_t)(1U << index % CHAR_BIT);
+}
+
+static void unchain(struct unsettled *list, const struct entry *entry) {
+    const size_t index = index_of(list, entry->hash);
+    struct entry **link = &list->buckets[index];
+    while (*link != entry) {
+        link = &(*link)->next_in_bucket;
+    }
+    *link = entry->next_in_bucket;
+    if (list->buckets[index] == NULL) {
+        *byte_of(list, index) &= (uint8_t) ~(1U << index % CHAR_BIT);
+    }
 }
 
 /* Without memory, the chains get longer instead. */
@@ -52,8 +80,7 @@ static void grow(struct henge_shard *shard) {
 }
 
 struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key) {
-    const struct unsettled *list = &shard->unsettled;
-    struct entry *entry = list->count > 0 ? *bucket_of(list, key->hash) : NULL;
+    struct entry *entry = first_of(&shard->unsettled, key->hash);
     while (entry != NULL &&
            (entry->hash != key->hash || !record_has_key(key, entry->key, entry->key_bytes))) {
         entry = entry->next_in_bucket;
@@ -61,16 +88,19 @@ struct entry *unsettled_find(const struct henge_shard *shard, const struct henge
     return entry;
 }
 
-void unsettled_prefetch(const struct henge_shard *shard, uint64_t hash) {
+void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash) {
     const struct unsettled *list = &shard->unsettled;
-    if (list->count > 0) {
-        blocks_prefetch(*bucket_of(list, hash), sizeof(struct entry));
+    if (list->buckets != NULL) {
+        __builtin_prefetch(&list->buckets[index_of(list, hash)]);
     }
 }
 
+void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash) {
+    blocks_prefetch(first_of(&shard->unsettled, hash), sizeof(struct entry));
+}
+
 struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id) {
-    const struct unsettled *list = &shard->unsettled;
-    struct entry *entry = list->count > 0 ? *bucket_of(list, hash) : NULL;
+    struct entry *entry = first_of(&shard->unsettled, hash);
     while (entry != NULL && entry->id != id) {
         entry = entry->next_in_bucket;
     }
@@ -122,11 +152,7 @@ void unsettled_unpark(struct henge_shard *shard) {
 
 static void drop(struct henge_shard *shard, struct entry *entry) {
     struct unsettled *list = &shard->unsettled;
-    struct entry **link = bucket_of(list, entry->hash);
-    while (*link != entry) {
-        link = &(*link)->next_in_bucket;
-    }
-    *link = entry->next_in_bucket;
+    unchain(list, entry);
     list_remove(&entry->link);
     list->count--;
     list->bytes -= blocks_rounded(sizeof(*entry) + entry->key_bytes);

@@ -60,7 +60,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     round->is_decided = true;
     blocks_prefetch(round->owner, sizeof(struct queue));
     if (round->entry_id != 0) {
-        unsettled_prefetch(shard, round->hash);
+        unsettled_prefetch_bucket(shard, round->hash);
     }
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
@@ -542,6 +542,10 @@ bool rounds_complete(struct henge_shard *shard) {
     const bool has_any = !list_is_empty(&shard->ended_rounds);
     while (!list_is_empty(&shard->ended_rounds)) {
         struct round *round = LIST_ITEM(shard->ended_rounds.next, struct round, link);
+        const struct list_link *next = round->link.next;
+        if (round->entry_id != 0 && next != &shard->ended_rounds) {
+            unsettled_prefetch_entry(shard, LIST_ITEM(next, struct round, link)->hash);
+        }
         if (round->entry_id != 0 && round->result.status == HENGE_OK) {
             commit_write_round(shard, round);
         }
