@@ -12,8 +12,8 @@ henge_room(replica
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
         plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
         plumbing/floor.c plumbing/tasks.c plumbing/throttle.c
-        recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/notices.c
-        recovery/list_file.c recovery/trust.c recovery/unsettled.c
+        recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/entries.c
+        recovery/list_file.c recovery/notices.c recovery/trust.c recovery/unsettled.c
         requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
         requests/round.c requests/serve.c requests/turns.c requests/waiting.c

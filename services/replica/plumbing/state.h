@@ -16,8 +16,9 @@
  *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
- *   recovery/     unsettled.c   the list of keys that may be unsettled
+ *   recovery/     entries.c     finds the entries of the list
  *                 trust.c       when a primary may rely on its own copy
+ *                 unsettled.c   the list of keys that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
  *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists

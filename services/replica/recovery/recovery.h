@@ -25,6 +25,23 @@ static inline bool owners_have(const struct owners *owners, uint32_t slot) {
     return false;
 }
 
+/* --- entries.c --- */
+
+/* Ignores the version. Returns NULL if the key is not listed. */
+struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key);
+/* Both have usually left the cache by the time that a key is settled. Call them in order. */
+void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash);
+void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash);
+struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id);
+/* Returns the chain of entries at the cursor, and advances it. It starts at 0, and is 0 again at
+ * the end. Such a walk visits every entry that is listed throughout, however the list changes. */
+struct entry *unsettled_next_bucket(const struct henge_shard *shard, uint64_t *cursor);
+/* For unsettled.c. An entry may be inserted once entries_reserve has returned true. */
+bool entries_reserve(struct henge_shard *shard);
+void entries_insert(struct unsettled *list, struct entry *entry);
+void entries_remove(struct unsettled *list, const struct entry *entry);
+void entries_free(struct henge_shard *shard);
+
 /* --- unsettled.c --- */
 
 /* Most writes are settled long before this. */
@@ -35,12 +52,6 @@ void unsettled_init(struct henge_shard *shard);
  * for any other. Without memory, the version counts as evicted, and NULL is returned. */
 struct entry *unsettled_add(struct henge_shard *shard, const struct henge_record *record,
                             enum line line);
-/* Ignores the version. Returns NULL if the key is not listed. */
-struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key);
-/* Both have usually left the cache by the time that a key is settled. Call them in order. */
-void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash);
-void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash);
-struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id);
 /* Drops the entry if it has no newer version, and otherwise raises its `oldest`. */
 void unsettled_settle(struct henge_shard *shard, struct entry *entry,
                       struct henge_record_version version);
@@ -50,9 +61,6 @@ void unsettled_move(struct henge_shard *shard, struct entry *entry, enum line li
 void unsettled_unpark(struct henge_shard *shard);
 /* Returns VERSION_INFINITE if the list is empty. It takes O(entries) time. */
 struct henge_record_version unsettled_oldest(const struct henge_shard *shard);
-/* Returns the chain of entries at the cursor, and advances it. It starts at 0, and is 0 again at
- * the end. Such a walk visits every entry that is listed throughout, however the list changes. */
-struct entry *unsettled_next_bucket(const struct henge_shard *shard, uint64_t *cursor);
 void unsettled_free(struct henge_shard *shard);
 
 /* Work that can wait, such as a rescan, adds entries only while this is true. */

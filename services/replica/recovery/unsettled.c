@@ -1,13 +1,7 @@
-/* unsettled.c - the list: a bounded hash table of the keys that may be unsettled.
- *
- * The table is indexed by the top bits of a scrambled hash, so a position in it keeps its meaning
- * when it grows. */
+/* unsettled.c - adds, settles and evicts the entries of the list, which is bounded. */
 #include "services/replica/recovery/recovery.h"
-#include <limits.h>
 
-enum { MEMORY_DIVISOR = 16, BITS_MIN = 6 };
-/* Most buckets are empty, because each step along a chain is a cache miss. */
-enum { SPARE_BITS = 2 };
+enum { MEMORY_DIVISOR = 16 };
 
 void unsettled_init(struct henge_shard *shard) {
     struct unsettled *list = &shard->unsettled;
@@ -15,107 +9,6 @@ void unsettled_init(struct henge_shard *shard) {
     for (size_t i = 0; i < LINES_COUNT; i++) {
         list_init(&list->lines[i]);
     }
-}
-
-/* --- The table --- */
-
-/* The buckets are followed by a bit for each, which is set if it has entries. Unlike the buckets,
- * the bits stay in the cache, and most searches are for a key that is not listed. */
-static size_t table_bytes(uint32_t bits) {
-    return (sizeof(struct entry *) << bits) + ((size_t)1 << bits) / CHAR_BIT;
-}
-
-static uint8_t *byte_of(const struct unsettled *list, size_t index) {
-    return (uint8_t *)(list->buckets + ((size_t)1 << list->bits)) + index / CHAR_BIT;
-}
-
-/* Many of a shard's keys have the same high and low bits (Knuth's multiplicative hashing). */
-static size_t index_of(const struct unsettled *list, uint64_t hash) {
-    return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - list->bits));
-}
-
-static struct entry *first_of(const struct unsettled *list, uint64_t hash) {
-    if (list->buckets == NULL) {
-        return NULL;
-    }
-    const size_t index = index_of(list, hash);
-    return (*byte_of(list, index) >> index % CHAR_BIT & 1) != 0 ? list->buckets[index] : NULL;
-}
-
-static void chain(struct unsettled *list, struct entry *entry) {
-    const size_t index = index_of(list, entry->hash);
-    entry->next_in_bucket = first_of(list, entry->hash);
-    list->buckets[index] = entry;
-    *byte_of(list, index) |= (uint8_t)(1U << index % CHAR_BIT);
-}
-
-static void unchain(struct unsettled *list, const struct entry *entry) {
-    const size_t index = index_of(list, entry->hash);
-    struct entry **link = &list->buckets[index];
-    while (*link != entry) {
-        link = &(*link)->next_in_bucket;
-    }
-    *link = entry->next_in_bucket;
-    if (list->buckets[index] == NULL) {
-        *byte_of(list, index) &= (uint8_t) ~(1U << index % CHAR_BIT);
-    }
-}
-
-/* Without memory, the chains get longer instead. */
-static void grow(struct henge_shard *shard) {
-    struct unsettled *list = &shard->unsettled;
-    const uint32_t bits = list->buckets != NULL ? list->bits + 1 : BITS_MIN;
-    struct entry **buckets = blocks_alloc(&shard->blocks, table_bytes(bits));
-    if (buckets == NULL) {
-        return;
-    }
-    blocks_release(&shard->blocks, list->buckets, table_bytes(list->bits));
-    list->buckets = memset(buckets, 0, table_bytes(bits));
-    list->bits = bits;
-    for (size_t i = 0; i < LINES_COUNT; i++) {
-        LIST_FOR_EACH(link, &list->lines[i]) {
-            chain(list, LIST_ITEM(link, struct entry, link));
-        }
-    }
-}
-
-struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key) {
-    struct entry *entry = first_of(&shard->unsettled, key->hash);
-    while (entry != NULL &&
-           (entry->hash != key->hash || !record_has_key(key, entry->key, entry->key_bytes))) {
-        entry = entry->next_in_bucket;
-    }
-    return entry;
-}
-
-void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash) {
-    const struct unsettled *list = &shard->unsettled;
-    if (list->buckets != NULL) {
-        __builtin_prefetch(&list->buckets[index_of(list, hash)]);
-    }
-}
-
-void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash) {
-    blocks_prefetch(first_of(&shard->unsettled, hash), sizeof(struct entry));
-}
-
-struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id) {
-    struct entry *entry = first_of(&shard->unsettled, hash);
-    while (entry != NULL && entry->id != id) {
-        entry = entry->next_in_bucket;
-    }
-    return entry;
-}
-
-struct entry *unsettled_next_bucket(const struct henge_shard *shard, uint64_t *cursor) {
-    const struct unsettled *list = &shard->unsettled;
-    if (list->count == 0) {
-        *cursor = 0;
-        return NULL;
-    }
-    const uint64_t index = *cursor >> (64 - list->bits);
-    *cursor = (index + 1) << (64 - list->bits);
-    return list->buckets[index];
 }
 
 struct henge_record_version unsettled_oldest(const struct henge_shard *shard) {
@@ -152,7 +45,7 @@ void unsettled_unpark(struct henge_shard *shard) {
 
 static void drop(struct henge_shard *shard, struct entry *entry) {
     struct unsettled *list = &shard->unsettled;
-    unchain(list, entry);
+    entries_remove(list, entry);
     list_remove(&entry->link);
     list->count--;
     list->bytes -= blocks_rounded(sizeof(*entry) + entry->key_bytes);
@@ -199,10 +92,7 @@ static struct entry *create(struct henge_shard *shard, const struct henge_record
     while (list->count > 0 && list->bytes + bytes > list->bytes_max) {
         evict_or_spare(shard);
     }
-    if (list->buckets == NULL || list->count >> (list->bits - SPARE_BITS) != 0) {
-        grow(shard);
-    }
-    struct entry *entry = list->buckets != NULL ? blocks_alloc(&shard->blocks, size) : NULL;
+    struct entry *entry = entries_reserve(shard) ? blocks_alloc(&shard->blocks, size) : NULL;
     if (entry == NULL) {
         struct entry lost = fields;
         lost.uncommitted = 1; /* it may be about to be sent */
@@ -214,7 +104,7 @@ static struct entry *create(struct henge_shard *shard, const struct henge_record
         memcpy(entry->key, record->key, record->key_bytes);
     }
     list_init(&entry->link);
-    chain(list, entry);
+    entries_insert(list, entry);
     list->count++;
     list->bytes += bytes;
     return entry;
@@ -259,5 +149,5 @@ void unsettled_free(struct henge_shard *shard) {
             drop(shard, LIST_ITEM(link, struct entry, link));
         }
     }
-    blocks_release(&shard->blocks, list->buckets, table_bytes(list->bits));
+    entries_free(shard);
 }
