@@ -18,7 +18,7 @@
 #include "tests/oracle/data/view.h"
 #include <string.h>
 
-enum { ITERATIONS_MAX = 2000, STOP_TIMEOUT_MS = 15000 };
+enum { ITERATIONS_MAX = 2000, STOP_TIMEOUT_MS = 15000, ALL_SHARDS = (1 << SHARDS_MAX) - 1 };
 
 struct replica_settings replica_settings;
 static struct process processes[STORES_MAX];
@@ -171,8 +171,8 @@ static int shard_fd(const struct member *member) {
     return henge_shard_fd(henge_replica_shard(process_of(member)->replica, 0));
 }
 
-/* Returns the first status other than HENGE_OK. */
-static enum henge_status poll_shards(struct member *member, bool polls_all) {
+/* Polls the shards that are due or woken. Returns the first status other than HENGE_OK. */
+static enum henge_status poll_shards(struct member *member, uint32_t woken) {
     struct process *process = process_of(member);
     const uint64_t now_ns = world_now_ns();
     enum henge_status status = HENGE_OK;
@@ -181,7 +181,7 @@ static enum henge_status poll_shards(struct member *member, bool polls_all) {
         uint64_t *due_ns = &process->due_ns[i];
         if (process->stalled_until_ms[i] > world.now_ms) {
             *due_ns = now_ns + 1;
-        } else if (polls_all || *due_ns <= now_ns) {
+        } else if (set_has(woken, i) || *due_ns <= now_ns) {
             status = henge_shard_poll(henge_replica_shard(process->replica, i), now_ns, due_ns);
         }
         member->poll_due_ns = *due_ns < member->poll_due_ns ? *due_ns : member->poll_due_ns;
@@ -191,15 +191,15 @@ static enum henge_status poll_shards(struct member *member, bool polls_all) {
 
 static void run(struct member *member) {
     const uint64_t now_ns = world_now_ns();
-    bool polls_all = true;
+    uint32_t woken = ALL_SHARDS;
     process_of(member)->entered_ms = world.now_ms;
     if (member->should_drain && view_statuses(member).own_state != HENGE_RING_DRAINING) {
         require(henge_node_set_ring_state(member->node, HENGE_RING_DRAINING),
                 "henge_node_set_ring_state");
     }
     (void)storage_run(member);
-    for (uint32_t i = 0; polls_all || member->poll_due_ns <= now_ns; i++) {
-        const enum henge_status status = poll_shards(member, polls_all);
+    for (uint32_t i = 0; woken != 0 || member->poll_due_ns <= now_ns; i++) {
+        const enum henge_status status = poll_shards(member, woken);
         if (status != HENGE_OK) {
             exit_with(member, status);
             return;
@@ -208,14 +208,11 @@ static void run(struct member *member) {
             fail(FAILURE_STUCK, "%s is busy without end", member->name);
             break;
         }
-        polls_all = storage_run(member);
-        if (!polls_all && member->poll_due_ns <= now_ns && i % 4 != 3) {
-            continue;
-        }
-        if (!polls_all) {
+        woken = storage_run(member);
+        if (woken == 0 && (member->poll_due_ns > now_ns || i % 4 == 3)) {
             require(henge_runtime_poll(member->runtime, now_ns, &member->runtime_due_ns),
                     "henge_runtime_poll");
-            polls_all = member->runtime_due_ns <= now_ns;
+            woken = member->runtime_due_ns <= now_ns ? ALL_SHARDS : 0;
         }
     }
     if (process_stats(member).memory_bytes > process_shards(member) * shape.memory_bytes_max) {

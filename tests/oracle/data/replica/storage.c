@@ -358,9 +358,9 @@ static void begin(struct pending pending) {
     device->calls[device->count++] = pending;
 }
 
-bool storage_run(const struct member *member) {
+uint32_t storage_run(const struct member *member) {
     struct device *device = &devices[member->index];
-    bool has_completed = false;
+    uint32_t shards = 0;
     for (uint32_t i = 0; i < device->count;) {
         struct pending *pending = &device->calls[i];
         if (pending->due_ms > world.now_ms || hung_until_ms(pending) > world.now_ms) {
@@ -369,12 +369,12 @@ bool storage_run(const struct member *member) {
             take_effect(pending);
             pending->due_ms = world.now_ms + delay_ms();
         } else {
+            shards |= set_of(pending->engine->shard);
             complete(pending);
             *pending = device->calls[--device->count];
-            has_completed = true;
         }
     }
-    return has_completed;
+    return shards;
 }
 
 uint64_t storage_due_ms(const struct member *member) {

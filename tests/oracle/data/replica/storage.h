@@ -32,8 +32,8 @@ extern bool storage_is_limited; /* a disk serves one call at a time, as fast as 
 void storage_open(const struct member *member, uint32_t shards, struct henge_storage *storages_out);
 /* Abandons the calls in flight. The cache survives if only the process has exited. */
 void storage_close(const struct member *member, bool keeps_cache);
-/* Carries out the calls that are due. Returns whether any has completed. */
-bool storage_run(const struct member *member);
+/* Carries out the calls that are due. Returns a bit for each shard with a completion. */
+uint32_t storage_run(const struct member *member);
 /* When storage_run has work next, on the model's clock. */
 uint64_t storage_due_ms(const struct member *member);
 
