@@ -7,6 +7,9 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_integration_test(compat_messengers SCRIPT messengers.sh ARGUMENTS ${PROJECT_BINARY_DIR}
         TIMEOUT 900)
 
+    henge_integration_test(compat_oracle SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
+    add_dependencies(integration_tests data_oracle)
+
     if(TARGET example_kv)
         henge_integration_test(compat_topology SCRIPT topology.py ARGUMENTS ${PROJECT_BINARY_DIR}
             TIMEOUT 900)

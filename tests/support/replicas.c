@@ -124,6 +124,7 @@ static uint64_t next_start_ms(const struct table *table) {
 
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
     struct table *table = context;
+    table->reads++;
     if (table->load_ms == 0) {
         finish_get(table, call, key);
         return;
@@ -146,6 +147,7 @@ static struct load take_load(struct table *table) {
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
     struct table *table = context;
     bool wants_more = !table->fails_scans;
+    table->reads++;
     for (size_t i = bucket_of(first); i <= bucket_of(last) && wants_more; i++) {
         for (const struct row *row = table->buckets[i]; row != NULL && wants_more;
              row = row->next) {

@@ -28,6 +28,7 @@ struct table {
     uint64_t merged_bytes, synced_bytes, sync_due_ms;
     struct load *first_load, *last_load;
     uint64_t count;
+    uint64_t reads;          /* calls of get and scan */
     uint64_t scanned, saves; /* records that scans have yielded, and calls of save */
     struct row *buckets[1 << TABLE_BUCKET_BITS];
 };

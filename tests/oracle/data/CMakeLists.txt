@@ -1,22 +1,23 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
-    application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c only.c
-    safety.c scenario.c tally.c trace.c view.c world.c writes.c)
+    application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c older.c
+    only.c safety.c scenario.c tally.c trace.c view.c world.c writes.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application changes clients damage directed faults firewalls leases load orphans
-        records refills relays repairs scenario shape silence slowness stage storage)
+foreach(name application changes clients damage directed faults firewalls inspect leases lists
+        load orphans records recovery refills relays repairs scenario shape silence slowness stage
+        storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
 add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})
 target_include_directories(data_oracle_objects
     PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-target_link_libraries(data_oracle_objects PUBLIC operations)
+target_link_libraries(data_oracle_objects PUBLIC operations ${CMAKE_DL_LIBS})
 add_executable(data_oracle main.c)
-target_link_libraries(data_oracle PRIVATE data_oracle_objects henge_static)
+target_link_libraries(data_oracle PRIVATE data_oracle_objects replica transfers)
 add_dependencies(sim_tests data_oracle)
 henge_seeds(seeds 100)
 add_test(NAME data_oracle COMMAND data_oracle --seeds ${seeds})
@@ -47,9 +48,12 @@ add_test(NAME data_oracle_leases COMMAND data_oracle --leases --seeds ${seeds})
 henge_register_test(data_oracle_leases sim 600)
 add_test(NAME data_oracle_damage COMMAND data_oracle --damage --seeds ${seeds})
 henge_register_test(data_oracle_damage sim 600)
+henge_seeds(seeds 20)
+add_test(NAME data_oracle_walks COMMAND data_oracle --directed random_walk --seed 101 --seeds ${seeds})
+henge_register_test(data_oracle_walks sim 600)
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c replica/directed.c replica/leases.c)
+foreach(file handoffs.c replica/directed.c replica/leases.c replica/lists.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
     string(APPEND scenarios "${text}")
@@ -148,15 +152,15 @@ if(TARGET mutant_protocol)
         REPLICA_NOT_FENCED:deposed_primary SOURCE_ADMITS_ALL:lagging_sources
         WRITE_NOT_HELD:slow_write OWN_VOTE_OPTIONAL:slow_primary
         # Nothing is acknowledged or confirmed before it is durable.
-        ANSWERS_UNSYNCED:unsynced_read CONFIRMS_UNSYNCED:unsynced_read
+        ANSWERS_UNSYNCED:unsynced_read CONFIRMS_UNSYNCED:unsynced_check
         SYNC_COVERS_LATER_WRITES=hang_syncs FAILURE_SPARES_UNSYNCED=fail_all_disks
         RESTART_TRUSTS_CACHE:cached_write FETCH_IGNORES_ROLLBACK:rolled_back_refill
-        CONFIRMS_ROLLED_BACK:rolled_back_read
+        CONFIRMS_ROLLED_BACK:rolled_back_check
         # Versions begin with the epoch, and each key has one round at a time.
         VERSION_OF_CLOCK:fast_clock ROUNDS_OVERLAP=repair
         # An old, absent or doubtful copy is recovered first, under one token.
         RECOVERY_SKIPPED:lone_write RECOVERY_NOT_WRITTEN:lone_write ABSENCE_TRUSTED:missed_creation
-        FAILED_WRITE_TRUSTED:unsynced_read FORK_TRUSTED:forked_writes
+        FAILED_WRITE_TRUSTED:unsynced_read
         RECOVERY_CHANGES_TOKEN:away_and_back_in_recovery
         # A read is confirmed by a barrier that was sent after it arrived.
         READ_UNCONFIRMED:deposed_primary BARRIER_IGNORES_EPOCH:deposed_primary
@@ -175,7 +179,7 @@ if(TARGET mutant_protocol)
         DROP_IGNORES_ROLLBACK:rolled_back_drop
         # A tombstone is copied, and is collected only when no older version can surface.
         TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
-        FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:orphan_during_collection
+        FORGETS_DURING_COPY:slow_copy
         # The tombstone of a failed deletion is rewritten first.
         FORGETS_ORPHAN:orphan_tombstone
         # A damaged range proves nothing until it is restored, even after a restart.
@@ -207,9 +211,29 @@ if(TARGET mutant_protocol)
         LEASE_WITHOUT_QUORUM:lease_minority LEASE_WITHOUT_MARGIN:lease_slow_clock
         LEASE_COUNTED_FROM_ANSWER:lease_late_grant LEASE_IGNORES_GRANT:lease_short_grant
         LEASE_CLOCK_CACHED:lease_paused LEASE_OUTLIVES_EPOCH:lease_released
-        # An absent key needs a round until a repair under its token has reached a majority.
-        ABSENCE_OUTLIVES_TOKEN:absent_after_failover ABSENCE_OF_EARLIER_LOAD:absent_during_repair
-        ABSENCE_WITHOUT_MAJORITY:absent_after_lone_repair
+        # The nine rules of tests/model/recovery/README.md. 1: List a version before it is stored.
+        WRITES_NOT_LISTED:missed_write COPIES_NOT_LISTED:copied_orphan
+        # 2: Trust only a copy that is committed here, or settled.
+        GAP_TRUSTED:orphan_in_gap
+        # 3: Only the primary settles a key, and only with all owners.
+        SETTLED_BY_QUORUM:missed_write CHECK_BY_QUORUM:missed_write SETTLED_ON_NEW_DISK:returned_disk
+        # 4: A new primary collects complete lists.
+        READY_WITHOUT_LISTS:late_list READY_OUTLIVES_TOKEN:late_list
+        INCOMPLETE_LIST_COUNTS:lost_list DAMAGED_LIST_COUNTS:damage_before_restart
+        # 5: The floor stands in for a lost list.
+        FLOOR_NOT_LOWERED:write_below_floor LOWERED_WITHOUT_SYNC:cached_floor
+        BOUND_SURVIVES_RESTART:cached_floor BOUND_SURVIVES_FAILURE:lost_floor
+        FLOOR_RISES_IN_GAP:evicted_write STOP_IGNORES_LIST:stop_with_list
+        # 6: An eviction opens a gap, and a rescan closes it.
+        EVICTION_LEAVES_NO_GAP:evicted_write EVICTION_LEAVES_NO_DOUBT:evicted_failure
+        EVICTION_KEEPS_READINESS:evicted_list
+        # 7: Catch up from the lists of all primaries, which must be ready.
+        LIST_OF_ANY_PRIMARY:lost_list LIST_OF_ONE_PRIMARY:partial_catch_up
+        # 8: Collect only settled tombstones.
+        COLLECTS_UNSETTLED:missed_tombstone
+        # 9: Notice downgrades and restored copies.
+        STAMP_CLEARED_LATE:downgraded_owner RESTORE_UNDETECTED:restored_storage
+        SERIAL_ADVANCES_EARLY:restored_storage
         # Neither reads nor a graceful stop wait for a lease.
         LEASE_RENEWED_LATE:lease_renewal LEASE_NOT_RELEASED:lease_handover)
 endif()

@@ -22,6 +22,7 @@ struct directed {
 extern const struct directed handoff_scenarios[];  /* handoffs.c */
 extern const struct directed directed_scenarios[]; /* replica/directed.c */
 extern const struct directed lease_scenarios[];    /* replica/leases.c */
+extern const struct directed list_scenarios[];     /* replica/lists.c */
 
 /* A mutant may derail a script, which does not count as catching the mutant. */
 extern bool directed_ignores_preconditions;

@@ -29,11 +29,12 @@ static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
-    "  --directed S   run scenario S of handoffs.c, replica/directed.c or replica/leases.c\n"
+    "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists}.c\n"
     "                 instead of random faults\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
+    "  --older LIB    like --replica, with upgrades from and downgrades to this libhenge.so\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
@@ -88,21 +89,15 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {{"seed", required_argument, NULL, 's'},
-                                      {"seeds", required_argument, NULL, 'n'},
-                                      {"stop", no_argument, NULL, 'x'},
-                                      {"verbose", no_argument, NULL, 'v'},
-                                      {"key", required_argument, NULL, 'k'},
-                                      {"debug", no_argument, NULL, 'd'},
-                                      {"mutant", required_argument, NULL, 'm'},
-                                      {"managed", no_argument, NULL, 't'},
-                                      {"replica", no_argument, NULL, 'r'},
-                                      {"directed", required_argument, NULL, 'e'},
-                                      {"only", required_argument, NULL, 'o'},
-                                      {"partitions", no_argument, NULL, 'p'},
-                                      {"leases", no_argument, NULL, 'l'},
-                                      {"damage", no_argument, NULL, 'g'},
-                                      {NULL, 0, NULL, 0}};
+static const struct option known[] = {
+    {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+    {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
+    {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
+    {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
+    {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
+    {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
+    {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
+    {"older", required_argument, NULL, 'u'},  {NULL, 0, NULL, 0}};
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
@@ -125,6 +120,10 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, option == 'l' ? " --leases" : " --damage");
             (option == 'l' ? replica_scenario_use_leases : replica_scenario_use_damage)();
+        } else if (option == 'u') {
+            options->run = replica_scenario_run;
+            text_append(&options->mode, " --older %s", optarg);
+            is_valid = older_load(optarg);
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);

@@ -48,7 +48,7 @@ void member_add(uint32_t index, uint64_t delay_ms) {
 
 static uint64_t wall_ms(void *context) {
     const struct member *member = context;
-    return world_wall_ms() + member->clock_ahead_ms;
+    return world_wall_ms() + (uint64_t)member->clock_ahead_ms;
 }
 
 static void log_line(void *context, enum henge_log_level level, const char *line) {
@@ -113,9 +113,15 @@ static void start(struct member *member) {
                                   .context = member,
                                   .level = tracing.is_debug ? HENGE_LOG_DEBUG : HENGE_LOG_INFO,
                                   .write = tracing.is_verbose ? log_line : NULL};
-    const struct henge_runtime_options options = {
-        .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = &adapter};
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .allocator =
+                                                      member->wants_older ? &older_allocator : NULL,
+                                                  .log = &log,
+                                                  .clock = &clock,
+                                                  .transport = &adapter};
     struct henge_config config;
+    member->is_older = member->wants_older;
+    world.current = member;
     world.mode->prepare(member);
     world.last_lifecycle_ms = world.now_ms;
     member->starts++;

@@ -24,6 +24,7 @@ enum failure {
     FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
     FAILURE_THROUGHPUT,    /* replica: it does not return after a fault */
     FAILURE_MEMORY,        /* replica: it exceeds the limit, or is not released */
+    FAILURE_UNLISTED,      /* replica: an unsettled record is neither listed nor in the gap */
     FAILURE_PRECONDITION,  /* a directed scenario has missed the situation that it tests */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT

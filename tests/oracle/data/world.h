@@ -11,7 +11,7 @@
 #ifndef TESTS_ORACLE_DATA_WORLD_H
 #define TESTS_ORACLE_DATA_WORLD_H
 
-#include "henge/henge.h"
+#include "tests/oracle/data/older.h"
 
 enum {
     STORES_MAX = 16, /* over a whole run; a drained member's name is not reused */
@@ -83,8 +83,9 @@ struct member {
     enum member_state state;
     uint32_t weight; /* in its configuration */
     uint32_t starts;
-    uint32_t clock_ahead_ms; /* of its wall clock */
-    uint32_t lease_ms;       /* in its configuration */
+    int64_t clock_ahead_ms;     /* of its wall clock; negative if that is behind */
+    uint32_t lease_ms;          /* in its configuration */
+    bool is_older, wants_older; /* it runs the release of older.h, now or from its next start */
     bool has_data_dir;
     bool is_open;        /* its application is running */
     bool is_powered_off; /* connections to it time out instead of being refused */

@@ -12,7 +12,9 @@
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/shape.h"
+#include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -99,13 +101,14 @@ static bool open_replica(struct member *member) {
         .tombstone_age_s = replica_settings.tombstone_age_s,
         .topology_event = on_event,
         .lease_clock_ns = leases_clock_ns,
-        .measure_space = storage_measure};
+        .measure_space = member->is_older ? NULL : storage_measure};
     char reason[HENGE_REASON_BYTES] = "";
     *process = (struct process){.restart_delay_ms = NEVER};
     storage_open(member, options.shards, storages);
     const enum henge_status status =
         henge_replica_create(member->node, &options, &process->replica, reason, sizeof(reason));
-    trace(member, "creates its replica with %u shards %s", options.shards, reason);
+    trace(member, "creates its %sreplica with %u shards %s", member->is_older ? "older " : "",
+          options.shards, reason);
     if (status == HENGE_CONFLICT &&
         (member->has_other_salt || host_of(member)->has_other_storage)) {
         return false;
@@ -114,6 +117,7 @@ static bool open_replica(struct member *member) {
     host_of(member)->topology = henge_replica_topology(process->replica);
     host_of(member)->has_lost_data = false;
     epochs_started(member);
+    recovery_open(member);
     return true;
 }
 
@@ -230,6 +234,7 @@ static void tick(void) {
     damage_tick();
     gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));
+    epochs_audit(stage.first != NULL ? STAGE_KEY : (uint32_t)(world.now_ms / TICK_MS % HOT_KEYS));
     if (model.keys > MANAGED_KEYS) {
         epochs_audit((uint32_t)(world.now_ms / TICK_MS % model.keys));
     }
@@ -237,6 +242,11 @@ static void tick(void) {
 
 static uint32_t fetches_running(const struct member *member) {
     return (uint32_t)process_stats(member).fetches_running;
+}
+
+static void audit(uint32_t key, member_set owners, member_set voters) {
+    storage_audit(key, owners, voters);
+    recovery_audit(key, owners & voters);
 }
 
 const struct mode replica_mode = {.prepare = disks_prepare,
@@ -251,6 +261,6 @@ const struct workload replica_workload = {.preload = clients_preload,
                                           .fetches_count = fetches_running,
                                           .submit = clients_submit_anywhere,
                                           .succeeded_ms = clients_succeeded_ms,
-                                          .audit = storage_audit,
+                                          .audit = audit,
                                           .hang = replica_faults_hang,
                                           .check_throughput = load_check_throughput};

@@ -214,7 +214,7 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
         .done = done,
         .context = operation,
         .delay_ms_max = limits.delay_ms_max,
-        .ticket_out = &operation->ticket};
+        .ticket_out = member->is_older ? NULL : &operation->ticket};
     operation->member = member->index;
     operation->shard = shard;
     operation->must_succeed = clients_expect_success && timeout_ms == 0;

@@ -122,7 +122,7 @@ void damaged_primary(void) {
 
 /* The next primary has missed the last write, and its only voter has lost it. */
 void damaged_voter(void) {
-    write_without(stage.second);
+    stage_miss(stage.second);
     damage_key(stage.third, DAMAGE_VALUE);
     member_stop(stage.first, STOP_CRASH, NEVER);
     stage_await_successor();
@@ -144,7 +144,7 @@ void damaged_source(void) {
 
 /* The damage has been discarded, so only henge's list remembers it. */
 void damage_before_restart(void) {
-    write_without(stage.second);
+    stage_miss(stage.second);
     damage_key(stage.third, DAMAGE_VERSION);
     stage_pause_effects(stage.first, CALL_GET);
     stage_repair(stage.third);

@@ -184,42 +184,6 @@ static void unsynced_read(void) {
     world_run(AUDIT_MS);
 }
 
-/* An owner restarts with a failed write in its page cache, and no epoch makes it sync. */
-static void cached_write(void) {
-    stage_pause_effects(stage.second, CALL_SYNC);
-    stage_hold_streams(stage.first, stage.third);
-    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
-    store_faults.down_until_ms = world.now_ms + 8000;
-    process_of(stage.second)->cache_fate = CACHE_KEPT;
-    stage_reboot(stage.second);
-    stage_resume(stage.second);
-    world_run(2500); /* until it votes without an epoch */
-    stage_execute(stage.first, ACTION_GET, 1000);
-    world_run(AUDIT_MS);
-}
-
-/* A read finds a failed write in the primary's cache, and waits for a sync behind a slow merge.
- * The storage then rolls both back. */
-static void rolled_back_read(void) {
-    stage_pause_effects(stage.first, CALL_SYNC);
-    stage_hold_streams(stage.first, stage.third);
-    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
-    storage_faults[stage.first->index].paused_effects |= set_of(CALL_MERGE);
-    stage_hold_streams(stage.first, stage.second);
-    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
-    network_reset_streams(stage.first);
-    stage_release_streams();
-    stage_hold_streams(stage.first, stage.third);
-    stage_begin(stage.first, ACTION_GET, 0);
-    world_run(400);
-    stage_pause_completions(stage.first, CALL_MERGE);
-    storage_fail_syncs(stage.first);
-    world_run_ticks(3);
-    storage_discard(stage.first);
-    stage_resume(stage.first);
-    world_run(AUDIT_MS);
-}
-
 /* The other owners are a quorum before the primary has merged its write. */
 static void slow_primary(void) {
     stage_pause_effects(stage.first, CALL_MERGE);
@@ -245,10 +209,7 @@ static void forked_writes(void) {
 
 /* The primary restarts with a write that reached no other owner, at first without the store. */
 static void lone_write(void) {
-    stage_hold_streams(stage.first, stage.second);
-    stage_hold_streams(stage.first, stage.third);
-    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
-    network_reset_streams(stage.first);
+    stage_orphan();
     store_faults.down_until_ms = world.now_ms + 5000;
     stage_reboot(stage.first);
     stage_release_streams();
@@ -321,7 +282,7 @@ static void restored_backup(void) {
     AWAIT(model_status(stage.third).refill_epoch != 0);
     world_run(300);
     stage_hold_streams(stage.second, stage.first);
-    stage_begin(stage.first, ACTION_GET, 0);
+    stage_begin(stage.first, ACTION_APPEND, 0); /* a get would not ask the other owners */
     stage_release_streams();
     stage_resume(stage.third);
     world_run(4000);
@@ -343,9 +304,9 @@ static void leftovers(void) {
     stage_pause_effects(stage.outsider, CALL_SCAN);
     stage_drain(stage.second);
     world_run(300);
-    if (draw_chance(DICE_SCHEDULE, 50)) { /* The read leaves a new tombstone. */
+    if (draw_chance(DICE_SCHEDULE, 50)) { /* The update supersedes the leftover. */
         stage_hold_streams(stage.third, stage.first);
-        stage_begin(stage.first, ACTION_GET, 0);
+        stage_begin(stage.first, ACTION_APPEND, 0);
         stage_release_streams();
     }
     stage_resume(stage.outsider);
@@ -446,7 +407,6 @@ static void incomplete_source(void) {
 
 /* The new owner drops what it has fetched when the change is aborted. */
 static void repeated_drain(void) {
-    stage_plant(stage.third, nothing);
     stage_pause_effects(stage.third, CALL_SCAN); /* its own fetches delay the switch */
     stage_drain(stage.second);
     world_run(1200);
@@ -462,7 +422,8 @@ static void repeated_drain(void) {
 
 /* The next primary has missed the write that created the key. */
 static void missed_creation(void) {
-    stage_plant(stage.second, nothing);
+    stage_erase();
+    stage_miss(stage.second);
     member_stop(stage.first, STOP_CRASH, NEVER);
     stage_await_successor();
     stage_execute(stage.second, ACTION_APPEND, 0);
@@ -520,8 +481,6 @@ const struct directed directed_scenarios[] = {
     SCENARIO(away_and_back, 3, 1),
     SCENARIO(away_and_back_in_recovery, 3, 1),
     SCENARIO(unsynced_read, 3, 1),
-    SCENARIO(cached_write, 3, 1),
-    SCENARIO(rolled_back_read, 3, 1),
     SCENARIO(slow_primary, 3, 1),
     SCENARIO(forked_writes, 3, 1),
     SCENARIO(lone_write, 3, 1),

@@ -1,12 +1,14 @@
 /* tests/oracle/data/replica/faults.c - see faults.h. */
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
+#include <inttypes.h>
 #include <string.h>
 
 static uint32_t roll(uint32_t limit) {
@@ -83,6 +85,48 @@ static void stop(struct member *member) {
     process_stop(member, faults_end_ms() - world.now_ms);
 }
 
+static void stop_all(struct member *member) {
+    for (member = world.members; member < world.members + world.stores_used; member++) {
+        if (member_is_responsive(member)) {
+            process_stop(member, roll(3000));
+        }
+    }
+}
+
+static void fail_power(struct member *member) {
+    tally("faults", "power failure of the cluster");
+    trace(NULL, "FAULT power failure of the cluster");
+    for (member = world.members; member < world.members + world.stores_used; member++) {
+        if (member->state == MEMBER_STARTING || member->state == MEMBER_SERVING) {
+            process_of(member)->cache_fate = CACHE_LOST;
+            member_stop(member, STOP_POWER_LOSS, world.now_ms + 500 + roll(3000));
+        }
+    }
+}
+
+static void restart_somehow(struct member *member) {
+    if (roll(2) == 0) {
+        process_stop(member, roll(2000));
+    } else {
+        member_stop(member, STOP_CRASH, world.now_ms + roll(2000));
+    }
+}
+
+/* The clock is reset while the host is down, by a minute to a year. */
+static void turn_clock_back(struct member *member) {
+    member->clock_ahead_ms -= INT64_C(60000) << roll(20);
+    tally("faults", "restart with a clock that is behind");
+    trace(member, "FAULT restart with its clock at %" PRId64 " s", member->clock_ahead_ms / 1000);
+    restart_somehow(member);
+}
+
+void replica_faults_change_release(struct member *member) {
+    member->wants_older = !member->is_older;
+    tally("faults", member->wants_older ? "downgrade" : "upgrade");
+    trace(member, "FAULT %s", member->wants_older ? "downgrade" : "upgrade");
+    restart_somehow(member);
+}
+
 static void repair(struct member *member) {
     trace(member, "OPERATOR requests a repair");
     (void)process_enter(member, 0);
@@ -96,7 +140,9 @@ const struct fault replica_faults[] = {
     FAULT(firewall, 3, 1, 40),      FAULT(stop, 2, 2, 40),
     FAULT(repair, 2, 3, 40),        FAULT(reset_connections, 3, 2, 50),
     FAULT(limit_space, 2, 3, 35),   FAULT(limit_all_space, 2, 1, 25),
-    FAULT(orphan_writes, 3, 1, 35), {NULL, NULL, 0, 0, 0},
+    FAULT(orphan_writes, 3, 1, 35), FAULT(stop_all, 1, 1, 20),
+    FAULT(fail_power, 3, 1, 35),    FAULT(turn_clock_back, 2, 2, 20),
+    {NULL, NULL, 0, 0, 0},
 };
 
 void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms) {

@@ -11,5 +11,7 @@ extern const struct fault replica_faults[];
 void replica_faults_end(void);
 /* See struct workload. */
 void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms);
+/* Restarts a serving member with the other release. Needs --older. */
+void replica_faults_change_release(struct member *member);
 
 #endif

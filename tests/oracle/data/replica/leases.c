@@ -209,55 +209,19 @@ static void lease_minority(void) {
 
 /* --- Absent keys --- */
 
-static void repair(struct member *member) {
-    stage_repair(member);
-    for (int i = 0; i < 4; i++) {
-        AWAIT(process_stats(member).repairs_pending == 0);
-    }
-    world_run_ticks(4);
-}
-
 /* The next primary has missed the write that created the key. */
-static void fail_over_without_key(void) {
-    stage_plant(stage.second, (struct copy){0});
-    member_stop(stage.first, STOP_CRASH, NEVER);
-    AWAIT(stage_primary(stage.second) == stage.second);
-    world_run(CONTEST_MS);
-}
-
 static void absent_after_failover(void) {
     stage_erase();
-    repair(stage.first);
-    repair(stage.second);
     const uint64_t before = process_stats(stage.first).leased_reads;
     read_for(1000);
     if (process_stats(stage.first).leased_reads == before) {
-        fail(FAILURE_UNAVAILABLE, "no lease covers an absent key, even after a repair");
+        fail(FAILURE_UNAVAILABLE, "no lease covers an absent key");
     }
-    stage_execute(stage.first, ACTION_PUT, 0);
-    world_run_ticks(4);
-    fail_over_without_key();
+    stage_miss(stage.second);
+    member_stop(stage.first, STOP_CRASH, NEVER);
+    AWAIT(stage_primary(stage.second) == stage.second);
+    world_run(CONTEST_MS);
     stage_execute(stage.second, ACTION_GET, 0);
-}
-
-/* Its repair reaches no other owner. */
-static void absent_after_lone_repair(void) {
-    fail_over_without_key();
-    member_stop(stage.third, STOP_CRASH, NEVER);
-    repair(stage.second);
-    stage_reboot(stage.third);
-    world_run(3000); /* until it confirms barriers, because a READ round would find the key */
-    stage_execute(stage.second, ACTION_GET, 0);
-}
-
-/* Its repair copies the key while a read is loading it. */
-static void absent_during_repair(void) {
-    fail_over_without_key();
-    stage_pause_completions(stage.second, CALL_GET);
-    stage_begin(stage.second, ACTION_GET, 60000);
-    repair(stage.second);
-    stage_resume(stage.second);
-    world_run(1000);
 }
 
 /* --- Performance --- */
@@ -307,7 +271,5 @@ const struct directed lease_scenarios[] = {
     SCENARIO(lease_renewal, 3),
     SCENARIO(lease_handover, 3),
     SCENARIO(absent_after_failover, 3),
-    SCENARIO(absent_after_lone_repair, 3),
-    SCENARIO(absent_during_repair, 3),
     {.name = NULL},
 };

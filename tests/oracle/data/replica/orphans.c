@@ -6,6 +6,7 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -73,6 +74,7 @@ void orphan_writes(struct member *member) {
 /* A deletion fails on the first owner, and an update of the old value on the second. The first then
  * collects its tombstone, and reads without the second. */
 void orphan_tombstone(void) {
+    recovery_hold_reviews(true);
     bool has_orphans = write_to_minority(stage.first, stage.first, STAGE_KEY, ACTION_DELETE);
     member_stop(stage.first, STOP_CRASH, NEVER);
     world_run(12000); /* until the others are healthy again */
@@ -93,6 +95,7 @@ void orphan_tombstone(void) {
 /* The same under one token. The update has loaded the old value when a repair brings the primary
  * the tombstone, and fails only after a sweep has examined that. */
 void orphan_during_collection(void) {
+    recovery_hold_reviews(true);
     store_faults.down_until_ms = NEVER;
     const bool has_orphan = write_to_minority(stage.first, stage.second, STAGE_KEY, ACTION_DELETE);
     PRECONDITION(has_orphan);

@@ -4,6 +4,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/stage.h"
 
 /* The primary reaches only the outsider. The store is down, so it stays the primary. */
@@ -31,7 +32,9 @@ static void delay_write(void) {
 
 static void deliver_write(void) {
     stage_release_streams();
-    world_run(1000);
+    world_run(500);
+    recovery_hold_reviews(false);
+    world_run(3000); /* in which the owners would report it */
     const struct client_operation *get = stage_submit(stage.first, ACTION_GET, 0);
     AWAIT(get->ended != 0);
     if (get->outcome == HENGE_DONE && get->seen != 0) {
@@ -57,6 +60,7 @@ void late_relay_after_restart(void) {
 /* The primary's own copy of the write has been rolled back, so no owner has the key. */
 void late_relay_of_unknown_key(void) {
     stage_erase();
+    recovery_hold_reviews(true);
     delay_write();
     stage_plant(stage.first, (struct copy){0});
     stage_execute(stage.first, ACTION_DELETE, 0);
@@ -73,7 +77,7 @@ void damaged_own_vote(void) {
     world.severed[stage.first->index] = 0;
     network_changed();
     damage_key(stage.first, DAMAGE_VERSION);
-    stage_repair(stage.first);
+    stage_repair(stage.second); /* which makes the primary scan the key */
     AWAIT(damage_is_restored());
     stage_pause_effects(stage.third, CALL_MERGE);
     stage_release_streams();

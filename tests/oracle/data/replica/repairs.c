@@ -2,6 +2,7 @@
 #include "tests/oracle/data/replica/repairs.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include <inttypes.h>
@@ -36,6 +37,7 @@ void small_budget(void) {
     struct henge_replica *replica = process_of(stage.third)->replica;
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         (void)clients_submit(stage.first, 0, key, ACTION_PUT, 0);
+        recovery_exempt(key);
     }
     world_run(3000);
     (void)process_enter(stage.third, 0);

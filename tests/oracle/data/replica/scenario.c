@@ -17,6 +17,7 @@
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
@@ -36,6 +37,7 @@ bool replica_scenario_direct(const char *name) {
     directed = directed_find(lease_scenarios, name);
     has_leases |= directed != NULL;
     directed = directed != NULL ? directed : directed_find(directed_scenarios, name);
+    directed = directed != NULL ? directed : directed_find(list_scenarios, name);
     return directed != NULL;
 }
 
@@ -57,11 +59,13 @@ static enum shape_load choose_load(void) {
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
-    const enum shape_load load = directed != NULL ? SHAPE_LIGHT : choose_load();
+    /* The older release has no flow control, and does not handle damage. */
+    const bool is_plain = directed != NULL || older_is_loaded();
+    const enum shape_load load = is_plain ? SHAPE_LIGHT : choose_load();
     shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
-    has_damage |= directed == NULL && !only_is_set() && roll(3) == 0;
+    has_damage |= !is_plain && !only_is_set() && roll(3) == 0;
     if (has_damage && world.parameters.replicas == 1) {
         trace(NULL, "3 replicas instead, because some will be damaged");
         world.parameters.replicas = 3;
@@ -86,6 +90,10 @@ static void choose_settings(void) {
     for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0; i < STORES_MAX && is_skewed;
          i++) {
         world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
+    }
+    for (uint32_t i = 0, percent = older_is_loaded() ? 25 << roll(3) : 0;
+         i < STORES_MAX && percent > 0; i++) {
+        world.members[i].wants_older = roll(100) < percent;
     }
     trace(NULL, "tombstone_age_s %u, repair_interval_s %u, stream_bytes_per_s %u",
           chosen->tombstone_age_s, chosen->repair_interval_s, (uint32_t)chosen->stream_bytes_per_s);
@@ -142,6 +150,10 @@ static void run_faults(const uint32_t kinds[2], uint32_t count) {
     for (; count > 0 && failures == 0; count--) {
         const bool is_own = (roll(5) < 2 || kinds[0] == 0) && kinds[1] != 0;
         faults_inject(is_own ? replica_faults : managed_faults, kinds[is_own]);
+        struct member *member = older_is_loaded() && roll(2) == 0 ? faults_pick_member() : NULL;
+        if (member != NULL) {
+            replica_faults_change_release(member);
+        }
         for (uint32_t i = has_damage ? roll(4) : 0; i > 0; i--) {
             damage_inject();
             world_run(roll(300));
@@ -319,13 +331,29 @@ static bool is_memory_released(void) {
     return is_released;
 }
 
+/* Lists drain only once all owners are upgraded. A member whose clock is behind would wait that
+ * much longer to collect a tombstone. */
+static void restart_outdated_members(void) {
+    for (uint32_t i = 0; i < STORES_MAX && failures == 0; i++) {
+        struct member *member = &world.members[i];
+        member->wants_older = false;
+        if (member->is_open && (member->is_older || member->clock_ahead_ms < 0)) {
+            trace(member, "restarts with this release and the right time");
+            member->clock_ahead_ms = 0;
+            member_stop(member, STOP_CRASH, world.now_ms);
+            managed_settle();
+        }
+    }
+}
+
 static void check_quiescence(void) {
+    restart_outdated_members();
     world.takes_writes = false;
     (void)await(is_idle, PATIENCE_MS);
     if (!await(is_memory_released, PATIENCE_MS) && failures == 0) {
         fail(FAILURE_MEMORY, "an idle member keeps its memory");
     }
-    world_run_ticks(4); /* for the owners outside the last quorums */
+    recovery_check_done();
     repair_with_all_owners();
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         check_identical(key);
@@ -343,6 +371,14 @@ static void check_quiescence(void) {
         (void)clients_submit(faults_pick_member(), 0, key, ACTION_GET, 0);
     }
     (void)await(is_idle, PATIENCE_MS);
+}
+
+static void check_failover(void) {
+    struct member *victim = faults_pick_member();
+    recovery_check_done();
+    if (failures == 0 && may_restart(victim)) {
+        recovery_check_failover(victim);
+    }
 }
 
 static bool survives_firewall(void) {
@@ -371,6 +407,7 @@ static bool survives_random_schedule(void) {
     if (!survives_faults()) {
         return false;
     }
+    restart_outdated_members();
     const uint32_t kind = roll(20);
     return (!only_selects("planned_work", kind < 7) || does_planned_work()) &&
            (!only_selects("maintenance", kind >= 7 && kind < 9) ||
@@ -397,6 +434,9 @@ void replica_scenario_run(void) {
     if (managed_form_cluster() &&
         (directed != NULL ? survives_directed_schedule() : survives_random_schedule())) {
         check_quiescence();
+        if (directed == NULL && only_selects("failover_check", roll(3) == 0)) {
+            check_failover();
+        }
     }
     for (uint32_t id = 0; operations_at(id) != NULL; id++) {
         operations_at(id)->must_succeed = false;

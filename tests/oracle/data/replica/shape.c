@@ -43,6 +43,22 @@ static void choose_data(bool has_large_values) {
     }
 }
 
+/* A list that is much shorter than the number of keys would take a rescan too long. */
+static void choose_recovery(void) {
+    if (chance(35)) {
+        const uint32_t percent = chance(50) ? 100 : 50;
+        tally("shapes", "short lists");
+        for (uint32_t i = 0; i < STORES_MAX; i++) {
+            shape.list_entries[i] =
+                chance(percent) ? magnitude(1, 16) * model.keys / MANAGED_KEYS : 0;
+        }
+    }
+    if (chance(15)) {
+        tally("shapes", "engines without floors");
+        shape.without_floors = (member_set)draw_u64(DICE_SCHEDULE);
+    }
+}
+
 static void choose_timeouts(uint32_t shortest_ms) {
     const bool are_mixed = chance(70);
     for (uint32_t i = 0; i < TIMEOUT_CHOICES; i++) {
@@ -97,6 +113,7 @@ void shape_choose(bool is_smallest, enum shape_load load) {
                            .memory_bytes_max = DEFAULT_MEMORY_BYTES};
     if (!is_smallest) {
         choose_data(chance(25) || load == SHAPE_OVERLOADED);
+        choose_recovery();
         shape.hot_percent = chance(70) ? 50 : draw(DICE_SCHEDULE, 91);
         if (chance(6)) {
             tally("shapes", "many shards");

@@ -21,6 +21,8 @@ struct shape {
     uint32_t cancel_percent, patience_ms; /* so many are cancelled after about this long */
     uint32_t shards[STORES_MAX];
     uint64_t disk_bytes, memory_bytes_max;
+    uint32_t list_entries[STORES_MAX]; /* that fit into each list of a member; 0: the default */
+    member_set without_floors;         /* their engines drop the unused words of the state */
 
     /* The rest applies while load.h runs the cluster under load. */
     uint32_t load_percent; /* of the measured capacity; 0: this seed has no such phase */

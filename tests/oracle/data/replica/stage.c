@@ -4,6 +4,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/view.h"
@@ -45,10 +46,31 @@ void stage_erase(void) {
           !stage_is_stored(stage.third));
 }
 
+static bool has_copy_of_first(const struct member *member) {
+    return !copy_is_newer(host_of(stage.first)->disk[STAGE_KEY],
+                          storage_visible(member, STAGE_KEY));
+}
+
+void stage_miss(const struct member *member) {
+    stage_hold_streams(stage.first, member);
+    stage_execute(stage.first, ACTION_PUT, 0);
+    network_reset_streams(member);
+    PRECONDITION(!has_copy_of_first(member));
+}
+
+void stage_orphan(void) {
+    stage_hold_streams(stage.first, stage.second);
+    stage_hold_streams(stage.first, stage.third);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    network_reset_streams(stage.first);
+    PRECONDITION(!has_copy_of_first(stage.second) && !has_copy_of_first(stage.third));
+}
+
 void stage_plant(const struct member *member, struct copy copy) {
     AWAIT(!storage_is_dirty(member, STAGE_KEY));
     trace(member, "FAULT has value %u of key %d", copy.value, STAGE_KEY);
     host_of(member)->disk[STAGE_KEY] = copy;
+    recovery_exempt(STAGE_KEY);
 }
 
 /* --- Members --- */
@@ -187,6 +209,7 @@ void stage_play(void (*scenario)(void)) {
           stage.second->name, stage.third->name);
     scenario();
     stage_release_streams();
+    recovery_hold_reviews(false);
     memset(storage_faults, 0, sizeof(storage_faults));
     stage_restore();
     AWAIT(clients_in_flight() == 0);

@@ -34,7 +34,11 @@ void stage_keep_writing(struct member *member);
 /* Deletes the key, and waits until the members that are running have no tombstone. */
 void stage_erase(void);
 bool stage_is_stored(const struct member *member);
-/* Replaces the member's copy, as if it had missed a write or had yet to drop the key. */
+/* Commits a put that the member never gets. The first owner's streams to it remain held up. */
+void stage_miss(const struct member *member);
+/* The same for both other owners, so that the put fails. */
+void stage_orphan(void);
+/* Replaces the member's copy behind henge's back, so no list has the difference. */
 void stage_plant(const struct member *member, struct copy copy);
 
 /* The key's primary in the member's view, or NULL. */

@@ -4,6 +4,7 @@
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -50,7 +51,9 @@ bool storage_is_limited;
 
 static struct device devices[STORES_MAX];
 static struct copy first_copies[VALUES_MAX]; /* by value: the oldest version that has it */
-static struct copy exposed[KEYS_MAX], collected[KEYS_MAX];
+static struct copy exposed[KEYS_MAX];
+/* The newest tombstone that any member has removed, and that an owner of the key has. */
+static struct copy removed[KEYS_MAX], collected[KEYS_MAX];
 
 static bool chance(uint32_t percent) {
     return draw_chance(DICE_APPLICATION, percent);
@@ -228,7 +231,10 @@ static void write_record(struct engine *engine, const struct henge_record *recor
     }
     trace_copy(engine, key, is_merge ? "merges" : "removes", is_merge ? copy : stored);
     if (!is_merge && stored.value == 0) {
-        copy_merge(&collected[key], stored);
+        const bool is_owner =
+            set_has(view_owners(&world.members[engine->member], key).current, engine->member);
+        copy_merge(&removed[key], stored);
+        copy_merge(&collected[key], is_owner ? stored : collected[key]);
     }
     world.deleted += !is_merge && stored.value != 0;
     put_in_cache(engine, key, is_merge ? copy : (struct copy){0});
@@ -254,6 +260,9 @@ static void take_effect(struct pending *pending) {
     } else if (pending->kind == CALL_SAVE) {
         engine->cache.state = *(const struct henge_storage_state *)pending->argument;
         engine->cache.has_state = true;
+        if (set_has(shape.without_floors, engine->member)) {
+            memset(engine->cache.state.unused, 0, sizeof(engine->cache.state.unused));
+        }
     } else if (pending->kind == CALL_DISCARD) {
         discard_keys(pending);
     } else {
@@ -417,6 +426,16 @@ void storage_fail_syncs(const struct member *member) {
     }
 }
 
+void storage_lose_syncs(const struct member *member) {
+    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
+        struct engine *engine = &devices[member->index].engines[i];
+        if (engine->is_syncing) {
+            roll_back(engine);
+        }
+    }
+    storage_fail_syncs(member);
+}
+
 void storage_discard(const struct member *member) {
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
         devices[member->index].engines[i].cache.keys = (struct key_set){0};
@@ -486,7 +505,7 @@ void storage_open(const struct member *member, uint32_t shards,
             .remove = erase,
             .save = save,
             .sync = synchronize,
-            .discard = discard};
+            .discard = member->is_older ? NULL : discard};
     }
 }
 
@@ -506,17 +525,29 @@ void storage_expose(uint32_t key, uint32_t value) {
     copy_merge(&exposed[key], first_copies[value < VALUES_MAX ? value : 0]);
 }
 
-void storage_audit(uint32_t key, member_set owners, member_set voters) {
+struct copy storage_visible(const struct member *member, uint32_t key) {
+    const struct engine *engines = devices[member->index].engines;
+    return look_up(&engines[henge_shard_of(world.keys[key].hash, engines->shards)], key);
+}
+
+member_set storage_lacking(uint32_t key, struct copy copy) {
     member_set lacking = 0;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
+    for (uint32_t i = 0; i < world.stores_used && copy_is_newer(copy, removed[key]); i++) {
         const struct host *host = &model.hosts[i];
-        lacking |=
-            copy_is_newer(exposed[key], host->disk[key]) && !key_set_has(&host->hurt_keys, key)
-                ? set_of(i)
-                : 0;
+        if (copy_is_newer(copy, host->disk[key]) && !key_set_has(&host->hurt_keys, key)) {
+            lacking |= set_of(i);
+        }
     }
-    lacking &= owners & voters;
-    if (2 * set_count(lacking) > set_count(owners) && copy_is_newer(exposed[key], collected[key])) {
+    return lacking;
+}
+
+struct copy storage_collected(uint32_t key) {
+    return collected[key];
+}
+
+void storage_audit(uint32_t key, member_set owners, member_set voters) {
+    const member_set lacking = storage_lacking(key, exposed[key]) & owners & voters;
+    if (2 * set_count(lacking) > set_count(owners)) {
         fail(FAILURE_LOST, "the disks of the quorum %s lack value %u of key %u",
              text_of_set(lacking).chars, exposed[key].value, key);
     }

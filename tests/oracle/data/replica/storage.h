@@ -49,7 +49,15 @@ bool storage_is_dirty(const struct member *member, uint32_t key);
 void storage_fail_syncs(const struct member *member);
 /* Discards all unsynced writes, which fails the syncs in flight. Each dirty shard must have one. */
 void storage_discard(const struct member *member);
+/* Fails the syncs in flight, and rolls back some of the unsynced writes of their shards. */
+void storage_lose_syncs(const struct member *member);
 
+/* The copy that a get would find. The member must be running. */
+struct copy storage_visible(const struct member *member, uint32_t key);
+/* Returns the members whose disks have only an older copy, for no reason such as damage. */
+member_set storage_lacking(uint32_t key, struct copy copy);
+/* Returns the newest tombstone that an owner of the key has removed. */
+struct copy storage_collected(uint32_t key);
 /* A result has exposed this value, so it or a later version must be durable from now on. */
 void storage_expose(uint32_t key, uint32_t value);
 /* See struct workload. */

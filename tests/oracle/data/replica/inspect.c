@@ -1,0 +1,40 @@
+/* tests/oracle/data/replica/inspect.c - see inspect.h. */
+#include "tests/oracle/data/replica/inspect.h"
+#include "services/replica/recovery/recovery.h"
+
+enum { ENTRY_BYTES = 128, ALL_TURNS = 1 << 30 };
+
+struct list_summary inspect_list(const struct henge_shard *shard) {
+    return (struct list_summary){shard->unsettled.count,
+                                 (uint32_t)(shard->unsettled.bytes_max / ENTRY_BYTES),
+                                 shard->floor.is_complete, gap_is_open(shard)};
+}
+
+void inspect_limit_list(struct henge_shard *shard, uint32_t entries) {
+    shard->unsettled.bytes_max = (uint64_t)entries * ENTRY_BYTES;
+}
+
+void inspect_hold_reviews(struct henge_shard *shard, bool holds) {
+    shard->settling.running = shard->settling.running % ALL_TURNS + (holds ? ALL_TURNS : 0);
+}
+
+void inspect_delay_rescan(struct henge_shard *shard, uint64_t until_ns) {
+    shard->rescan.due_ns = until_ns;
+}
+
+bool inspect_is_listed(const struct henge_shard *shard, const struct henge_record *record) {
+    const struct entry *entry = unsettled_find(shard, record);
+    return entry != NULL && !henge_record_version_is_newer(entry->oldest, record->version);
+}
+
+bool inspect_is_in_gap(const struct henge_shard *shard, struct henge_record_version version) {
+    return gap_has(shard, version);
+}
+
+/* A floor with another stamp is ignored. */
+bool inspect_is_below_floor(const struct henge_shard *shard,
+                            const struct henge_storage_state *state,
+                            struct henge_record_version version) {
+    return serial_stamp(state->unused[WORD_SERIAL]) == serial_stamp(shard->floor.serial) &&
+           floor_is_above(state->unused[WORD_FLOOR], version);
+}
