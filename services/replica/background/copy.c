@@ -79,11 +79,14 @@ static struct lane own_lane(const struct henge_shard *shard) {
 
 static void next_page(struct henge_shard *shard, struct copy *copy) {
     const uint64_t last = copy->page.last;
-    const bool has_evicted = copy->is_listed && copy->evictions != shard->floor.evictions;
+    /* Only a comparison shows which keys are tombstones, which is all that a full disk takes. */
+    copy->options.is_catch_up &= !copy->has_skipped;
+    const bool is_void =
+        copy->is_listed && (copy->evictions != shard->floor.evictions || copy->has_skipped);
     page_end(shard, copy);
     copy->bucket = copy->next_bucket;
-    copy->is_listed &= copy->bucket != 0 && !has_evicted;
-    if (copy->is_listed || has_evicted) {
+    copy->is_listed &= copy->bucket != 0 && !is_void;
+    if (copy->is_listed || is_void) {
         copy->cursor = copy->page.first; /* the range continues, or starts over */
     } else if (last != copy->options.last) {
         copy->cursor = last + 1;
@@ -174,7 +177,7 @@ static bool has_space(struct henge_shard *shard, struct copy *copy,
 }
 
 static void pull_or_advance(struct henge_shard *shard, struct copy *copy) {
-    if (copy->pulled < copy->lacking.size) {
+    if (copy->pulled < copy->lacking.size && !(copy->is_listed && copy->has_skipped)) {
         schedule(shard, copy, page_bytes(shard), pull);
     } else {
         next_page(shard, copy);
@@ -411,6 +414,9 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
     const bool is_covered =
         copy->options.is_catch_up && catch_up_covers(shard, copy->cursor, &copy->page.last);
     if (is_covered && copy->has_compared) {
+        if (shard->floor.comparison == COMPARISON_IF_SKIPPED) {
+            shard->floor.comparison = COMPARISON_DUE;
+        }
         copy->is_listed = true;
         copy->bucket = 0;
         copy->evictions = shard->floor.evictions;

@@ -96,14 +96,28 @@ static void run(struct henge_shard *shard, struct task *task) {
     }
 }
 
+static void take_saved_list(struct henge_shard *shard) {
+    struct floor *floor = &shard->floor;
+    shard->rescan.has_begun = true;
+    if (!list_file_load(shard)) {
+        return;
+    }
+    floor->is_continuous = true;
+    floor->comparison = COMPARISON_NONE;
+    if (gap_is_open(shard) && floor->evictions == 0) {
+        close_gap(shard);
+    }
+}
+
 void rescan_step(struct henge_shard *shard) {
     struct rescan *rescan = &shard->rescan;
     struct floor *floor = &shard->floor;
     if (!rescan->has_begun && shard->view->topology != NULL) {
-        rescan->has_begun = true;
-        if (list_file_load(shard) && floor->evictions == 0) {
-            close_gap(shard);
-        }
+        take_saved_list(shard);
+    }
+    if (floor->comparison == COMPARISON_DUE) {
+        floor->comparison = COMPARISON_NONE;
+        scrub_repair_soon(shard, 0, UINT64_MAX);
     }
     counter_set(STAT(shard, rescans_pending), gap_is_open(shard));
     if (rescan->is_busy || !gap_is_open(shard) || !shard->is_open ||

@@ -6,7 +6,7 @@
  *   move. It still votes, but rejects forwarded operations, which their senders retry.
  * - It stops once its own operations have completed and nothing has been forwarded to it for a
  *   while, because an operation that arrived as the connection closed would be in doubt.
- * - A shard whose list is empty then saves an infinite floor, and any other saves its list. */
+ * - A shard whose list is empty then saves an infinite floor, and each saves its list. */
 #include "services/replica/background/background.h"
 #include "services/topology/member/extensions.h"
 

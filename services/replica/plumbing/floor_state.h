@@ -57,6 +57,8 @@ struct floor {
     struct task task;
     uint64_t goal;       /* above the writes from before the last checkpoint */
     uint64_t advertised; /* a serial */
+    uint64_t epoch;      /* in which it was advertised */
+    uint32_t next_link;  /* to advertise it on */
     bool is_unsynced;    /* no sync has been requested since the last save */
     bool is_verified;    /* a peer has confirmed that the serial is not outdated */
     bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
@@ -70,9 +72,12 @@ struct floor {
     struct henge_record_version evicted;
     uint64_t evictions;
     bool is_complete; /* the list has every committed, unsettled write that the shard stores */
-    /* The storage is known to have every settled record: its serial can be compared, or the member
-     * has been up in this process. */
+    /* The storage is no old copy: the previous process has left its list, a peer remembers its
+     * serial, or the member has been up since the start. */
     bool is_continuous;
+    /* After a crash, the serial says nothing about the last few seconds. So a comparison that the
+     * catch-up skips is made up for in the background. */
+    enum { COMPARISON_NONE = 0, COMPARISON_IF_SKIPPED, COMPARISON_DUE } comparison;
 };
 
 struct rescan {

@@ -7,11 +7,18 @@
 
 #define PERIOD_NS (1500 * NS_PER_MS)
 #define CLOSE_WAIT_NS NS_PER_S /* for the last save of a graceful stop */
-enum { SERIAL_MS = 5000 };
+enum { SERIAL_MS = 5000, WITNESSES = 8 };
 
 /* --- Serials --- */
 
-/* Only the shards that share keys with this one will be asked for it. */
+/* A catch-up asks all shards that share keys with this one, so a few of them are enough. An old
+ * copy must not provide its own witness. */
+static bool must_advertise(const struct floor *floor) {
+    return floor->is_continuous &&
+           (MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial : floor->durable.serial) >
+               floor->advertised;
+}
+
 static void advertise(struct henge_shard *shard) {
     struct floor *floor = &shard->floor;
     const struct request request = {.kind = REQUEST_SERIAL,
@@ -19,13 +26,12 @@ static void advertise(struct henge_shard *shard) {
                                                                           : floor->durable.serial,
                                     .flags = shard->index,
                                     .timeout_ms = SERIAL_MS};
-    for (uint32_t i = 0; request.token > floor->advertised && i < shard->peers.links_count; i++) {
-        struct peer_link *link = shard->peers.links[i];
-        if (link->slot != shard->self &&
-            (link->served_ns != 0 || link->lists.answered_epoch != 0) &&
-            peer_understands(shard, link->slot, REQUEST_SERIAL)) {
-            (void)call_send(shard, link, &request, NULL, NULL);
-        }
+    for (uint32_t i = 0, sent = 0; i < shard->peers.links_count && sent < WITNESSES; i++) {
+        struct peer_link *link = shard->peers.links[floor->next_link++ % shard->peers.links_count];
+        sent += link->slot != shard->self &&
+                (link->served_ns != 0 || link->lists.answered_epoch != 0) &&
+                peer_understands(shard, link->slot, REQUEST_SERIAL) &&
+                call_send(shard, link, &request, NULL, NULL) != NULL;
     }
     floor->advertised = request.token;
 }
@@ -52,6 +58,7 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
         return false;
     }
     floor->is_verified = true;
+    floor->is_continuous |= is_comparable && floor->previous_run != 0;
     return true;
 }
 
@@ -62,8 +69,10 @@ static uint64_t floor_now(const struct henge_shard *shard) {
         (struct henge_record_version){VERSION_MANAGED | shard->epoch, shard_steady_ns(shard)});
 }
 
+/* A parked entry holds the floor down for long, and finding that out would take a walk. */
 static bool may_rise(const struct henge_shard *shard) {
     return shard->floor.value < shard->floor.goal &&
+           list_is_empty(&shard->unsettled.lines[LINE_PARKED]) &&
            (!gap_is_open(shard) || MUTANT(FLOOR_RISES_IN_GAP));
 }
 
@@ -71,7 +80,9 @@ static void checkpoint(struct henge_shard *shard, struct task *task) {
     struct floor *floor = &shard->floor;
     const struct stored_words before = {floor->value, floor->serial};
     (void)task;
-    advertise(shard);
+    if (must_advertise(floor)) {
+        advertise(shard);
+    }
     /* A primary's clock may be behind this shard's, and `merged` allows for that. */
     if (may_rise(shard)) {
         const uint64_t limit = time_earlier(floor->merged, floor_of(unsettled_oldest(shard)));
@@ -96,12 +107,18 @@ static void checkpoint(struct henge_shard *shard, struct task *task) {
 
 void checkpoint_step(struct henge_shard *shard) {
     struct floor *floor = &shard->floor;
-    floor->is_continuous = floor->is_continuous || (fence_start_epoch(shard) != 0 &&
-                                                    shard->epoch >= fence_start_epoch(shard) &&
-                                                    roster_is_up(shard->view, shard->self));
+    if (floor->epoch != shard->epoch) { /* a peer may have restarted, and forgotten the serial */
+        floor->epoch = shard->epoch;
+        floor->advertised = 0;
+    }
+    if ((!floor->is_continuous || floor->comparison == COMPARISON_IF_SKIPPED) &&
+        fence_start_epoch(shard) != 0 && shard->epoch >= fence_start_epoch(shard) &&
+        roster_is_up(shard->view, shard->self)) {
+        floor->is_continuous = true;
+        floor->comparison = COMPARISON_NONE;
+    }
     if (!task_is_scheduled(&floor->task) && shard->is_open &&
-        (floor->has_changes || floor->is_unsynced || may_rise(shard) ||
-         floor->durable.serial > floor->advertised)) {
+        (floor->has_changes || floor->is_unsynced || may_rise(shard) || must_advertise(floor))) {
         task_schedule(shard, &floor->task, shard->now_ns + PERIOD_NS);
     }
 }
@@ -114,7 +131,7 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
     floor_load(floor, is_inherited ? words[WORD_FLOOR] : 0,
                is_inherited ? words[WORD_SERIAL] : (uint64_t)stamp << 32);
     floor->is_verified = !is_inherited;
-    floor->is_continuous = is_inherited;
+    floor->comparison = COMPARISON_IF_SKIPPED;
     floor->is_complete = floor->value == FLOOR_INFINITE;
     floor->start_epoch = floor->is_complete ? 0 : UINT64_MAX;
     task_init(&floor->task, checkpoint);

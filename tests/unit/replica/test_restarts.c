@@ -240,3 +240,34 @@ Test(restarts, a_copy_from_the_same_epoch_is_detected) {
     cr_expect_eq(subject->status, HENGE_CONFLICT);
     cr_expect_not_null(strstr(henge_replica_reason(subject->replica), "restored"));
 }
+
+/* Undoes some writes that the subject has acknowledged, like a snapshot of its volume. */
+static void crash_and_roll_back(uint32_t after_ms) {
+    form((uint32_t[]){1, 1, 1}, OLD_KEYS);
+    const struct henge_storage_state copy = subject->tables[0].state;
+    execute(HENGE_OP_PUT, 2 * OLD_KEYS, MISSED);
+    replicas_run(after_ms);
+    replicas_close(subject);
+    subject->tables[0].state = copy;
+    for (uint32_t key = 2 * OLD_KEYS; key < 2 * OLD_KEYS + MISSED; key++) {
+        replicas_lose(2, &key, sizeof(key));
+    }
+}
+
+Test(restarts, a_copy_that_is_too_recent_to_detect_is_repaired) {
+    crash_and_roll_back(1000);
+    start(subject);
+    REPLICAS_AWAIT(replicas_count(2) == replicas_count(0));
+}
+
+Test(restarts, a_copy_whose_serial_no_peer_remembers_is_repaired_before_it_is_up) {
+    crash_and_roll_back(QUIET_MS);
+    replicas_close(&replicas.members[0]);
+    replicas_close(&replicas.members[1]);
+    start(&replicas.members[0]);
+    start(&replicas.members[1]);
+    replicas_run(20000);
+    start(subject);
+    REPLICAS_AWAIT(replicas_are_settled());
+    cr_expect_eq(replicas_count(2), replicas_count(0));
+}

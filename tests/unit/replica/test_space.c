@@ -377,3 +377,20 @@ Test(space, the_report_takes_no_metadata_from_the_application) {
     replicas_run(5000);
     cr_expect_eq(metadata_capacity(1), capacity);
 }
+
+Test(space, a_full_member_that_catches_up_does_not_keep_pulling_values) {
+    enum { MISSED = 2000 };
+    form(3, 16 * MIB);
+    replicas_run(8000);
+    replicas_close(&replicas.members[2]);
+    REPLICAS_AWAIT(status_of(0).down == 1);
+    (void)run(HENGE_OP_PUT, 0, MISSED);
+    leave_free(2, 2);
+    start(2);
+    replicas_run(10000);
+    const uint64_t before = replicas_stats(2).stream_bytes_received;
+    replicas_run(20000);
+    cr_assert_lt(replicas_count(2), MISSED);
+    const uint64_t bytes = replicas_stats(2).stream_bytes_received - before;
+    cr_expect_lt(bytes, (uint64_t)MISSED * VALUE_BYTES, "%llu bytes", (unsigned long long)bytes);
+}
