@@ -20,6 +20,7 @@
  *                 trust.c       when a primary may rely on its own copy
  *                 unsettled.c   the list of keys that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
+ *                 list_file.c   keeps it across a graceful stop
  *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists
  *                 catch_up.c    a returning member collects the primaries' lists
@@ -333,7 +334,7 @@ struct henge_replica {
     bool is_advertised;
 
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
-    _Atomic bool is_open, has_no_successor, is_handed_over;
+    _Atomic bool is_open, has_no_successor;
     _Atomic bool is_outdated; /* a peer remembers a later serial than a storage has */
     counter stop_timeout_ms;  /* plus 1; 0: no stop was requested */
     counter stream_bytes_per_s;

@@ -82,8 +82,7 @@ static inline struct henge_record entry_record(const struct entry *entry) {
 /* Takes the floor and the serial from the storage's state, or starts with a new stamp. */
 void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherited);
 void checkpoint_step(struct henge_shard *shard);
-/* Makes the shard reject writes, and saves an infinite floor if its list then drains. Call it in
- * each poll until it returns true. */
+/* Saves an infinite floor if the list is empty. Returns false while a stop should wait for it. */
 bool checkpoint_close(struct henge_shard *shard);
 void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
