@@ -39,8 +39,9 @@
  *                    reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. A peer
  *                    that is blocked or slow can hold only a part of that.
- *   Overload         An operation that would wait too long behind others is held back or rejected
- *                    before it costs anything, so those that start still complete in time. */
+ *   Overload         An operation that would exceed its delay_ms_max is rejected before it costs
+ *                    anything. Once operations time out, new ones are held back or rejected too, so
+ *                    that those which start complete in time. */
 #ifndef HENGE_REPLICA_H
 #define HENGE_REPLICA_H
 

@@ -59,6 +59,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     serve_init(shard);
     settle_init(shard);
     tasks_init(shard);
+    shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
     scrub_init(shard);
     sweep_init(shard);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {

@@ -24,7 +24,9 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     const uint64_t hash = options->hash(given->key, given->key_bytes);
     struct charge charge = flow_charge(shard, hash, operation_traits(given->kind).may_write,
                                        operations_bytes(1, given->key_bytes + given->value_bytes));
-    const enum henge_status status = flow_check(shard, charge, timeout_ns, delay_ns);
+    const enum henge_status status = flow_check(
+        shard, charge, flow_limit_ns(shard, charge, timeout_ns, 0, given->ticket_out != NULL),
+        delay_ns);
     /* A caller without a delay limit prefers waiting, and gets only backpressure. */
     const bool is_held = status == HENGE_BUSY && given->delay_ms_max == 0;
     if (status != HENGE_OK && !is_held) {
@@ -50,6 +52,7 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     operation->deadline_ns = end_ns - time_earlier(timeout_ns / 32, TICK_NS);
     operation->charge = budget_take(&shard->budgets, charge);
     if (given->ticket_out != NULL) {
+        operation->has_ticket = true;
         *given->ticket_out = (struct henge_ticket *)operation;
     }
     return HENGE_OK;
@@ -90,7 +93,9 @@ void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket) 
     if (operation == NULL || operation->is_completed || operation->is_cancelled) {
         return;
     }
-    flow_note_cancellation(shard, operation->charge, operation->submitted_ns);
+    if (operation->charge.budget == BUDGET_SUBMITTED) { /* or holding would justify itself */
+        flow_note_cancellation(shard, operation->charge, operation->submitted_ns);
+    }
     operation->is_cancelled = true;
     if (operation_is_read(operation) && !operation->is_superseded) {
         operation->deadline_ns = 0;

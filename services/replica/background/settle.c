@@ -200,7 +200,8 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
 /* --- Reviews --- */
 
 /* Writes also fail or miss owners because of an overload, and repairing all of them would sustain
- * it. So while that goes on, there is a retry budget: a small share of the writes that commit. */
+ * it. So while that goes on, or attempts are overdue, there is a retry budget: a small share of the
+ * writes that commit. */
 static bool may_retry(struct henge_shard *shard) {
     struct settling *settling = &shard->settling;
     const bool has_budget = settling->commits >= COMMITS_PER_RETRY;
@@ -209,7 +210,9 @@ static bool may_retry(struct henge_shard *shard) {
             time_earlier(settling->commits, (uint64_t)TURNS_MAX * COMMITS_PER_RETRY) -
             COMMITS_PER_RETRY;
     }
-    return has_budget || shard->now_ns >= settling->missed_ns + BACKOFF_NS;
+    return has_budget ||
+           shard->now_ns >=
+               time_later(settling->missed_ns, counter_get(&shard->overdue_ns)) + BACKOFF_NS;
 }
 
 static void report(struct henge_shard *shard, struct entry *entry, uint32_t primary) {

@@ -83,10 +83,12 @@ static struct batch *last_of(const struct list_link *list) {
 
 /* --- Adding --- */
 
-static bool fits(const struct batch *batch, enum batch_kind kind) {
+/* A sync may exceed its limit by one batch, so those have to be smaller. */
+static bool fits(const struct commit *commit, const struct batch *batch, enum batch_kind kind) {
+    const uint64_t bytes_max = time_earlier(BATCH_BYTES, commit->limit.bytes_max / 4);
     return batch != NULL && (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
                              (batch->kind == kind && kind != BATCH_SAVE &&
-                              batch->large_bytes == 0 && batch->bytes.size < BATCH_BYTES));
+                              batch->large_bytes == 0 && batch->bytes.size < bytes_max));
 }
 
 static void batch_use(struct henge_shard *shard, struct batch *batch, enum batch_kind kind,
@@ -103,7 +105,7 @@ static void batch_use(struct henge_shard *shard, struct batch *batch, enum batch
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
     struct list_link *queued = &shard->commit.queued;
     struct batch *batch = last_of(queued);
-    if (!fits(batch, kind) && (batch = batch_create(shard, queued)) == NULL) {
+    if (!fits(&shard->commit, batch, kind) && (batch = batch_create(shard, queued)) == NULL) {
         return NULL;
     }
     batch->may_overtake = batch->is_lazy = false;
@@ -149,7 +151,7 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
     const size_t size = record->key_bytes + record->value_bytes;
     const bool is_large = size >= LARGE_WRITE_BYTES;
     struct batch *batch = is_large ? NULL : last_small(&shard->commit.queued);
-    if (!fits(batch, BATCH_MERGE)) {
+    if (!fits(&shard->commit, batch, BATCH_MERGE)) {
         if ((batch = batch_create(shard, &shard->commit.queued)) == NULL) {
             return NULL;
         }
@@ -363,6 +365,7 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
         records[i].value = at + records[i].key_bytes;
         at += records[i].key_bytes + records[i].value_bytes;
     }
+    shard->commit.limit.applied_bytes += batch->large_bytes == 0 ? batch->bytes.size : 0;
     shard->floor.writing = batch->floor;
     if (batch->kind == BATCH_SAVE) {
         floor_save_began(&shard->floor, (void *)batch->bytes.bytes);
@@ -400,7 +403,8 @@ static bool is_held_back(const struct commit *commit, const struct batch *batch)
 static struct batch *next_batch(const struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
     if (commit->applying != NULL || list_is_empty(&commit->queued) ||
-        shard->storage.discard != DISCARD_NONE) {
+        shard->storage.discard != DISCARD_NONE ||
+        (sync_limit_is_reached(&commit->limit) && !list_is_empty(&commit->applied))) {
         return NULL;
     }
     struct batch *first = LIST_ITEM(commit->queued.next, struct batch, link);
@@ -521,6 +525,8 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
         return;
     }
     floor_sync_ended(&shard->floor);
+    sync_limit_end(&commit->limit, ended_ns - commit->sync_began_ns,
+                   shard->replica->node->evidence.stall_ns / 3);
     answer_all(shard, &commit->syncing, HENGE_OK);
     if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
         answer_all(shard, &commit->applied, HENGE_OK);
@@ -542,6 +548,7 @@ static void sync_next(struct henge_shard *shard) {
         commit->is_dirty = false;
         commit->is_syncing = true;
         floor_sync_began(&shard->floor);
+        sync_limit_begin(&commit->limit);
         commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
         henge_watchdog_sync_begin(shard->watchdog);
         storage_issue(shard, call);

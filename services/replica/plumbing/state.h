@@ -84,6 +84,7 @@
 #include "services/replica/plumbing/list_state.h"
 #include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
+#include "services/replica/plumbing/sync_limit.h"
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
 #include "services/topology/member/extensions.h"
@@ -150,6 +151,7 @@ struct commit {
     uint32_t spare_count;
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
+    struct sync_limit limit;
     uint64_t withheld_ns; /* until when nothing is applied after a pause; 0: there was none */
     uint64_t failures;    /* each may have lost the unsynced writes */
     bool may_have_tombstones;
@@ -194,7 +196,10 @@ struct flow {
     uint64_t burst_ns, before_burst;       /* what it had outstanding when that burst began */
     uint64_t shed_limit_ns; /* the highest limit that has caused a rejection lately */
     uint64_t shed_until_ns;
-    uint64_t patience_ns, patience_until_ns;
+    uint64_t lowest_latency_ns; /* ever; 0: nothing has completed */
+    uint64_t timed_out_ns;      /* when an operation last did so in flight; 0: never */
+    uint64_t patience_ns,
+        impatient_ns; /* how long callers waited, and when; 0: they never gave up */
     uint32_t futile_intervals;
 };
 

@@ -6,10 +6,12 @@
  * needs no requests of its own.
  *
  * Each window's 99th percentile is compared with a baseline, which is learned while there is no
- * background work. Reads and writes have separate windows, because a delay that doubles the latency
- * of reads can be lost in that of syncs. The share falls quickly if it is more than twice as high, and otherwise rises
+ * background work. The share falls quickly if it is more than twice as high, and otherwise rises
  * slowly. What remains of the latency at the floor is not caused by background work, so the
- * baseline also follows it there, and a lasting overload does not keep the share down. */
+ * baseline also follows it there, and a lasting overload does not keep the share down.
+ *
+ * Reads and writes have separate windows, because a delay that doubles the latency of reads can be
+ * lost in that of syncs. */
 #include "services/replica/plumbing/plumbing.h"
 
 #define WINDOW_NS (100 * NS_PER_MS)

@@ -8,17 +8,17 @@ enum { DECAY = 8 };                  /* each interval replaces 1 / DECAY of the 
  * flows that share a bottleneck converge on equal shares, as in FAST TCP (Wei et al., 2006). */
 enum { SPARE_OPERATIONS = 16 };
 /* The spare operations of many flows could add up to more than the cluster completes in time. So a
- * flow whose latency is close to the timeout also counts the work of the whole shard.
- * That lapses after this many times its latency, or stuck flows could keep it from being measured
+ * slow flow also counts the work of the whole shard, and a member's shards share this many. */
+enum { MEMBER_SPARE_OPERATIONS = 64 };
+/* That lapses after this many times its latency, or stuck flows could keep it from being measured
  * again. */
 enum { SLOW_LATENCIES = 4 };
 
-/* Callers that give up before their timeout would otherwise keep the queue just long enough for
- * every result to come too late. After this many successive intervals in which most of them did,
- * the time that they waited takes the place of the timeout. */
+/* A limit rises by this fraction of the time since the loss that caused it. */
+enum { RISE_DIVISOR = 128 };
+/* Cancellations are a loss after this many successive intervals in which most callers gave up. */
 enum { FUTILE_INTERVALS = 4 };
 #define PATIENCE_NS_MIN (100 * NS_PER_MS)
-#define PATIENCE_VALID_NS (5 * NS_PER_S)
 
 /* The least that an operation is charged, which limits their number. */
 static uint64_t unit_bytes(const struct henge_shard *shard) {
@@ -43,8 +43,8 @@ static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
 
 /* Returns whether the flow would need longer than the limit for this much work. */
 static bool exceeds(const struct henge_shard *shard, const struct flow *flow, uint64_t ahead,
-                    uint64_t limit_ns) {
-    const uint64_t spare = SPARE_OPERATIONS * unit_bytes(shard);
+                    uint32_t spare_operations, uint64_t limit_ns) {
+    const uint64_t spare = spare_operations * unit_bytes(shard);
     const uint64_t stalled_ns = since(shard->submitted_ns, flow->progress_ns);
     /* A stall that exceeds the limit shows that the rate is out of date. */
     const uint64_t busy_ns = flow->busy_ns + (stalled_ns > limit_ns ? stalled_ns : 0);
@@ -52,11 +52,23 @@ static bool exceeds(const struct henge_shard *shard, const struct flow *flow, ui
            (double)(ahead - spare) * (double)busy_ns > (double)limit_ns * (double)flow->work;
 }
 
-/* Returns the timeout, or the time that callers really wait if that is known to be shorter. */
-static uint64_t patience_of(const struct flow *flow, uint64_t now_ns, uint64_t timeout_ns) {
-    return now_ns < flow->patience_until_ns && !MUTANT(CANCELLATIONS_IGNORED)
-               ? time_earlier(timeout_ns, flow->patience_ns)
-               : timeout_ns;
+static uint64_t limit_after_loss(uint64_t now_ns, uint64_t loss_ns, uint64_t remaining_ns) {
+    return loss_ns == 0 ? TIME_NEVER : remaining_ns / 4 * 3 + since(now_ns, loss_ns) / RISE_DIVISOR;
+}
+
+uint64_t flow_limit_ns(const struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
+                       uint64_t waited_ns, bool may_be_cancelled) {
+    const struct flow *flow = &shard->flows[charge.user];
+    const uint64_t now_ns = shard->submitted_ns;
+    const uint64_t limit_ns =
+        limit_after_loss(now_ns, flow->timed_out_ns, since(timeout_ns, waited_ns));
+    /* No limit could satisfy callers who wait for hardly longer than an idle flow takes. */
+    if (!may_be_cancelled || flow->patience_ns < 2 * flow->lowest_latency_ns ||
+        MUTANT(CANCELLATIONS_IGNORED)) {
+        return limit_ns;
+    }
+    return time_earlier(limit_ns, limit_after_loss(now_ns, flow->impatient_ns,
+                                                   since(flow->patience_ns, waited_ns)));
 }
 
 /* The work that was submitted since the last poll. Under a light load, the measured rate is only
@@ -68,7 +80,7 @@ static uint64_t burst_of(const struct flow *flow, uint64_t outstanding) {
 /* One fast sync does not end an overload. Admitting everything after it would make the next one
  * exceed the timeout, so a flow that has rejected an operation keeps its limit for a while. */
 static bool is_shedding(const struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
-    return now_ns < flow->shed_until_ns && limit_ns <= flow->shed_limit_ns;
+    return now_ns < flow->shed_until_ns && limit_ns / 2 < flow->shed_limit_ns;
 }
 
 static enum henge_status shed(struct flow *flow, uint64_t now_ns, uint64_t limit_ns) {
@@ -83,23 +95,24 @@ static enum henge_status shed(struct flow *flow, uint64_t now_ns, uint64_t limit
 static bool is_flow_over(const struct henge_shard *shard, const struct flow *flow,
                          uint64_t outstanding, uint64_t latency_ns, uint64_t limit_ns) {
     if (is_shedding(flow, shard->submitted_ns, limit_ns)) {
-        return exceeds(shard, flow, outstanding, limit_ns);
+        return exceeds(shard, flow, outstanding, SPARE_OPERATIONS, limit_ns);
     }
     return latency_ns > limit_ns / 4 &&
-           exceeds(shard, flow, outstanding - burst_of(flow, outstanding), limit_ns);
+           exceeds(shard, flow, outstanding - burst_of(flow, outstanding), SPARE_OPERATIONS,
+                   limit_ns);
 }
 
-/* Applies to a flow that has recently been close to the limit, even if it has drained since. */
+/* Applies to a flow that has recently exceeded the limit, even if it has drained since. */
 static bool is_shard_over(const struct henge_shard *shard, const struct flow *flow,
                           uint64_t outstanding, uint64_t limit_ns) {
     const uint64_t now_ns = shard->submitted_ns;
-    if (flow->last_latency_ns <= limit_ns / 2 || MUTANT(FLOWS_NOT_SUMMED) ||
+    if (flow->last_latency_ns <= limit_ns || MUTANT(FLOWS_NOT_SUMMED) ||
         since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns) {
         return false;
     }
     const uint64_t burst = is_shedding(flow, now_ns, limit_ns) ? 0 : burst_of(flow, outstanding);
     return exceeds(shard, &shard->all_flows, shard->budgets.of[BUDGET_SUBMITTED].used - burst,
-                   limit_ns / 2);
+                   MEMBER_SPARE_OPERATIONS / shard->replica->options.shards, limit_ns);
 }
 
 static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
@@ -111,13 +124,7 @@ static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
     flow->interval.admitted++;
 }
 
-uint64_t flow_patience_ns(const struct henge_shard *shard, struct charge charge,
-                          uint64_t timeout_ns) {
-    return patience_of(&shard->flows[charge.user], shard->submitted_ns,
-                       patience_of(&shard->all_flows, shard->submitted_ns, timeout_ns));
-}
-
-enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
+enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t limit_ns,
                              uint64_t delay_ns) {
     struct flow *flow = &shard->flows[charge.user];
     const uint64_t now_ns = shard->submitted_ns; /* the same until the next poll */
@@ -126,8 +133,9 @@ enum henge_status flow_check(struct henge_shard *shard, struct charge charge, ui
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
     }
-    const uint64_t limit_ns = latency_limit_ns(flow_patience_ns(shard, charge, timeout_ns));
-    if (delay_ns < limit_ns && is_flow_over(shard, flow, outstanding, flow->latency_ns, delay_ns)) {
+    if (delay_ns < limit_ns &&
+        (is_flow_over(shard, flow, outstanding, flow->latency_ns, delay_ns) ||
+         is_shard_over(shard, flow, outstanding, delay_ns))) {
         return shed(flow, now_ns, delay_ns);
     }
     /* A flow that completes nothing may be waiting for one long sync, behind which any amount of
@@ -135,7 +143,7 @@ enum henge_status flow_check(struct henge_shard *shard, struct charge charge, ui
     const uint64_t stalled_ns = outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
     if (is_flow_over(shard, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
                      limit_ns) ||
-        is_shard_over(shard, flow, outstanding, limit_ns)) {
+        is_shard_over(shard, flow, outstanding, limit_ns / 2)) {
         return shed(flow, now_ns, limit_ns);
     }
     if (!budget_admits(&shard->budgets, charge)) {
@@ -152,6 +160,9 @@ static void interval_end(struct flow *flow, uint64_t now_ns) {
     const struct interval *interval = &flow->interval;
     if (interval->done_ns != 0) {
         flow->latency_ns = interval->done_ns;
+        if (flow->lowest_latency_ns == 0 || interval->done_ns < flow->lowest_latency_ns) {
+            flow->lowest_latency_ns = interval->done_ns;
+        }
         flow->work -= flow->work / DECAY;
         flow->busy_ns -= flow->busy_ns / DECAY;
     } else { /* an operation that has failed would have taken at least that long */
@@ -163,7 +174,7 @@ static void interval_end(struct flow *flow, uint64_t now_ns) {
         flow->futile_intervals = interval->admitted > 0 ? 0 : flow->futile_intervals;
     } else if (++flow->futile_intervals >= FUTILE_INTERVALS) {
         flow->patience_ns = interval->waited_ns / interval->cancelled;
-        flow->patience_until_ns = now_ns + PATIENCE_VALID_NS;
+        flow->impatient_ns = now_ns;
     }
     flow->interval = (struct interval){.began_ns = now_ns};
 }
@@ -195,25 +206,25 @@ static void note_end(struct flow *flow, uint64_t now_ns, uint64_t submitted_ns, 
 }
 
 void flow_note_end(struct henge_shard *shard, struct charge charge, uint64_t submitted_ns,
-                   const struct henge_result *result) {
-    note_end(&shard->flows[charge.user], shard->now_ns, submitted_ns, charge.bytes, result->status,
+                   enum henge_status status, bool had_whole_timeout) {
+    struct flow *flow = &shard->flows[charge.user];
+    if (status == HENGE_TIMEOUT && had_whole_timeout) {
+        flow->timed_out_ns = shard->now_ns;
+    }
+    note_end(flow, shard->now_ns, submitted_ns, charge.bytes, status,
              budget_held(&shard->budgets, charge) == charge.bytes);
-    note_end(&shard->all_flows, shard->now_ns, submitted_ns, charge.bytes, result->status,
+    note_end(&shard->all_flows, shard->now_ns, submitted_ns, charge.bytes, status,
              shard->budgets.of[BUDGET_SUBMITTED].used == charge.bytes);
-}
-
-static void note_cancellation(struct flow *flow, uint64_t now_ns, uint64_t waited_ns) {
-    sample(flow, now_ns, waited_ns, false);
-    flow->interval.cancelled++;
-    flow->interval.waited_ns += waited_ns;
 }
 
 void flow_note_cancellation(struct henge_shard *shard, struct charge charge,
                             uint64_t submitted_ns) {
+    struct flow *flow = &shard->flows[charge.user];
     const uint64_t now_ns = runtime_now_ns(shard->replica->node->runtime);
     const uint64_t waited_ns = since(now_ns, submitted_ns);
     if (waited_ns >= PATIENCE_NS_MIN) { /* otherwise the caller has not given up on the queue */
-        note_cancellation(&shard->flows[charge.user], now_ns, waited_ns);
-        note_cancellation(&shard->all_flows, now_ns, waited_ns);
+        sample(flow, now_ns, waited_ns, false);
+        flow->interval.cancelled++;
+        flow->interval.waited_ns += waited_ns;
     }
 }

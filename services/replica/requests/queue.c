@@ -157,7 +157,8 @@ static void report(struct henge_shard *shard, struct operation *operation,
     }
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED) {
-        flow_note_end(shard, operation->charge, operation->submitted_ns, result);
+        flow_note_end(shard, operation->charge, operation->submitted_ns, result->status,
+                      !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns);
     }
     if (!operation->is_forwarded) {
         counter_add(result->outcome == HENGE_DONE       ? STAT(shard, operations_done)

@@ -120,7 +120,7 @@ struct operation {
     uint32_t command;
     bool is_forwarded; /* by another shard, which retries it if the primary changes */
     bool is_completed; /* `done` has been called */
-    bool is_cancelled;
+    bool has_ticket, is_cancelled;
     bool needs_answer; /* forwarded, and its answer can neither be repeated nor known to be small */
     bool changes;      /* it changes the value in the write that was last prepared */
     /* A put that a former primary has not answered, and that now follows the put which overwrites

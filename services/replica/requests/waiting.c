@@ -63,16 +63,18 @@ static bool is_held(const struct operation *operation) {
     return operation->charge.budget == BUDGET_HELD;
 }
 
-static uint64_t timeout_of(const struct operation *operation) {
-    return operation->deadline_ns - time_earlier(operation->deadline_ns, operation->submitted_ns);
+static uint64_t limit_of(const struct henge_shard *shard, const struct operation *operation) {
+    return flow_limit_ns(shard, operation->charge,
+                         operation->deadline_ns -
+                             time_earlier(operation->deadline_ns, operation->submitted_ns),
+                         shard->now_ns - time_earlier(shard->now_ns, operation->submitted_ns),
+                         operation->has_ticket);
 }
 
-/* While the overload lasts, only fresh operations compete, because those can still succeed. */
+/* While the overload lasts, only the operations that can still succeed compete. */
 static bool is_stale(const struct henge_shard *shard, const struct operation *operation) {
     return shard->now_ns < shard->queues.held_ns + OVERLOAD_NS &&
-           shard->now_ns >
-               operation->submitted_ns +
-                   flow_patience_ns(shard, operation->charge, timeout_of(operation)) / 8;
+           shard->flows[operation->charge.user].last_latency_ns > limit_of(shard, operation);
 }
 
 /* The newest operation decides. The oldest one of a busy key would always be stale. */
@@ -84,8 +86,8 @@ static bool may_start(struct henge_shard *shard, const struct queue *queue) {
         }
     }
     const struct operation *newest = queue->last;
-    return !is_stale(shard, newest) &&
-           flow_check(shard, flow_of(shard, newest), timeout_of(newest), TIME_NEVER) == HENGE_OK;
+    return !is_stale(shard, newest) && flow_check(shard, flow_of(shard, newest),
+                                                  limit_of(shard, newest), TIME_NEVER) == HENGE_OK;
 }
 
 /* A key's operations keep their order, so those that do not join its batch have to fail. */

@@ -131,7 +131,7 @@ static struct counts measure_overload(struct client client) {
     traffic_set_disks(0, DISK_BYTES_PER_MS);
     const uint64_t epoch = status_of(0).epoch;
     add_writers(5 * CAPACITY_PER_S, client);
-    traffic_run(5000);
+    traffic_run(10000); /* without a delay limit, the first operations time out */
     const struct counts counts = traffic_measure(10000);
     cr_expect(counts.done >= 10 * CAPACITY_PER_S * 85 / 100, "%s", counts_text(&counts));
     cr_expect_eq(status_of(0).epoch, epoch, "a member was marked down");
@@ -183,11 +183,13 @@ Test(flow, overload_from_many_flows_does_not_collapse) {
     cr_expect(counts.done >= 5 * CAPACITY_PER_S / 3, "%s", counts_text(&counts));
 }
 
-/* Here they exceed the callers' patience, while the timeout is far away. */
+/* Here the timeout is far away. */
 Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows) {
-    const struct counts counts =
-        measure_overload_from_many_flows((struct client){.delay_ms_max = 100, .patience_ms = 500});
-    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 3, "%s", counts_text(&counts));
+    (void)measure_overload_from_many_flows((struct client){.delay_ms_max = 100});
+    traffic_run(3000); /* the flows took everything until they had been measured */
+    const struct counts counts = traffic_measure(5000);
+    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 2 && counts_p99_ms(&counts) < 2500, "%s",
+              counts_text(&counts));
 }
 
 Test(flow, operations_that_are_cancelled_immediately_do_not_hide_an_overload) {
@@ -214,8 +216,58 @@ Test(flow, a_burst_is_accepted_whole_after_a_light_load) {
     expect_no_failure(client->counts);
 }
 
+/* Its latency is close to its timeout, so holding any of its operations back would fail them. */
+Test(flow, a_bulk_loader_is_not_held_back_while_it_succeeds) {
+    traffic_form(3);
+    traffic_set_disks(800, 0);
+    struct client *loader =
+        traffic_add((struct client){.kind = HENGE_OP_PUT, .value_bytes = 8, .timeouts_ms = {2000}});
+    for (uint32_t ms = 0; ms < 8000; ms += 10) {
+        traffic_burst(loader, 500 - loader->in_flight < 50 ? 500 - loader->in_flight : 50);
+        traffic_run(10);
+    }
+    traffic_await(loader);
+    expect_no_failure(loader->counts);
+}
+
+/* The default timeout allows a queue whose sync would take longer than topology.stall_ms. */
+Test(flow, an_engine_that_is_overloaded_with_writes_does_not_look_hung) {
+    traffic_form(3);
+    traffic_set_disks(0, DISK_BYTES_PER_MS);
+    const uint64_t epoch = status_of(0).epoch;
+    add_writers(3 * CAPACITY_PER_S, (struct client){0});
+    traffic_run(14000);
+    cr_expect_eq(status_of(0).epoch, epoch, "a member was marked down");
+}
+
+Test(flow, cancellations_do_not_prolong_a_slowdown) {
+    traffic_form(3);
+    traffic_set_disks(200, 0);
+    (void)traffic_add((struct client){.kind = HENGE_OP_PUT, .per_s = 300, .patience_ms = 500});
+    traffic_run(1000);
+    traffic_set_disks(600, 0);
+    traffic_run(3000);
+    traffic_set_disks(200, 0);
+    traffic_run(3000);
+    const struct counts counts = traffic_measure(3000);
+    cr_expect(counts.done >= counts.offered * 95 / 100, "%s", counts_text(&counts));
+}
+
+Test(flow, impatient_callers_do_not_starve_patient_ones) {
+    traffic_form(3);
+    traffic_set_disks(100, 0);
+    struct client client = {.kind = HENGE_OP_PUT, .per_s = 200, .patience_ms = 60000};
+    const struct client *patient = traffic_add(client);
+    client.per_s = 600;
+    client.patience_ms = 100;
+    client.submitted = 500; /* other keys */
+    (void)traffic_add(client);
+    traffic_run(8000);
+    expect_no_failure(patient->counts);
+}
+
 /* Their timeout alone would allow a queue in which every result comes too late. Some do anyway,
- * because a flow periodically forgets how long its callers wait. */
+ * because a flow's limit rises again until they give up. */
 Test(flow, overload_by_clients_that_cancel_keeps_the_queue_within_their_patience) {
     traffic_form(3);
     traffic_set_disks(0, DISK_BYTES_PER_MS);
