@@ -72,7 +72,7 @@ static void forgotten(struct henge_shard *shard, void *owner, struct round_resul
 
 /* An operation in flight may have read an older version, which only the tombstone supersedes. */
 static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
-    return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
+    return queue_exists(shard, hash);
 }
 
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {

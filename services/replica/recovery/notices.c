@@ -107,7 +107,7 @@ bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quor
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
         if (owner != NULL && owner->disk == TOPOLOGY_DISK_MISSING) {
-            return false;
+            return MUTANT(SETTLED_ON_NEW_DISK);
         }
     }
     return true;

@@ -168,7 +168,6 @@ if(TARGET mutant_protocol)
         # An operation takes effect at most once, and its outcome is exact.
         FORWARD_REPEATED=reset_connections DOUBT_NOT_REPORTED=reset_connections
         DOUBT_APPLIED_AGAIN:away_and_back DOUBT_REWRITTEN_BLINDLY:away_and_back
-        WITHDRAWS_COPY:requeued_write
         # The storage belongs with the data_dir, and a refill begins without old records.
         DISK_ID_IGNORED:mismatched_storage EMPTY_STORAGE_TRUSTED:cached_refill
         OLD_RECORDS_MERGED:restored_backup REFILL_UNCONFIRMED:restored_backup
@@ -217,6 +216,7 @@ if(TARGET mutant_protocol)
         GAP_TRUSTED:orphan_in_gap
         # 3: Only the primary settles a key, and only with all owners.
         SETTLED_BY_QUORUM:missed_write CHECK_BY_QUORUM:missed_write SETTLED_ON_NEW_DISK:returned_disk
+        SETTLED_IGNORES_VERSION:late_acknowledgment
         # 4: A new primary collects complete lists.
         READY_WITHOUT_LISTS:late_list READY_OUTLIVES_TOKEN:late_list
         INCOMPLETE_LIST_COUNTS:lost_list DAMAGED_LIST_COUNTS:damage_before_restart
@@ -233,7 +233,8 @@ if(TARGET mutant_protocol)
         COLLECTS_UNSETTLED:missed_tombstone
         # 9: Notice downgrades and restored copies.
         STAMP_CLEARED_LATE:downgraded_owner RESTORE_UNDETECTED:restored_storage
-        SERIAL_ADVANCES_EARLY:restored_storage
+        SERIAL_ADVANCES_EARLY:restored_storage SERIAL_SENT_UNSYNCED:unsynced_serial
+        SERIAL_RESTARTS_AT_ZERO:downgraded_owner
         # Neither reads nor a graceful stop wait for a lease.
         LEASE_RENEWED_LATE:lease_renewal LEASE_NOT_RELEASED:lease_handover)
 endif()

@@ -48,6 +48,18 @@ static void missed_write(void) {
     world_run(CHECKPOINTS_MS);
 }
 
+/* The last acknowledgment of one write arrives after the next write, which its sender misses. */
+static void late_acknowledgment(void) {
+    stage_hold_streams(stage.third, stage.first);
+    stage_execute(stage.first, ACTION_PUT, 0);
+    world_run_ticks(2);
+    stage_hold_streams(stage.first, stage.third);
+    stage_execute(stage.first, ACTION_PUT, 0);
+    world.delayed[stage.third->index] = 0;
+    network_changed();
+    world_run(500);
+}
+
 /* The third owner gets the version between the flush of a check and its load, and does not sync. */
 static void unsynced_check(void) {
     struct member *owner = stage.third;
@@ -318,19 +330,28 @@ static void restored_storage(void) {
     AWAIT(member->is_open);
 }
 
+/* A power failure takes back a checkpoint, which must not look like a restored copy. */
+static void unsynced_serial(void) {
+    stage_execute(stage.first, ACTION_PUT, 0);
+    world_run_ticks(4);
+    stage_pause_effects(stage.second, CALL_SYNC);
+    world_run(3500);
+    process_of(stage.second)->cache_fate = CACHE_LOST;
+    stage_reboot(stage.second);
+    stage_resume(stage.second);
+    world_run(2000);
+}
+
 #define SCENARIO(name, members)                                                                    \
     { #name, name, members, 3, 1, 0 }
 
 const struct directed list_scenarios[] = {
-    SCENARIO(random_walk, 3),      SCENARIO(missed_write, 3),
-    SCENARIO(unsynced_check, 3),   SCENARIO(rolled_back_check, 3),
-    SCENARIO(cached_write, 3),     SCENARIO(missed_tombstone, 3),
-    SCENARIO(copied_orphan, 3),    SCENARIO(orphan_in_gap, 3),
-    SCENARIO(returned_disk, 3),    SCENARIO(late_list, 3),
-    SCENARIO(lost_list, 3),        SCENARIO(partial_catch_up, 3),
-    SCENARIO(stop_with_list, 3),   SCENARIO(write_below_floor, 3),
-    SCENARIO(lost_floor, 3),       SCENARIO(cached_floor, 3),
-    SCENARIO(evicted_write, 3),    SCENARIO(evicted_failure, 3),
-    SCENARIO(evicted_list, 3),     SCENARIO(downgraded_owner, 3),
-    SCENARIO(restored_storage, 3), {.name = NULL},
+    SCENARIO(random_walk, 3),      SCENARIO(missed_write, 3),      SCENARIO(late_acknowledgment, 3),
+    SCENARIO(unsynced_check, 3),   SCENARIO(rolled_back_check, 3), SCENARIO(cached_write, 3),
+    SCENARIO(missed_tombstone, 3), SCENARIO(copied_orphan, 3),     SCENARIO(orphan_in_gap, 3),
+    SCENARIO(returned_disk, 3),    SCENARIO(late_list, 3),         SCENARIO(lost_list, 3),
+    SCENARIO(partial_catch_up, 3), SCENARIO(stop_with_list, 3),    SCENARIO(write_below_floor, 3),
+    SCENARIO(lost_floor, 3),       SCENARIO(cached_floor, 3),      SCENARIO(evicted_write, 3),
+    SCENARIO(evicted_failure, 3),  SCENARIO(evicted_list, 3),      SCENARIO(downgraded_owner, 3),
+    SCENARIO(restored_storage, 3), SCENARIO(unsynced_serial, 3),   {.name = NULL},
 };
