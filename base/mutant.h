@@ -154,6 +154,7 @@ enum mutant {
     MUTANT_RESTORES_FROM_ONE,
     MUTANT_RESTORE_OVERTAKES_WRITE,
     MUTANT_VALUES_NOT_VERIFIED,
+    MUTANT_WITHDRAWS_COPY,
     /* Recovery with lists, mostly named as in tests/model/recovery/variants.h. */
     MUTANT_COPIES_NOT_LISTED,
     MUTANT_LISTED_ONLY_IF_STORED,

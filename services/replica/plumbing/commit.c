@@ -237,7 +237,7 @@ static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
 
 static bool will_answer(const struct batch *batch, const struct call *call) {
     const struct respondent *respondents = (const void *)batch->respondents.bytes;
-    bool has_call = false;
+    bool has_call = MUTANT(WITHDRAWS_COPY) && batch->kind == BATCH_MERGE;
     for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
         has_call |= call != NULL && respondents[i].call == call;
     }

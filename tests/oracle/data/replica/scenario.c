@@ -62,6 +62,9 @@ static void choose_settings(void) {
     /* The older release has no flow control, and does not handle damage. */
     const bool is_plain = directed != NULL || older_is_loaded();
     const enum shape_load load = is_plain ? SHAPE_LIGHT : choose_load();
+    if (older_is_loaded()) { /* it cannot describe the records that it has before the first epoch */
+        model.init_members = world.parameters.stores;
+    }
     shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
