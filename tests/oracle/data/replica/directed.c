@@ -281,9 +281,11 @@ static void restored_backup(void) {
     stage_reboot(stage.third);
     AWAIT(model_status(stage.third).refill_epoch != 0);
     world_run(300);
-    stage_hold_streams(stage.second, stage.first);
-    stage_begin(stage.first, ACTION_APPEND, 0); /* a get would not ask the other owners */
-    stage_release_streams();
+    if (world.seed % 2 == 0) { /* The update asks the other owners, and supersedes the record. */
+        stage_hold_streams(stage.second, stage.first);
+        stage_begin(stage.first, ACTION_APPEND, 0);
+        stage_release_streams();
+    }
     stage_resume(stage.third);
     world_run(4000);
     stage_repair(stage.first);
@@ -403,6 +405,7 @@ static void incomplete_source(void) {
     stage_plant(stage.first, nothing);
     stage_drain(stage.second);
     await_switch();
+    stage_plant(stage.first, stage.original); /* a primary trusts the absence of an unlisted key */
 }
 
 /* The new owner drops what it has fetched when the change is aborted. */
