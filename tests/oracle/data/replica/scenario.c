@@ -94,7 +94,7 @@ static void choose_settings(void) {
          i++) {
         world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
     }
-    for (uint32_t i = 0, percent = older_is_loaded() ? 25 << roll(3) : 0;
+    for (uint32_t i = 0, percent = older_is_loaded() ? 25U << roll(3) : 0;
          i < STORES_MAX && percent > 0; i++) {
         world.members[i].wants_older = roll(100) < percent;
     }
