@@ -237,7 +237,7 @@ static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
 
 static bool will_answer(const struct batch *batch, const struct call *call) {
     const struct respondent *respondents = (const void *)batch->respondents.bytes;
-    bool has_call = MUTANT(WITHDRAWS_COPY) && batch->kind == BATCH_MERGE;
+    bool has_call = false;
     for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
         has_call |= call != NULL && respondents[i].call == call;
     }
@@ -526,7 +526,7 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
     }
     floor_sync_ended(&shard->floor);
     sync_limit_end(&commit->limit, ended_ns - commit->sync_began_ns,
-                   shard->replica->node->evidence.stall_ns / 3);
+                   MUTANT(SYNCS_UNLIMITED) ? 0 : shard->replica->node->evidence.stall_ns / 3);
     answer_all(shard, &commit->syncing, HENGE_OK);
     if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
         answer_all(shard, &commit->applied, HENGE_OK);
