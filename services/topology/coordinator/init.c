@@ -194,6 +194,14 @@ static enum henge_status adopt_existing(struct draft *draft) {
             cluster->installed != NULL) {
             return refuse_existing(draft, loaded, peer);
         }
+        /* A joiner drops what it has, so it must be known to be empty. */
+        if (peer->gossip.is_before_0_3 && !peer->report.has_no_data) {
+            draft->situation->needs_operator = true;
+            return draft_refuse(draft, HENGE_REFUSED,
+                                "%s has records, and %s is too old to report whether it has "
+                                "others; upgrade it, or stop it",
+                                loaded->gossip.name, peer->gossip.name);
+        }
         draft_remove(draft, &draft->record.members[i]);
     }
     return HENGE_OK;

@@ -35,10 +35,11 @@ struct coordinator_peer {
     bool is_reduced;    /* its health has lowered `weight` or `vnodes` */
     bool has_transfers; /* in gossip mode only; `digest` is then that of their marker */
     uint32_t digest;
-    bool has_replica;       /* it runs henge/replica.h */
-    bool has_feature;       /* HENGE_FEATURE_TOPOLOGY */
-    bool has_partitions;    /* HENGE_FEATURE_PARTITIONS */
-    bool ignores_co_owners; /* before 0.3, a coordinator counts faults across the cluster */
+    bool has_replica;    /* it runs henge/replica.h */
+    bool has_feature;    /* HENGE_FEATURE_TOPOLOGY */
+    bool has_partitions; /* HENGE_FEATURE_PARTITIONS */
+    /* Its coordinator counts faults across the cluster, and it reports no existing records. */
+    bool is_before_0_3;
 };
 
 /* Returns true if the peer's release cannot decode the record, which may be NULL. The peer may

@@ -45,7 +45,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .is_reduced = henge_member_is_reduced(&member),
         .has_feature = (features & HENGE_FEATURE_TOPOLOGY) != 0,
         .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0,
-        .ignores_co_owners = !has_version || (version.major == 0 && version.minor < 3)};
+        .is_before_0_3 = !has_version || (version.major == 0 && version.minor < 3)};
     peer_out->has_transfers =
         henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);
 }

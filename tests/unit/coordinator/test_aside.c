@@ -29,7 +29,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                           .report = member->report,
                                           .faults = member->faults,
                                           .weight = 1,
-                                          .ignores_co_owners = member->is_older,
+                                          .is_before_0_3 = member->is_older,
                                           .status = member->is_dead ? HENGE_DEAD : HENGE_ALIVE,
                                           .is_failing = member->is_failing,
                                           .ring_state = member->is_draining ? HENGE_RING_DRAINING

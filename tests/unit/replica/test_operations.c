@@ -48,7 +48,8 @@ static const char key[] = "key";
 static uint32_t primary, other, updates, in_flight, results_count;
 static struct henge_result results[RESULTS_MAX];
 static char values[RESULTS_MAX][TEXT_BYTES];
-static bool is_disk_full, runs_0_2;
+static bool is_disk_full;
+bool runs_0_2;
 static struct {
     uint32_t count, kind;
     struct henge_record record; /* the first; without its bytes */
