@@ -347,6 +347,8 @@ def reboot(program, directory):
     def restart(member, number, seconds):
         others = [each for each in cluster.members if each is not member]
         until(lambda: total() != 3 * len(values) and f"{total()} copies")
+        until(lambda: any(info["keys_unsettled"] or info["rescans_pending"] for info in
+                          (each.info() for each in cluster.members)) and "some keys are unsettled")
         before = {each: each.counts() for each in others}
         keys = member.ask("dbsize")
         member.stop(number)
@@ -362,7 +364,9 @@ def reboot(program, directory):
         totals = {key: sum(m[key] for m in moved) for key in COUNTERS}
         print(f"{member.name} was down for {seconds} s, had {keys} keys and missed {gained}:",
               f"{counts}; the others: {totals}")
-        assert 0 < counts["keys_copied"] == gained <= len(missed) and counts["fetches_missed"] > 0
+        assert 0 < gained <= min(counts["keys_copied"], len(missed)) and counts["fetches_missed"]
+        # After a crash, the keys of the last few seconds are listed, and may be copied again.
+        assert counts["keys_copied"] == gained or number == signal.SIGKILL
         for each in moved + [counts | {"keys_copied": 0}]:
             assert each["fetches_full"] == each["keys_copied"] == each["ranges_deleted"] == 0, each
 
