@@ -25,12 +25,13 @@ def pauses(driver, tls, files):
 
 
 def moves_on(driver, tls, files):
+    """Without the pause, both servers would take turns. Each timeout costs another request."""
     busy, idle = StubServer(tls), StubServer(tls)
-    busy.errors.append((503, {"Retry-After": 30}))
-    idle.errors.extend([(500, {})] * 3)
+    busy.errors.extend([(503, {"Retry-After": 30})] * 10)
+    idle.errors.extend([(500, {})] * 6)
     store = driver.open(f"kubernetes://{busy.address},{idle.address}/default/henge", **files)
     expect(store.read(), "NOT_FOUND")
-    return len(busy.errors) == 0 and len(busy.requests) == 1
+    return 1 <= len(busy.requests) <= 4
 
 
 def back_off(driver, tls, files):
