@@ -429,10 +429,11 @@ static bool needs_sync_first(const struct commit *commit, const struct batch *ba
            large_bytes_in(&commit->applied) == 0;
 }
 
-/* Nobody waits for such writes any longer, so they would only delay those that still count. */
+/* Writes that nobody waits for any longer would only delay those that still count. A backlog from
+ * an earlier epoch would keep the member from answering in this one, so it is sent again. */
 static bool has_expired(const struct henge_shard *shard, const struct batch *batch) {
     return batch->kind == BATCH_MERGE && !batch->has_background &&
-           shard->now_ns > batch->deadline_ns;
+           (shard->now_ns > batch->deadline_ns || fence_is_overdue(shard, batch->hold));
 }
 
 /* Puts a save and a sync ahead of the batch, or only a sync if the saved floor is low enough. */

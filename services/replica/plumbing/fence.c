@@ -4,6 +4,7 @@
  * always pins its latest view, and counts the storage calls that were admitted under that epoch.
  * When the epoch changes, the old view stays pinned until those have completed. One old view is
  * enough, because it also covers every epoch after it. */
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing/plumbing.h"
 
 const struct henge_view *fence_next_view(struct henge_shard *shard) {
@@ -23,6 +24,7 @@ void fence_switch(struct henge_shard *shard, const struct henge_view *view) {
     if (henge_view_epoch(view) != shard->epoch) {
         if (fence->holds > 0 && fence->previous == NULL) {
             fence->previous = old;
+            fence->switched_ns = shard->now_ns;
             old = NULL;
         }
         fence->previous_holds += fence->holds;
@@ -54,6 +56,12 @@ void fence_release(struct henge_shard *shard, uint64_t hold) {
         henge_view_unpin(fence->previous);
         fence->previous = NULL;
     }
+}
+
+bool fence_is_overdue(const struct henge_shard *shard, uint64_t hold) {
+    const uint64_t limit_ns = shard->replica->node->evidence.stall_ns / 3;
+    return hold != 0 && hold != shard->epoch && limit_ns != 0 &&
+           shard->now_ns > shard->fence.switched_ns + limit_ns;
 }
 
 uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,

@@ -73,6 +73,8 @@ const struct henge_view *fence_next_view(struct henge_shard *shard);
 void fence_switch(struct henge_shard *shard, const struct henge_view *view);
 uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
 void fence_release(struct henge_shard *shard, uint64_t hold);
+/* Returns whether the hold has kept an old view pinned for a good part of topology.stall_ms. */
+bool fence_is_overdue(const struct henge_shard *shard, uint64_t hold);
 /* Returns the epoch under which a fenced request is admitted, or 0. Hold that epoch until the
  * storage engine has executed the request. */
 uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,

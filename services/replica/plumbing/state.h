@@ -96,7 +96,8 @@ struct fence {
     /* shard->view stays pinned. So does this view, until its holds have been released. */
     const struct henge_view *previous;
     uint64_t holds, previous_holds;
-    bool is_lenient; /* a handover is in progress: writes are also admitted under `previous` */
+    uint64_t switched_ns; /* when `previous` was replaced */
+    bool is_lenient;      /* a handover is in progress: writes are also admitted under `previous` */
 };
 
 struct peers {

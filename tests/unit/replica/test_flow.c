@@ -1,4 +1,5 @@
 /* Flow control under a sustained load: batching, admission, and recovery from a fault. */
+#include "services/replica/plumbing/plumbing.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 
@@ -238,6 +239,25 @@ Test(flow, an_engine_that_is_overloaded_with_writes_does_not_look_hung) {
     add_writers(3 * CAPACITY_PER_S, (struct client){0});
     traffic_run(14000);
     cr_expect_eq(status_of(0).epoch, epoch, "a member was marked down");
+}
+
+/* The backlog was admitted under the old epoch, and takes longer than topology.stall_ms. */
+Test(flow, a_backlog_of_writes_does_not_delay_a_new_epoch) {
+    traffic_form(4); /* members 0 and 3 share a zone, so they share no key */
+    traffic_set_disks(0, DISK_BYTES_PER_MS / 4);
+    struct client *client = traffic_add((struct client){
+        .primary = 1, .kind = HENGE_OP_PUT, .value_bytes = VALUE_BYTES, .timeouts_ms = {30000}});
+    traffic_burst(client, 250);
+    traffic_await(client);
+    traffic_burst(client, 1000);
+    traffic_run(500);
+    (void)traffic_add((struct client){.primary = 3, .kind = HENGE_OP_PUT, .member = 1, .per_s = 5});
+    replicas.members[3].is_blocked = true;
+    TRAFFIC_AWAIT(status_of(1).down > 0);
+    const uint64_t epoch = status_of(1).epoch;
+    traffic_run(2800);
+    cr_expect_geq(fence_ready_epoch(henge_replica_shard(replicas.members[1].replica, 0)), epoch);
+    cr_expect_gt(client->in_flight, 0);
 }
 
 Test(flow, cancellations_do_not_prolong_a_slowdown) {
