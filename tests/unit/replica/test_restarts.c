@@ -197,7 +197,7 @@ Test(restarts, checkpoints_add_no_syncs_and_end_with_the_writes) {
 static void expect_no_floor(void) {
     cr_expect_geq(miss_writes_and_return(), 1000);
     REPLICAS_AWAIT(replicas_stats(2).rescans_pending == 0);
-    cr_expect_geq(scanned(), 2 * 1000, "a comparison and a rescan");
+    cr_expect_geq(scanned(), 2000, "a comparison and a rescan");
 }
 
 Test(restarts, a_process_that_ignores_the_floor_voids_it) {

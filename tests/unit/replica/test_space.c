@@ -380,7 +380,7 @@ Test(space, the_report_takes_no_metadata_from_the_application) {
 
 Test(space, a_full_member_that_catches_up_does_not_keep_pulling_values) {
     enum { MISSED = 2000 };
-    form(3, 16 * MIB);
+    form(3, UINT64_C(16) * MIB);
     replicas_run(8000);
     replicas_close(&replicas.members[2]);
     REPLICAS_AWAIT(status_of(0).down == 1);
