@@ -100,10 +100,17 @@ void managed_check_service(void) {
 }
 
 void managed_settle(void) {
+    managed_settle_unless(NULL);
+}
+
+void managed_settle_unless(bool (*is_excused)(void)) {
     const uint64_t start_ms = world.now_ms;
     for (is_overdue = false; failures == 0 && !is_converged();) {
         world_run(CHECK_MS);
         is_overdue = world.now_ms - start_ms >= DEADLINE_MS;
+        if (is_excused != NULL && is_excused() && is_overdue) {
+            return;
+        }
         if ((world.now_ms - start_ms) % REPAIR_MS == 0) {
             operator_repair();
         }

@@ -20,6 +20,7 @@
 #include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
+#include "tests/oracle/data/replica/slowness.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -188,7 +189,7 @@ static bool survives_faults_under_load(void) {
     for (uint32_t rounds = 1 + is_repeated; rounds > 0 && failures == 0; rounds--) {
         run_faults(kinds, 1 + roll(2));
         await_graceful_stops();
-        managed_settle();
+        managed_settle_unless(slowness_rotates);
         load_check_throughput();
     }
     /* Any single operation may be rejected under load, so the keys are checked afterwards. */

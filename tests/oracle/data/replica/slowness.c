@@ -1,5 +1,6 @@
 /* tests/oracle/data/replica/slowness.c - see slowness.h. */
 #include "tests/oracle/data/replica/slowness.h"
+#include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/shape.h"
@@ -240,4 +241,25 @@ void saturating_reads(void) {
     }
     expect_no_change_since(epoch);
     storage_is_limited = false;
+}
+
+/* --- Overload --- */
+
+bool slowness_rotates(void) {
+    enum { RECENT_MS = 120000 };
+    static uint64_t up_ms[MEMBERS_MAX], lagging_ms;
+    struct member *observer = operator_informant();
+    bool have_returned = true, is_any_aside = false;
+    for (uint32_t i = 0; observer != NULL && i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        if (member->is_retired || model_roster_entry(observer, member).status == HENGE_ROSTER_UP) {
+            up_ms[i] = world.now_ms;
+        }
+        is_any_aside |= up_ms[i] != world.now_ms;
+        have_returned &= up_ms[i] + RECENT_MS > world.now_ms;
+    }
+    if (observer != NULL && has_cause(observer, "links_failing", "answered late")) {
+        lagging_ms = world.now_ms;
+    }
+    return is_any_aside && have_returned && lagging_ms + RECENT_MS > world.now_ms;
 }

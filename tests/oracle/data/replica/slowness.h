@@ -3,6 +3,8 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_SLOWNESS_H
 #define TESTS_ORACLE_DATA_REPLICA_SLOWNESS_H
 
+#include <stdbool.h>
+
 void one_slow_link(void);
 void one_slow_link_with_reads(void);
 void one_slow_disk(void);
@@ -12,5 +14,10 @@ void slow_majority(void);
 void distant_member(void);
 void saturating_keys(void);
 void saturating_reads(void);
+
+/* An overload may saturate only some disks, whose members are then set aside for lagging, recover,
+ * and return, for as long as it lasts. Returns whether that explains every member that is not up.
+ * It must be polled. */
+bool slowness_rotates(void);
 
 #endif
