@@ -16,7 +16,7 @@ henge_room(runtime
         runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
         runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c
         runtime/versions.c runtime/view_holders.c runtime/node_census.c runtime/node_hints.c
-        runtime/node_topology.c runtime/evidence.c runtime/link_table.c
+        runtime/node_topology.c runtime/evidence.c runtime/link_table.c runtime/offload.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/suppression.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c

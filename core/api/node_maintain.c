@@ -4,14 +4,13 @@
 #include "base/log.h"
 #include "core/api/node_join.h"
 #include "core/runtime/maintenance.h"
+#include "core/runtime/offload.h"
 #include "core/runtime/registry.h"
 #include <signal.h>
 
 #define PAUSE_NS (4 * NS_PER_S)
 /* While a join has no address to contact. */
 #define UNRESOLVED_PAUSE_NS (1 * NS_PER_S)
-
-static _Thread_local bool is_maintenance_thread;
 
 /* The caller has entered the node. */
 static enum henge_status maintain(struct henge_node *node) {
@@ -70,7 +69,7 @@ static uint64_t maintain_all(struct henge_runtime *runtime) {
 static void log_on_hooked_thread(void *context, enum henge_log_level level, const char *line) {
     struct henge_runtime *runtime = context;
     struct control control = {.kind = CONTROL_LOG, .number = level, .value = line};
-    if (is_maintenance_thread) {
+    if (is_unhooked_thread) {
         (void)control_run(&runtime->controls, &control);
     } else {
         log_write(&runtime->log, level, "%s", line);
@@ -87,7 +86,7 @@ void maintainer_init(struct henge_runtime *runtime) {
 static void *maintainer_main(void *argument) {
     struct henge_runtime *runtime = argument;
     uint64_t pause_ns = PAUSE_NS;
-    is_maintenance_thread = true;
+    is_unhooked_thread = true;
     (void)pthread_setname_np(pthread_self(), "henge_maintain");
     while (control_is_open(&runtime->controls)) {
         futex_wait(&runtime->maintainer.is_wanted, 0, pause_ns);
@@ -103,6 +102,7 @@ void maintainer_start(struct henge_runtime *runtime) {
     struct maintainer *maintainer = &runtime->maintainer;
     sigset_t all;
     sigset_t before;
+    (void)sched_getaffinity(0, sizeof(maintainer->cpus), &maintainer->cpus);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     maintainer->is_started =

@@ -65,7 +65,8 @@ struct maintainer {
     pthread_t thread; /* owned by the thread that starts or stops the runtime, like is_started */
     bool is_started;
     _Atomic uint32_t is_wanted; /* a futex; any thread */
-    /* Code that the thread may run uses these instead of the runtime's. Any thread. */
+    cpu_set_t cpus;             /* that it may use, as may the threads of offload.h; constant */
+    /* Code that any of these threads may run uses these instead of the runtime's. Any thread. */
     struct memory memory; /* from malloc */
     struct henge_log log; /* passes the thread's lines to the gossip thread */
 };

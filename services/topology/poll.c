@@ -75,6 +75,10 @@ struct topology_disk topology_disk_of(const struct henge_topology *topology) {
                                   topology->existing.state == EXISTING_ACCEPTED};
 }
 
+bool topology_is_saving_identity(const struct henge_topology *topology) {
+    return readiness_is_saving_identity(&topology->readiness);
+}
+
 struct topology_runs topology_runs_of(const struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     return (struct topology_runs){readiness->run,
@@ -194,7 +198,8 @@ static enum henge_status work(struct henge_topology *topology) {
     steering_step(topology);
     fork_check(topology); /* the step may have adopted an epoch */
     const bool has_memory = topology->record == NULL || member_step(topology);
-    const enum henge_status status = report_publish(topology);
+    const enum henge_status status =
+        readiness_is_saving_identity(&topology->readiness) ? HENGE_OK : report_publish(topology);
     if (!has_memory || status == HENGE_NO_MEMORY) {
         wake_at(topology, topology->now_ns + RETRY_NS);
         return HENGE_NO_MEMORY;
@@ -224,7 +229,8 @@ static enum henge_status drain_events(struct henge_topology *topology, bool *had
 static bool is_idle(const struct henge_topology *topology) {
     const struct steering *steering = &topology->steering;
     return topology->now_ns < topology->next_ns && !steering->is_store_busy &&
-           steering->census == NULL &&
+           steering->census == NULL && !offload_has_finished(&steering->step.offload) &&
+           !offload_has_finished(&topology->readiness.save.offload) &&
            counter_get(&topology->node->gossip->counters.view_number) == topology->view_number;
 }
 

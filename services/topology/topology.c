@@ -6,7 +6,6 @@
 #include "ring/partitions.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
-#include <unistd.h>
 
 enum { EVENTS_CAPACITY = 16, FETCHES_MAX = 1024, CHANGES_MAX = 65535 };
 
@@ -137,6 +136,11 @@ static enum henge_status attach(struct henge_topology *topology, char *reason) {
                                                                : member_open(topology, reason);
 }
 
+static void wake(void *context) {
+    const struct henge_topology *topology = context;
+    subscription_signal(topology->events);
+}
+
 /* `hash` is NULL unless the member is a replica. */
 static enum henge_status create(struct henge_node *node, const struct henge_topology_options *given,
                                 const struct key_hash *hash, struct henge_topology **topology_out,
@@ -157,6 +161,7 @@ static enum henge_status create(struct henge_node *node, const struct henge_topo
             *topology = (struct henge_topology){
                 .node = node,
                 .options = options,
+                .offloading = {hash != NULL ? node->runtime : NULL, wake, topology},
                 .fd = -1,
                 .existing.state = hash != NULL ? EXISTING_UNKNOWN : EXISTING_ACCEPTED,
                 .placement.hash = hash != NULL ? *hash : (struct key_hash){0},
@@ -199,6 +204,8 @@ void henge_topology_destroy(struct henge_topology *topology) {
     const bool is_entered = (topology->events == NULL || has_node(topology)) && node_enter(node);
     steering_close(topology, is_entered ? node : NULL);
     roll_call_close(topology, is_entered ? node : NULL);
+    (void)offload_close(&topology->placement.pin_job.offload);
+    readiness_close(topology);
     if (is_entered && topology->is_claimed) {
         node_topology_set_ready_epoch(node, 0);
         node_topology_set_run_epoch(node, 0);
@@ -224,9 +231,6 @@ void henge_topology_destroy(struct henge_topology *topology) {
     }
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
         ranges_clear(&topology->jobs[kind].done, memory);
-    }
-    if (topology->readiness.directory_fd >= 0) {
-        (void)close(topology->readiness.directory_fd);
     }
     holdings_destroy(topology);
     primaries_clear(&topology->primaries, memory);
@@ -333,7 +337,9 @@ enum henge_status henge_topology_change(struct henge_topology *topology, uint64_
     if (status == HENGE_OK) {
         const struct coordinator_changes request = {
             .all = all, .count = count, .if_epoch = if_epoch, .timeout_ms = timeout_ms};
-        status = coordinator_change(steering->coordinator, &request, reason);
+        status = steering->step.offload.is_pending
+                     ? coordinator_defer_change(steering->coordinator, &request, reason)
+                     : coordinator_change(steering->coordinator, &request, reason);
     }
     memory_release(&topology->memory, all, count * sizeof(*all), HENGE_MEMORY_CORE);
     if (status == HENGE_OK) {

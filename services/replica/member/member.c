@@ -62,6 +62,9 @@ static void poll_topology(struct henge_shard *shard) {
     if (wait_ns != 0) {
         member->topology_ns = time_earlier(member->topology_ns, shard->now_ns + wait_ns);
     }
+    if (topology_is_saving_identity(member->topology)) {
+        return;
+    }
     if (identity_step(replica)) {
         member->topology_ns = 0;
     }

@@ -12,22 +12,23 @@
 
 enum { TIMEOUT_MS = 10000 };
 
-enum henge_status coordinator_change(struct coordinator *coordinator,
-                                     const struct coordinator_changes *changes,
-                                     char reason_out[HENGE_REASON_BYTES]) {
+enum henge_status coordinator_defer_change(struct coordinator *coordinator,
+                                           const struct coordinator_changes *changes,
+                                           char reason_out[HENGE_REASON_BYTES]) {
+    coordinator->deferred.if_epoch = changes->if_epoch;
+    coordinator->deferred.timeout_ms = changes->timeout_ms != 0 ? changes->timeout_ms : TIMEOUT_MS;
+    return request_copy_make(coordinator->memory, changes, &coordinator->deferred.copy, reason_out);
+}
+
+void coordinator_start_deferred_change(struct coordinator *coordinator) {
     struct change *change = &coordinator->change;
-    if (change_is_pending(change)) {
-        (void)snprintf(reason_out, HENGE_REASON_BYTES,
-                       "an earlier change request has not ended; try again shortly");
-        return HENGE_BUSY;
+    if (coordinator->deferred.copy.batch.count == 0) {
+        return;
     }
-    const enum henge_status status =
-        request_copy_make(coordinator->memory, changes, &change->copy, reason_out);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    change->if_epoch = changes->if_epoch;
-    change->timeout_ms = changes->timeout_ms != 0 ? changes->timeout_ms : TIMEOUT_MS;
+    change->copy = coordinator->deferred.copy;
+    coordinator->deferred.copy = (struct request_copy){.block = NULL};
+    change->if_epoch = coordinator->deferred.if_epoch;
+    change->timeout_ms = coordinator->deferred.timeout_ms;
     change->deadline_ns = 0;
     change->proposal = random_u64(&coordinator->random);
     change->is_recovery = batch_has(change->copy.batch, HENGE_CHANGE_RECOVER, NULL);
@@ -40,7 +41,19 @@ enum henge_status coordinator_change(struct coordinator *coordinator,
     coordinator->census.is_for_swap = false;
     coordinator->session.read_ns = 0;
     coordinator->next_ns = 0;
-    return HENGE_OK;
+}
+
+enum henge_status coordinator_change(struct coordinator *coordinator,
+                                     const struct coordinator_changes *changes,
+                                     char reason_out[HENGE_REASON_BYTES]) {
+    if (change_is_pending(&coordinator->change)) {
+        (void)snprintf(reason_out, HENGE_REASON_BYTES,
+                       "an earlier change request has not ended; try again shortly");
+        return HENGE_BUSY;
+    }
+    const enum henge_status status = coordinator_defer_change(coordinator, changes, reason_out);
+    coordinator_start_deferred_change(coordinator);
+    return status;
 }
 
 __attribute__((format(printf, 2, 3))) static void explain(struct change *change, const char *format,

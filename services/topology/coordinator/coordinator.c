@@ -49,6 +49,7 @@ void coordinator_destroy(struct coordinator *coordinator) {
     if (coordinator != NULL) {
         deactivate(coordinator);
         request_copy_release(coordinator->memory, &coordinator->change.copy);
+        request_copy_release(coordinator->memory, &coordinator->deferred.copy);
         memory_release(coordinator->memory, coordinator, sizeof(*coordinator), HENGE_MEMORY_RING);
     }
 }
@@ -247,23 +248,36 @@ static void describe_store(struct coordinator *coordinator, struct coordinator_o
     coordinator->logged_health = output->store;
 }
 
-static bool has_duties(const struct coordinator *coordinator) {
-    return coordinator->election.is_coordinator || change_is_pending(&coordinator->change) ||
+static bool has_duties(const struct coordinator *coordinator, struct election election) {
+    return election.is_coordinator || change_is_pending(&coordinator->change) ||
            coordinator->session.is_in_flight;
+}
+
+static uint64_t held_epoch_of(const struct coordinator_cluster *cluster) {
+    return cluster->record == NULL ? 0 : cluster->record->epoch;
+}
+
+static bool is_due(const struct coordinator *coordinator, const struct coordinator_input *input) {
+    return input->now_ns >= coordinator->next_ns || input->store_result != NULL ||
+           input->cluster.peers_version != coordinator->peers_version ||
+           held_epoch_of(&input->cluster) != coordinator->held_epoch;
+}
+
+bool coordinator_has_work(const struct coordinator *coordinator,
+                          const struct coordinator_input *input) {
+    return is_due(coordinator, input) &&
+           has_duties(coordinator, election_hold(&input->cluster, coordinator->name));
 }
 
 void coordinator_step(struct coordinator *coordinator, const struct coordinator_input *input,
                       struct coordinator_output *output) {
     *output = (struct coordinator_output){.change_reason = "", .store_reason = ""};
     const struct coordinator_cluster *cluster = &input->cluster;
-    const uint64_t held_epoch = cluster->record == NULL ? 0 : cluster->record->epoch;
-    if (input->now_ns >= coordinator->next_ns || input->store_result != NULL ||
-        cluster->peers_version != coordinator->peers_version ||
-        held_epoch != coordinator->held_epoch) {
+    if (is_due(coordinator, input)) {
         coordinator->peers_version = cluster->peers_version;
-        coordinator->held_epoch = held_epoch;
+        coordinator->held_epoch = held_epoch_of(cluster);
         coordinator->election = election_hold(cluster, coordinator->name);
-        if (has_duties(coordinator)) {
+        if (has_duties(coordinator, coordinator->election)) {
             run_round(coordinator, input, output);
             coordinator->is_active = true;
         } else {

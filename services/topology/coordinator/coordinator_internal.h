@@ -42,6 +42,12 @@ struct coordinator {
     struct planned_table *planned;
     struct policy policy;
     struct change change;
+    /* A request that arrived during a step. No step uses this field. */
+    struct {
+        struct request_copy copy;
+        uint64_t if_epoch;
+        uint32_t timeout_ms;
+    } deferred;
 
     uint64_t work_ns, work_epoch; /* since when that epoch has needed a successor, or TIME_NEVER */
     uint64_t policy_ns;           /* after an impossible epoch, the policy pauses until then */

@@ -1,6 +1,6 @@
 /* services/topology/coordinator/interface.h - decides each next epoch of a managed topology.
  *
- * A sans-I/O state machine that one thread drives on every member that has a store:
+ * A sans-I/O state machine that one thread at a time drives on every member that has a store:
  *
  *     coordinator_step(coordinator, &input, &output);
  *     ... adopt output.record, begin output.store_request, send the census, update the report ...
@@ -123,6 +123,9 @@ void coordinator_destroy(struct coordinator *coordinator);
 /* If memory runs out, the step sets a deadline at which it tries again. */
 void coordinator_step(struct coordinator *coordinator, const struct coordinator_input *input,
                       struct coordinator_output *output);
+/* Returns false if that step would take almost no time. Otherwise it may plan a change. */
+bool coordinator_has_work(const struct coordinator *coordinator,
+                          const struct coordinator_input *input);
 
 /* Passes on a member's census answer: the cluster ID, epoch and hash64 of the record that it held
  * after the census started, or zeros. Step afterwards. */
@@ -143,6 +146,12 @@ struct coordinator_changes {
 enum henge_status coordinator_change(struct coordinator *coordinator,
                                      const struct coordinator_changes *changes,
                                      char reason_out[HENGE_REASON_BYTES]);
+/* The same in two parts, of which the first may be called while another thread is in a step. No
+ * earlier request may be pending. The second does nothing if there is no deferred request. */
+enum henge_status coordinator_defer_change(struct coordinator *coordinator,
+                                           const struct coordinator_changes *changes,
+                                           char reason_out[HENGE_REASON_BYTES]);
+void coordinator_start_deferred_change(struct coordinator *coordinator);
 
 /* The rest needs no coordinator, so members without a store can use it. */
 

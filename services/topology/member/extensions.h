@@ -17,7 +17,8 @@ struct key_hash {
 };
 
 /* henge_topology_create, for a replica that hashes its keys this way. The member takes no part in a
- * topology that has no ranges for it before topology_describe_records. */
+ * topology that has no ranges for it before topology_describe_records. If the runtime has threads,
+ * the poll neither plans nor waits for the disk. */
 enum henge_status topology_create_with_hash(struct henge_node *node,
                                             const struct henge_topology_options *options,
                                             struct key_hash hash,
@@ -55,6 +56,9 @@ struct topology_disk {
 
 /* Unlike henge_topology_status, this is O(1). */
 struct topology_disk topology_disk_of(const struct henge_topology *topology);
+/* Returns true while data_dir does not have that disk_id yet. Act on neither it nor any event until
+ * a later poll. */
+bool topology_is_saving_identity(const struct henge_topology *topology);
 
 /* Each process that uses a data_dir records a new run there before it admits a request. */
 struct topology_runs {

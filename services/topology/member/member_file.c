@@ -86,16 +86,12 @@ void member_file_release(struct memory *memory, struct member_file *content) {
     *content = (struct member_file){.block = NULL};
 }
 
-bool member_file_save(struct memory *memory, const struct data_file *file,
-                      const struct disk_identity *identity, const void *record,
-                      size_t record_bytes) {
-    if (file->directory[0] == '\0') {
-        return true;
-    }
+bool member_file_encode(struct memory *memory, const struct disk_identity *identity,
+                        const void *record, size_t record_bytes, struct member_file *content_out) {
     const size_t size = FIXED_BYTES + record_bytes;
-    char *block = memory_alloc(memory, size, HENGE_MEMORY_CORE);
+    uint8_t *block = memory_alloc(memory, size, HENGE_MEMORY_CORE);
+    *content_out = (struct member_file){.identity = *identity, .block = block, .block_bytes = size};
     if (block == NULL) {
-        errno = ENOMEM;
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(block, size);
@@ -111,9 +107,24 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
         bytes_put(&writer, record, record_bytes);
     }
     bytes_put_u64(&writer, hash64(block, size - CHECKSUM_BYTES));
-    const bool is_saved = data_file_write(file, block, size) == HENGE_OK;
+    return true;
+}
+
+bool member_file_save(struct memory *memory, const struct data_file *file,
+                      const struct disk_identity *identity, const void *record,
+                      size_t record_bytes) {
+    struct member_file content;
+    if (file->directory[0] == '\0') {
+        return true;
+    }
+    if (!member_file_encode(memory, identity, record, record_bytes, &content)) {
+        errno = ENOMEM;
+        return false;
+    }
+    const bool is_saved =
+        data_file_write(file, (const char *)content.block, content.block_bytes) == HENGE_OK;
     const int reason = errno;
-    memory_release(memory, block, size, HENGE_MEMORY_CORE);
+    member_file_release(memory, &content);
     errno = reason;
     return is_saved;
 }

@@ -1,5 +1,5 @@
 /* member_file.h - NAME.topology in data_dir: the identity of this member's disk,
- * and the last epoch that it has synced. One application thread; blocks for the disk.
+ * and the last epoch that it has synced. Any thread; blocks for the disk.
  *
  * Without a data_dir, there is never a file and saving always succeeds. */
 #ifndef SERVICES_TOPOLOGY_MEMBER_MEMBER_FILE_H
@@ -30,6 +30,10 @@ struct data_file member_file_of(const struct henge_config *config);
 enum henge_status member_file_load(struct memory *memory, const struct data_file *file,
                                    struct member_file *content_out);
 void member_file_release(struct memory *memory, struct member_file *content);
+/* Fills in the identity and the block, which is the file's content. Release the result. Returns
+ * false if out of memory. */
+bool member_file_encode(struct memory *memory, const struct disk_identity *identity,
+                        const void *record, size_t record_bytes, struct member_file *content_out);
 /* Replaces the file atomically and syncs it. On failure, errno has the cause. */
 bool member_file_save(struct memory *memory, const struct data_file *file,
                       const struct disk_identity *identity, const void *record,

@@ -30,8 +30,8 @@ struct pin {
     uint64_t cluster_id, salt_hash, assumed_epoch;
 };
 
-static struct data_file pin_file(const struct henge_topology *topology) {
-    struct data_file file = member_file_of(&topology->node->config);
+static struct data_file pin_file(const struct henge_config *config) {
+    struct data_file file = member_file_of(config);
     file.suffix = "salt";
     return file;
 }
@@ -42,7 +42,7 @@ static uint64_t salt_hash(uint64_t cluster_id, const uint8_t salt[16]) {
 
 /* A file that is missing or malformed yields zeros. */
 static struct pin pin_read(const struct henge_topology *topology) {
-    const struct data_file file = pin_file(topology);
+    const struct data_file file = pin_file(&topology->node->config);
     char text[PIN_BYTES];
     char *end = text;
     struct pin pin = {0};
@@ -54,20 +54,30 @@ static struct pin pin_read(const struct henge_topology *topology) {
     return end == text + (size_t)3 * PIN_FIELD_BYTES - 1 ? pin : (struct pin){0};
 }
 
+static void pin_run(struct offload *offload) {
+    struct pin_job *job = (struct pin_job *)offload;
+    const struct data_file file = pin_file(job->config);
+    char text[PIN_BYTES];
+    const int size = snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 " %016" PRIx64 "\n",
+                              job->cluster_id, salt_hash(job->cluster_id, job->config->ring_salt),
+                              job->assumed_epoch);
+    job->is_written = data_file_write(&file, text, (size_t)size) == HENGE_OK;
+}
+
 /* An epoch that names this run shows that a majority has the same salt. */
 static void pin_write(struct henge_topology *topology) {
     struct placement *placement = &topology->placement;
-    const struct data_file file = pin_file(topology);
-    const uint64_t cluster_id = topology->record->cluster_id;
-    char text[PIN_BYTES];
-    if (placement->is_pinned || topology->readiness.run_epoch == 0 || file.directory[0] == '\0' ||
-        salt_tag_exists(cluster_id) || topology->now_ns < placement->pin_ns) {
+    struct pin_job *job = &placement->pin_job;
+    (void)offload_take(&job->offload);
+    if (job->offload.is_pending || job->is_written || placement->is_pinned ||
+        topology->readiness.run_epoch == 0 || topology->node->config.data_dir[0] == '\0' ||
+        salt_tag_exists(topology->record->cluster_id) || topology->now_ns < placement->pin_ns) {
         return;
     }
-    const int size =
-        snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 " %016" PRIx64 "\n", cluster_id,
-                 salt_hash(cluster_id, topology->node->config.ring_salt), placement->assumed_epoch);
-    placement->is_pinned = data_file_write(&file, text, (size_t)size) == HENGE_OK;
+    job->config = &topology->node->config;
+    job->cluster_id = topology->record->cluster_id;
+    job->assumed_epoch = placement->assumed_epoch;
+    offload_begin(&job->offload, topology->offloading, pin_run);
     placement->pin_ns = topology->now_ns + PIN_RETRY_NS;
 }
 

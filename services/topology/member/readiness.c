@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define SAVE_RETRY_NS (250 * NS_PER_MS)
 #define GRACE_RETRY_MAX_NS (20 * NS_PER_MS)
@@ -151,29 +152,36 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
 
 /* --- Each epoch --- */
 
-static void sync_record(struct henge_topology *topology) {
+static void save_run(struct offload *offload) {
+    struct save_job *job = (struct save_job *)offload;
+    const struct data_file file = member_file_of(&job->node->config);
+    henge_watchdog_sync_begin(&job->node->evidence.own);
+    const enum henge_status status =
+        data_file_write(&file, (const char *)job->content.block, job->content.block_bytes);
+    job->error = status == HENGE_OK ? 0 : errno != 0 ? errno : EIO;
+    henge_watchdog_sync_end(&job->node->evidence.own);
+}
+
+static void save_end(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
+    struct save_job *job = &readiness->save;
     const struct data_file file = member_file_of(&topology->node->config);
-    const struct topology_blob *blob = topology->view->topology->blob;
+    const bool has_identity = job->content.identity.disk_id == readiness->identity.disk_id;
     char path[DATA_PATH_BYTES];
-    henge_watchdog_sync_begin(&topology->node->evidence.own);
-    const bool is_saved =
-        MUTANT(ANSWERS_BEFORE_SYNC) ||
-        member_file_save(&topology->memory, &file, &readiness->identity, blob->bytes, blob->size);
-    henge_watchdog_sync_end(&topology->node->evidence.own);
-    if (is_saved) {
+    member_file_release(&topology->memory, &job->content);
+    if (job->error == 0) {
         if (readiness->file == MEMBER_FILE_FAILING) {
             log_write(log_of(topology), HENGE_LOG_INFO, "%s: %s is writable again", file.name,
                       data_file_path(&file, path));
         }
         log_pace_end(&readiness->save_log);
-        readiness->synced_epoch = topology->record->epoch;
-        readiness->file = MEMBER_FILE_SAVED;
+        readiness->synced_epoch = job->epoch;
+        readiness->file = has_identity ? MEMBER_FILE_SAVED : MEMBER_FILE_OUTDATED;
         return;
     }
     char cause[128];
     char text[512];
-    const char *error = strerror_r(errno, cause, sizeof(cause));
+    const char *error = strerror_r(job->error, cause, sizeof(cause));
     (void)snprintf(text, sizeof(text),
                    "cannot write %.200s: %s. Until a retry succeeds, this member rejects requests "
                    "that need a newer epoch, and will be marked down. Free space on the disk or "
@@ -187,18 +195,56 @@ static void sync_record(struct henge_topology *topology) {
     readiness->save_ns = topology->now_ns + SAVE_RETRY_NS;
 }
 
-static void sync_if_due(struct henge_topology *topology) {
+static void save_begin(struct henge_topology *topology) {
+    struct save_job *job = &topology->readiness.save;
+    const struct topology_blob *blob = topology->view->topology->blob;
+    job->node = topology->node;
+    job->epoch = topology->record->epoch;
+    job->content.identity = topology->readiness.identity;
+    job->error = 0;
+    if (topology->node->config.data_dir[0] == '\0' || MUTANT(ANSWERS_BEFORE_SYNC)) {
+        save_end(topology);
+    } else if (!member_file_encode(&topology->memory, &topology->readiness.identity, blob->bytes,
+                                   blob->size, &job->content)) {
+        job->error = ENOMEM;
+        save_end(topology);
+    } else {
+        offload_begin(&job->offload, topology->offloading, save_run);
+    }
+}
+
+static bool is_save_due(const struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     const uint64_t epoch = topology->record->epoch;
-    if (epoch < readiness->synced_epoch ||
-        (epoch == readiness->synced_epoch && readiness->file == MEMBER_FILE_SAVED)) {
-        return;
+    return !readiness->save.offload.is_pending &&
+           (epoch > readiness->synced_epoch ||
+            (epoch == readiness->synced_epoch && readiness->file != MEMBER_FILE_SAVED));
+}
+
+/* The epochs that arrive during a save are covered by the next one. */
+static void sync_if_due(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    if (offload_take(&readiness->save.offload)) {
+        save_end(topology);
     }
-    if (readiness->file != MEMBER_FILE_FAILING || topology->now_ns >= readiness->save_ns) {
-        sync_record(topology);
+    if (is_save_due(topology) &&
+        (readiness->file != MEMBER_FILE_FAILING || topology->now_ns >= readiness->save_ns)) {
+        save_begin(topology);
     }
-    if (readiness->file == MEMBER_FILE_FAILING) {
+    if (offload_take(&readiness->save.offload)) {
+        save_end(topology);
+    }
+    if (is_save_due(topology)) {
         wake_at(topology, readiness->save_ns);
+    }
+}
+
+void readiness_close(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    (void)offload_close(&readiness->save.offload);
+    member_file_release(&topology->memory, &readiness->save.content);
+    if (readiness->directory_fd >= 0) {
+        (void)close(readiness->directory_fd);
     }
 }
 

@@ -7,6 +7,7 @@
 #define SERVICES_TOPOLOGY_MEMBER_READINESS_STATE_H
 
 #include "base/log_pace.h"
+#include "core/runtime/offload.h"
 #include "services/topology/member/member_file.h"
 
 /* Every poll checks these in order, and stops at the first that applies. */
@@ -32,6 +33,15 @@ enum member_file_state {
     MEMBER_FILE_FAILING   /* the last save has failed */
 };
 
+/* Writes and syncs that file. */
+struct save_job {
+    struct offload offload;
+    struct henge_node *node;
+    struct member_file content;
+    uint64_t epoch;
+    int error; /* an errno; 0: it was saved */
+};
+
 struct readiness {
     enum readiness_state state;
     bool is_from_data_dir; /* the record is, and no epoch has named this run yet */
@@ -50,6 +60,7 @@ struct readiness {
     uint64_t confirmed_refill_epoch; /* whose old records the application has set aside */
 
     enum member_file_state file;
+    struct save_job save;
     uint64_t failed_ns, save_ns; /* while it is failing: since when, and when to retry */
     struct log_pace save_log;
     int directory_fd; /* from member_directory_hold */
@@ -61,6 +72,12 @@ struct readiness {
     uint64_t vouched_epoch;     /* the same, or the last that this process has reported as synced */
     uint64_t considered_epoch, vouch_ns; /* for that report, and when the next one may follow */
 };
+
+/* Returns true while a new identity is on its way to the disk. Neither the coordinators nor the
+ * application's storage may learn of it earlier, because a crash would make the member forget it. */
+static inline bool readiness_is_saving_identity(const struct readiness *readiness) {
+    return readiness->file == MEMBER_FILE_OUTDATED && readiness->save.offload.is_pending;
+}
 
 /* Returns whether the application may be told to fetch or delete ranges. In the earlier states,
  * that could destroy another cluster's data, or the last copy of this one's. */

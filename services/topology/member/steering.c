@@ -126,12 +126,7 @@ static void census_follow(struct henge_topology *topology, uint64_t id) {
 
 static void census_take(struct steering *steering) {
     struct census_answer answer;
-    eventfd_t count;
-    if (steering->census == NULL) {
-        return;
-    }
-    (void)eventfd_read(steering->census_fd, &count);
-    while (node_census_next(steering->census, &answer)) {
+    while (steering->census != NULL && node_census_next(steering->census, &answer)) {
         coordinator_census_answer(steering->coordinator, steering->census_id,
                                   steering->census_names[answer.index], answer.id.cluster_id,
                                   answer.id.epoch, answer.id.hash);
@@ -140,9 +135,53 @@ static void census_take(struct steering *steering) {
 
 /* --- Steps --- */
 
-static void adopt(struct henge_topology *topology, const struct coordinator_output *output) {
-    const enum henge_status status =
-        node_topology_adopt(topology->node, output->record, output->record_bytes);
+/* Adopting a record waits for the gossip thread to build its rings, so the job does that too. */
+static void step_run(struct offload *offload) {
+    struct step_job *job = (struct step_job *)offload;
+    coordinator_step(job->coordinator, &job->input, &job->output);
+    henge_view_unpin(job->view);
+    if (job->output.record != NULL) {
+        job->adoption =
+            node_topology_adopt(job->node, job->output.record, job->output.record_bytes);
+    }
+}
+
+/* A store with a result is idle until a step has taken it, so no step is using the previous one. */
+static void store_take(struct steering *steering) {
+    struct henge_store_result *result = &steering->store_result;
+    if (!steering->is_store_busy) {
+        return;
+    }
+    *result = (struct henge_store_result){.status = HENGE_TIMEOUT};
+    if (steering->store.take_result(steering->store.context, result)) {
+        result->revision[sizeof(result->revision) - 1] = '\0';
+        result->reason[sizeof(result->reason) - 1] = '\0';
+        steering->is_store_busy = false;
+        steering->has_store_result = true;
+    }
+}
+
+static void step_begin(struct henge_topology *topology) {
+    struct steering *steering = &topology->steering;
+    struct step_job *job = &steering->step;
+    job->input = (struct coordinator_input){
+        .now_ns = topology->now_ns,
+        .wall_ms = runtime_wall_ms(topology->node->runtime),
+        .cluster = steering_cluster(topology),
+        .store_result = steering->has_store_result ? &steering->store_result : NULL};
+    steering->has_store_result = false;
+    job->node = topology->node;
+    job->coordinator = steering->coordinator;
+    job->view = topology->view;
+    henge_view_pin(job->view);
+    coordinator_start_deferred_change(steering->coordinator);
+    census_take(steering);
+    const bool has_work = coordinator_has_work(steering->coordinator, &job->input);
+    offload_begin(&job->offload, has_work ? topology->offloading : (struct offload_owner){0},
+                  step_run);
+}
+
+static void follow_adoption(struct henge_topology *topology, enum henge_status status) {
     if (status != HENGE_OK && status != HENGE_STALE && status != HENGE_STOPPED) {
         char text[256];
         (void)snprintf(
@@ -168,42 +207,54 @@ static void change_end(struct steering *steering, const struct coordinator_outpu
 }
 
 /* Returns whether the coordinator may have new input already. */
-static bool step(struct henge_topology *topology, uint64_t *next_ns_out) {
+static bool step_end(struct henge_topology *topology) {
     struct steering *steering = &topology->steering;
-    const struct henge_topology_store *store = &steering->store;
-    struct coordinator_input input = {.now_ns = topology->now_ns,
-                                      .wall_ms = runtime_wall_ms(topology->node->runtime),
-                                      .cluster = steering_cluster(topology)};
-    struct coordinator_output output;
-    struct henge_store_result result = {.status = HENGE_TIMEOUT};
-    if (steering->is_store_busy && store->take_result(store->context, &result)) {
-        result.revision[sizeof(result.revision) - 1] = '\0';
-        result.reason[sizeof(result.reason) - 1] = '\0';
-        steering->is_store_busy = false;
-        input.store_result = &result;
-    }
-    census_take(steering);
-    coordinator_step(steering->coordinator, &input, &output);
-    *next_ns_out = output.next_ns;
-    steering->health = output.store;
-    steering->may_propose = output.may_propose;
-    topology->report.exceeded = output.exceeded;
-    topology->report.lacks_space = output.lacks_space;
-    topology->report.fork_epoch = time_later(topology->report.fork_epoch, output.fork_epoch);
+    const struct coordinator_output *output = &steering->step.output;
+    steering->health = output->store;
+    steering->may_propose = output->may_propose;
+    topology->report.exceeded = output->exceeded;
+    topology->report.lacks_space = output->lacks_space;
+    topology->report.fork_epoch = time_later(topology->report.fork_epoch, output->fork_epoch);
     (void)snprintf(steering->store_reason, sizeof(steering->store_reason), "%s",
-                   output.store_reason);
-    if (output.has_change_ended) {
-        change_end(steering, &output);
+                   output->store_reason);
+    if (output->has_change_ended) {
+        change_end(steering, output);
     }
-    if (output.record != NULL) {
-        adopt(topology, &output); /* before `begin`, which invalidates the bytes of a read */
+    if (output->record != NULL) {
+        follow_adoption(topology, steering->step.adoption);
     }
-    if (output.store_request != NULL) {
-        store->begin(store->context, output.store_request);
+    if (output->store_request != NULL) {
+        steering->store.begin(steering->store.context, output->store_request);
         steering->is_store_busy = true;
     }
-    census_follow(topology, output.census_id);
-    return output.record != NULL || output.store_request != NULL;
+    census_follow(topology, output->census_id);
+    return output->record != NULL || output->store_request != NULL;
+}
+
+/* Returns when to step again. A step that is still running wakes the topology when it ends. */
+static uint64_t steps_run(struct henge_topology *topology) {
+    struct steering *steering = &topology->steering;
+    struct offload *offload = &steering->step.offload;
+    for (uint32_t i = 0; i < STEPS_MAX; i++) {
+        /* The inputs of a step that began in an earlier poll may have changed since. */
+        const bool is_resumed = offload->is_pending;
+        /* Neither descriptor may stay readable while a step is running. */
+        store_take(steering);
+        if (steering->census != NULL) {
+            eventfd_t count;
+            (void)eventfd_read(steering->census_fd, &count);
+        }
+        if (!is_resumed) {
+            step_begin(topology);
+        }
+        if (!offload_take(offload)) {
+            return TIME_NEVER;
+        }
+        if (!step_end(topology) && !is_resumed) {
+            return steering->step.output.next_ns;
+        }
+    }
+    return topology->now_ns;
 }
 
 /* Under light load, only one member may have noticed the silence. A down mark takes two. */
@@ -237,17 +288,13 @@ static void probe_suspects(struct henge_topology *topology) {
 
 void steering_step(struct henge_topology *topology) {
     struct steering *steering = &topology->steering;
-    uint64_t next_ns = TIME_NEVER;
-    bool has_input = steering->coordinator != NULL;
-    for (uint32_t i = 0; has_input && i < STEPS_MAX; i++) {
-        has_input = step(topology, &next_ns);
-    }
+    const uint64_t next_ns = steering->coordinator != NULL ? steps_run(topology) : TIME_NEVER;
     if (steering->may_propose && topology->record != NULL &&
         steering->probed_version != topology->peers_version) {
         steering->probed_version = topology->peers_version;
         probe_suspects(topology);
     }
-    wake_at(topology, has_input ? topology->now_ns : next_ns);
+    wake_at(topology, next_ns);
     if (steering->is_store_busy && steering->store.fd < 0) {
         wake_at(topology, topology->now_ns + STORE_POLL_NS);
     }
@@ -255,14 +302,15 @@ void steering_step(struct henge_topology *topology) {
 
 enum henge_status steering_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]) {
     struct steering *steering = &topology->steering;
-    const struct coordinator_options options = {.memory = &topology->memory,
-                                                .log = log_of(topology),
-                                                .name = topology->node->config.name,
-                                                .label = topology->node->config.label,
-                                                .seed = random_id(topology),
-                                                .init_members = topology->options.init_members,
-                                                .replicas = topology->options.replicas,
-                                                .out_after_ms = topology->options.out_after_ms};
+    const struct coordinator_options options = {
+        .memory = offload_memory(topology->offloading, &topology->memory),
+        .log = offload_log(topology->node->runtime),
+        .name = topology->node->config.name,
+        .label = topology->node->config.label,
+        .seed = random_id(topology),
+        .init_members = topology->options.init_members,
+        .replicas = topology->options.replicas,
+        .out_after_ms = topology->options.out_after_ms};
     steering->census_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     const int all[] = {henge_events_fd(topology->events), steering->census_fd, steering->store.fd};
     topology->fd =
@@ -280,11 +328,12 @@ enum henge_status steering_open(struct henge_topology *topology, char reason[HEN
 
 void steering_close(struct henge_topology *topology, struct henge_node *node) {
     struct steering *steering = &topology->steering;
+    const bool is_intact = offload_close(&steering->step.offload);
     census_end(topology, node);
     if (steering->store.close != NULL) {
         steering->store.close(steering->store.context);
     }
-    coordinator_destroy(steering->coordinator);
+    coordinator_destroy(is_intact ? steering->coordinator : NULL);
     if (steering->census_fd >= 0) {
         close(steering->census_fd);
     }

@@ -1,5 +1,6 @@
 /* topology_internal.h - the state behind henge/topology.h. One application thread
- * at a time uses it.
+ * at a time uses it. A replica's topology leaves its disk writes and the coordinator's steps to
+ * other threads (core/runtime/offload.h).
  *
  * Invariant: the node answers requests in an epoch only after it has synced that epoch, no thread
  * holds an older view, and the epoch names this member's disk.
@@ -39,6 +40,7 @@
 #include "base/random.h"
 #include "core/roles/topology_link.h"
 #include "core/runtime/node_topology.h"
+#include "core/runtime/offload.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/subscriptions.h"
 #include "henge/health.h"
@@ -61,6 +63,13 @@ enum placement_state {
     PLACEMENT_OTHER_REPLICAS
 };
 
+struct pin_job {
+    struct offload offload;
+    const struct henge_config *config;
+    uint64_t cluster_id, assumed_epoch;
+    bool is_written;
+};
+
 struct placement {
     /* partition_health.c: the rings_epoch that it has checked, and what it has logged. */
     uint64_t layout_epoch, layout_digest;
@@ -68,6 +77,7 @@ struct placement {
     uint32_t marker_digest, saved_digest; /* of the data of gossip mode; 0: unknown */
     /* A rings_epoch for which nothing proves that the keys were stored under this salt, or 0. */
     uint64_t assumed_epoch;
+    struct pin_job pin_job;
     uint64_t pin_ns;
     bool is_pinned;
     enum placement_state state;
@@ -157,10 +167,24 @@ struct primaries {
     bool is_deferred; /* there is a newer epoch, which waits until those have been taken */
 };
 
+/* One step of the coordinator. While it is pending, nothing else may use the coordinator. */
+struct step_job {
+    struct offload offload;
+    struct henge_node *node;
+    struct coordinator *coordinator;
+    const struct henge_view *view; /* behind `input`; the job unpins it */
+    struct coordinator_input input;
+    struct coordinator_output output;
+    enum henge_status adoption; /* of output.record */
+};
+
 struct steering {
     struct coordinator *coordinator; /* NULL: the member has no store */
     struct henge_topology_store store;
+    struct step_job step;
     bool is_store_busy;
+    bool has_store_result; /* that no step has been given yet */
+    struct henge_store_result store_result;
     uint64_t probed_version; /* the peers_version whose suspects were probed */
     struct node_census *census;
     uint64_t census_id;
@@ -253,6 +277,7 @@ struct henge_topology {
     struct henge_events *events;
     struct henge_topology_options options; /* with defaults except `replicas`; no `store` */
     struct random random;
+    struct offload_owner offloading;
     int fd;             /* of a member with a store; otherwise -1, and that of `events` is used */
     bool is_claimed;    /* this is the node's one topology */
     bool has_withdrawn; /* see topology_withdraw */
@@ -423,6 +448,7 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
 enum henge_status readiness_ask_node(struct henge_topology *topology);
 /* Requires a record. */
 void readiness_step(struct henge_topology *topology);
+void readiness_close(struct henge_topology *topology);
 
 /* holdings.c */
 bool holdings_follow(struct henge_topology *topology);
