@@ -121,7 +121,7 @@ static enum henge_status replica_open(struct henge_replica *replica,
         status = lease_file_open(replica, reason);
     }
     if (status == HENGE_OK) {
-        status = space_open(replica, reason);
+        status = space_open(replica);
     }
     if (status != HENGE_OK) {
         return status;
@@ -205,6 +205,8 @@ enum henge_status henge_replica_create(struct henge_node *node,
 void henge_replica_destroy(struct henge_replica *replica) {
     struct memory last;
     space_close(replica);
+    (void)offload_close(&replica->member.epoch_job.offload);
+    (void)offload_close(&replica->member.lease_job.offload);
     for (uint32_t i = 0; i < replica->options.shards && replica->shards[i] != NULL; i++) {
         if (replica->shards[i]->fd >= 0) {
             close(replica->shards[i]->fd);

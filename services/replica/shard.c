@@ -62,6 +62,8 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
     scrub_init(shard);
     sweep_init(shard);
+    shard->storage.damage_file =
+        (struct damage_file){.config = &replica->node->config, .shard = index};
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
         return HENGE_NO_MEMORY;
     }

@@ -177,9 +177,7 @@ static void walk_end(struct henge_shard *shard) {
     const struct henge_replica *replica = shard->replica;
     const struct damage *damage = &shard->storage.damage;
     /* After a failure the file lists too much, which is safe. */
-    if (restore->has_restored) {
-        (void)damage_save(&shard->blocks, damage, &replica->node->config, shard->index);
-    }
+    shard->storage.damage_file.is_outdated |= restore->has_restored;
     if (restore->has_restored && damage_count(damage) == 0) {
         log_write(replica->log, HENGE_LOG_INFO, "%s: shard %u has restored all damaged ranges",
                   henge_node_name(replica->node), shard->index);

@@ -1,6 +1,7 @@
 /* services/replica/member/epoch_file.c - see epoch_file.h. */
 #include "services/replica/member/epoch_file.h"
 #include "core/storage/data_file.h"
+#include "services/replica/plumbing/offloading.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,15 +27,30 @@ uint64_t epoch_file_read(const struct henge_config *config, uint64_t disk_id) {
     return end == text + FILE_BYTES - 1 ? epoch : 0;
 }
 
-/* Overwriting in place needs no free space, and a single sector is not torn. */
-bool epoch_file_write(const struct henge_config *config, uint64_t disk_id, uint64_t epoch) {
-    const struct data_file file = file_of(config);
+/* Overwriting in place needs no free space, and a single sector is not torn. After a failure, an
+ * older epoch stays in the file, which is safe. */
+static void write_run(struct offload *offload) {
+    const struct file_job *job = (struct file_job *)offload;
+    const struct data_file file = file_of(job->config);
     char path[DATA_PATH_BYTES], text[FILE_BYTES + 1];
     const int fd = open(data_file_path(&file, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-    if (fd < 0) {
-        return false;
+    if (fd >= 0) {
+        (void)snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 "\n", job->disk_id,
+                       job->epoch);
+        (void)!write(fd, text, FILE_BYTES);
+        (void)close(fd);
     }
-    (void)snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 "\n", disk_id, epoch);
-    const bool is_written = write(fd, text, FILE_BYTES) == FILE_BYTES;
-    return close(fd) == 0 && is_written;
+}
+
+void epoch_file_step(struct henge_replica *replica) {
+    struct member_state *member = &replica->member;
+    struct file_job *job = &member->epoch_job;
+    (void)offload_take(&job->offload);
+    if (member->unwritten_epoch != 0 && !job->offload.is_pending) {
+        job->config = &replica->node->config;
+        job->disk_id = member->saved.disk_id;
+        job->epoch = member->unwritten_epoch;
+        member->unwritten_epoch = 0;
+        offload_begin(&job->offload, shard_offloading(replica->shards[0]), write_run);
+    }
 }

@@ -125,11 +125,8 @@ static bool take_result(struct henge_replica *replica) {
     }
     if (order->kind == ORDER_SAVE) {
         member->saved = has_failed ? member->saved : order->state;
-        /* After a failure, an older epoch stays in the file, which is safe. */
-        if (is_epoch && !has_failed) {
-            (void)epoch_file_write(&replica->node->config, order->state.disk_id,
-                                   order->state.epoch);
-        }
+        member->unwritten_epoch =
+            is_epoch && !has_failed ? order->state.epoch : member->unwritten_epoch;
     } else if (order->kind == ORDER_DIGEST) {
         take_digest(replica, order);
     } else {
@@ -237,7 +234,9 @@ bool identity_step(struct henge_replica *replica) {
          topology_rejects_records(member->topology, reason))) {
         fail(replica, HENGE_CONFLICT, reason);
     }
-    if (!take_result(replica)) {
+    const bool has_result = take_result(replica);
+    epoch_file_step(replica);
+    if (!has_result) {
         return false;
     }
     struct henge_storage_state state = member->saved;

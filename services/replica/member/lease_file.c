@@ -10,7 +10,7 @@
  * promise. */
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
-#include "services/replica/plumbing/state.h"
+#include "services/replica/plumbing/offloading.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,6 +72,11 @@ enum henge_status lease_file_open(struct henge_replica *replica, char reason[HEN
     return HENGE_OK;
 }
 
+/* After a failure, the longer lease stays in the file, which is safe. */
+static void shorten_run(struct offload *offload) {
+    (void)write_setting(((struct file_job *)offload)->config);
+}
+
 uint64_t lease_file_step(struct henge_replica *replica) {
     const struct henge_config *config = &replica->node->config;
     struct member_state *member = &replica->member;
@@ -83,9 +88,10 @@ uint64_t lease_file_step(struct henge_replica *replica) {
         return member->lease_wait_ns - now_ns;
     }
     member->lease_wait_ns = 0;
-    /* After a failure, the longer lease stays in the file, which is safe. */
     if (config->topology_lease_ms < member->saved_lease_ms) {
-        (void)write_setting(config);
+        member->lease_job.config = config;
+        offload_begin(&member->lease_job.offload, shard_offloading(replica->shards[0]),
+                      shorten_run);
     }
     return 0;
 }

@@ -150,23 +150,55 @@ static enum henge_status status_of(bool is_done) {
     return is_done ? HENGE_OK : errno == ENOSPC || errno == EDQUOT ? HENGE_FULL : HENGE_SYSTEM;
 }
 
-enum henge_status damage_save(struct blocks *blocks, const struct damage *damage,
-                              const struct henge_config *config, uint32_t shard) {
+static void save_run(struct offload *offload) {
+    struct damage_file *job = (struct damage_file *)offload;
     char suffix[SUFFIX_BYTES], path[DATA_PATH_BYTES];
-    const struct data_file file = file_of(config, shard, suffix);
-    if (config->data_dir[0] == '\0') {
-        return HENGE_OK;
-    }
+    const struct data_file file = file_of(job->config, job->shard, suffix);
     /* If the removal is lost in a crash, the ranges are merely restored again. */
-    if (damage_count(damage) == 0) {
-        return status_of(unlink(data_file_path(&file, path)) == 0 || errno == ENOENT);
+    job->status = status_of(job->text == NULL
+                                ? unlink(data_file_path(&file, path)) == 0 || errno == ENOENT
+                                : data_file_write(&file, job->text, job->text_bytes) == HENGE_OK);
+}
+
+static void save_begin(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
+                       struct offload_owner owner) {
+    file->is_outdated = false;
+    file->status = HENGE_OK;
+    if (file->config->data_dir[0] == '\0') {
+        return;
     }
-    char *text = blocks_alloc(blocks, TEXT_BYTES);
-    if (text == NULL) {
-        return HENGE_NO_MEMORY;
+    if (damage_count(damage) > 0) {
+        file->text = blocks_alloc(blocks, TEXT_BYTES);
+        if (file->text == NULL) {
+            file->status = HENGE_SYSTEM;
+            return;
+        }
+        file->text_bytes = format(damage, file->text);
     }
-    const enum henge_status status =
-        status_of(data_file_write(&file, text, format(damage, text)) == HENGE_OK);
-    blocks_release(blocks, text, TEXT_BYTES);
-    return status;
+    offload_begin(&file->offload, owner, save_run);
+}
+
+static void text_release(struct blocks *blocks, struct damage_file *file) {
+    if (file->text != NULL) {
+        blocks_release(blocks, file->text, TEXT_BYTES);
+        file->text = NULL;
+    }
+}
+
+bool damage_file_step(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
+                      struct offload_owner owner) {
+    /* At most two iterations, because only the caller makes the file outdated. */
+    while (!file->offload.is_pending || offload_take(&file->offload)) {
+        text_release(blocks, file);
+        if (!file->is_outdated) {
+            return true;
+        }
+        save_begin(blocks, file, damage, owner);
+    }
+    return false;
+}
+
+void damage_file_close(struct blocks *blocks, struct damage_file *file) {
+    (void)offload_close(&file->offload);
+    text_release(blocks, file);
 }

@@ -15,6 +15,7 @@
 #ifndef SERVICES_REPLICA_PLUMBING_DAMAGE_H
 #define SERVICES_REPLICA_PLUMBING_DAMAGE_H
 
+#include "core/runtime/offload.h"
 #include "henge/config.h"
 #include "henge/status.h"
 #include "services/replica/plumbing/blocks.h"
@@ -54,12 +55,27 @@ static inline bool damage_overlaps(const struct damage *damage, struct hash_rang
     return next != NULL && next->first <= range.last;
 }
 
-/* These block, and do nothing without a data_dir. A file that cannot be read may have listed any
- * range, so it stands for all of them. Loading returns false if out of memory. */
+/* Blocks, and does nothing without a data_dir. A file that cannot be read may have listed any
+ * range, so it stands for all of them. Returns false if out of memory. */
 bool damage_load(struct blocks *blocks, struct damage *damage, const struct henge_config *config,
                  uint32_t shard);
-/* After HENGE_FULL, HENGE_SYSTEM or HENGE_NO_MEMORY, the file is unchanged. */
-enum henge_status damage_save(struct blocks *blocks, const struct damage *damage,
-                              const struct henge_config *config, uint32_t shard);
+
+/* Keeps the file up to date, with one offloaded write at a time. */
+struct damage_file {
+    struct offload offload;
+    const struct henge_config *config;
+    uint32_t shard;
+    bool is_outdated; /* set this when the list has changed */
+    char *text;       /* NULL: the list is empty */
+    size_t text_bytes;
+    /* Of the last write. After HENGE_FULL or HENGE_SYSTEM, the file is unchanged. */
+    enum henge_status status;
+};
+
+/* Returns true if no write is due or running. `status` then applies to the current list. */
+bool damage_file_step(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
+                      struct offload_owner owner);
+/* Waits for a write that is running. */
+void damage_file_close(struct blocks *blocks, struct damage_file *file);
 
 #endif

@@ -133,14 +133,15 @@ struct storage {
     struct task probe;
 
     /* Damage is discarded one range at a time, while the calls that have found some are parked. */
-    enum { DISCARD_NONE = 0, DISCARD_DUE, DISCARD_RUNNING } discard;
+    enum { DISCARD_NONE = 0, DISCARD_SAVING, DISCARD_DUE, DISCARD_RUNNING } discard;
     struct hash_range discarded; /* the last range */
-    uint64_t discard_steps;      /* advances when a discard becomes due, and when it ends */
+    uint64_t discard_steps;      /* advances when a discard begins, and when it ends */
     struct list_link parked;
     bool is_writing;             /* the engine has a write in flight */
     struct hash_range restoring; /* set by restore.c, and emptied by a report within it */
     uint64_t damage_sequence;    /* shard->sequence at the last report */
     struct damage damage;
+    struct damage_file damage_file;
     struct newest newest;
 };
 
@@ -310,6 +311,13 @@ struct monitor {
     bool is_failing; /* as reported to the node */
 };
 
+/* Writes one of the member's small files in data_dir. */
+struct file_job {
+    struct offload offload;
+    const struct henge_config *config;
+    uint64_t disk_id, epoch; /* epoch_file.c */
+};
+
 /* What only shard 0 uses. */
 struct member_state {
     struct henge_topology *topology;
@@ -320,6 +328,8 @@ struct member_state {
     struct order *identity_order;
     uint64_t inspected_refill, confirmed_refill;
     uint64_t attempted_epoch; /* the last that the storages were asked to save */
+    uint64_t unwritten_epoch; /* that they have saved, and NAME.storage lacks; or 0 */
+    struct file_job epoch_job, lease_job;
     bool has_old_records;
     uint64_t lease_wait_ns;  /* when the previous process's promises end; 0: they have */
     uint32_t saved_lease_ms; /* as found in data_dir */

@@ -7,6 +7,7 @@
  * discarded. So its caller sees no error, only that a read is incomplete. */
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
+#include "services/replica/plumbing/offloading.h"
 #include "services/replica/plumbing/call_handler.h"
 #include "services/replica/plumbing/plumbing.h"
 #include <inttypes.h>
@@ -351,7 +352,7 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
 
 /* --- Damage --- */
 
-/* Lists the range, and makes its discard due unless that fails. */
+/* Lists the range. Its discard becomes due once the list is durable. */
 static enum henge_status list_damage(struct henge_shard *shard, struct hash_range range) {
     struct storage *storage = &shard->storage;
     const struct henge_replica *replica = shard->replica;
@@ -374,16 +375,11 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
         call->is_incomplete |= ranges_overlap(range_of(call), range);
     }
-    const enum henge_status status =
-        MUTANT(DAMAGE_NOT_SAVED)
-            ? HENGE_OK
-            : damage_save(&shard->blocks, &storage->damage, &replica->node->config, shard->index);
-    if (status == HENGE_OK) {
-        storage->discard = DISCARD_DUE;
-        storage->discarded = range;
-        storage->discard_steps++;
-    }
-    return status == HENGE_NO_MEMORY ? HENGE_SYSTEM : status;
+    storage->damage_file.is_outdated |= !MUTANT(DAMAGE_NOT_SAVED);
+    storage->discard = DISCARD_SAVING;
+    storage->discarded = range;
+    storage->discard_steps++;
+    return HENGE_OK;
 }
 
 static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -413,18 +409,41 @@ static void take_report(struct henge_shard *shard, struct henge_storage_call *ca
     }
 }
 
-static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard) {
+/* `discard` is NULL if the engine was never asked. */
+static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard,
+                        enum henge_status status) {
     struct storage *storage = &shard->storage;
-    const enum henge_status status = discard->status;
     struct list_link parked;
     storage->discard = DISCARD_NONE;
     storage->discard_steps++;
     list_take_all(&storage->parked, &parked);
-    finish(shard, discard);
+    if (discard != NULL) {
+        finish(shard, discard);
+    }
     LIST_FOR_EACH(link, &parked) {
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
         call->status = status;
         (status == HENGE_OK ? repeat : finish)(shard, call);
+    }
+}
+
+static bool has_damage_work(const struct storage *storage) {
+    const struct damage_file *file = &storage->damage_file;
+    return file->offload.is_pending ? offload_has_finished(&file->offload)
+                                    : file->is_outdated || storage->discard == DISCARD_SAVING;
+}
+
+static void save_damage(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    struct damage_file *file = &storage->damage_file;
+    if (!damage_file_step(&shard->blocks, file, &storage->damage, shard_offloading(shard)) ||
+        storage->discard != DISCARD_SAVING) {
+        return;
+    }
+    if (file->status == HENGE_OK) {
+        storage->discard = DISCARD_DUE;
+    } else {
+        end_discard(shard, NULL, file->status);
     }
 }
 
@@ -438,18 +457,22 @@ bool storage_complete(struct henge_shard *shard) {
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
         shard->storage.is_writing &= call->kind < STORAGE_MERGE;
         if (call->kind == STORAGE_DISCARD) {
-            end_discard(shard, call);
+            end_discard(shard, call, call->status);
         } else if (call->has_damage && call->status == HENGE_OK) {
             take_report(shard, call);
         } else {
             finish(shard, call);
         }
     }
-    return !list_is_empty(&completed);
+    const bool had_damage_work = has_damage_work(&shard->storage);
+    if (had_damage_work) {
+        save_damage(shard);
+    }
+    return !list_is_empty(&completed) || had_damage_work;
 }
 
 bool storage_has_completions(const struct henge_shard *shard) {
-    return !list_is_empty(&shard->storage.completed) ||
+    return !list_is_empty(&shard->storage.completed) || has_damage_work(&shard->storage) ||
            atomic_load_explicit(&shard->storage.completed_elsewhere, memory_order_relaxed) != NULL;
 }
 
@@ -473,6 +496,7 @@ void storage_watch(struct henge_shard *shard) {
 }
 
 void storage_free(struct henge_shard *shard) {
+    damage_file_close(&shard->blocks, &shard->storage.damage_file);
     byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
     byte_buffer_free(&shard->blocks, &shard->storage.damage.ranges);
     LIST_FOR_EACH(link, &shard->storage.running) {

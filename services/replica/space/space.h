@@ -42,8 +42,8 @@ bool space_accept_copy(struct henge_shard *shard, const struct henge_record *rec
 
 /* --- space_level.c; shard 0 only --- */
 
-/* May return HENGE_NO_MEMORY, or HENGE_SYSTEM with a reason. */
-enum henge_status space_open(struct henge_replica *replica, char reason[HENGE_REASON_BYTES]);
+/* May return HENGE_NO_MEMORY. */
+enum henge_status space_open(struct henge_replica *replica);
 void space_level_step(struct henge_shard *shard);
 /* Call it before destroying the shards, whether or not space_open has succeeded. */
 void space_close(struct henge_replica *replica);

@@ -3,6 +3,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
+#include "services/replica/plumbing/offloading.h"
 #include "services/replica/space/space.h"
 #include "services/replica/space/space_meter.h"
 
@@ -153,7 +154,7 @@ void space_level_step(struct henge_shard *shard) {
         own->began_ns = shard->now_ns;
         counter_set(&own->is_wanted, false);
         if (own->meter != NULL) {
-            space_meter_begin(own->meter);
+            space_meter_begin(own->meter, shard_offloading(shard));
         }
     }
     own->is_measuring = own->meter != NULL && !space_meter_take(own->meter, &space);
@@ -167,22 +168,14 @@ void space_level_step(struct henge_shard *shard) {
     }
 }
 
-enum henge_status space_open(struct henge_replica *replica, char reason[HENGE_REASON_BYTES]) {
+enum henge_status space_open(struct henge_replica *replica) {
     const struct henge_node *node = replica->node;
     /* A simulation must not depend on the host's disk. */
     if (node->config.data_dir[0] == '\0' || node->runtime->clock.is_simulated) {
         return HENGE_OK;
     }
-    const enum henge_status status = space_meter_create(
-        &replica->memory, node->config.data_dir,
-        node->runtime->config.threads != 0 ? replica->shards[0]->messenger : NULL,
-        &replica->space.meter);
-    if (status == HENGE_SYSTEM) {
-        (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "cannot start the thread that measures disk space; raise the limit on "
-                       "processes (ulimit -u)");
-    }
-    return status;
+    replica->space.meter = space_meter_create(&replica->memory, node->config.data_dir);
+    return replica->space.meter != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
 
 void space_close(struct henge_replica *replica) {

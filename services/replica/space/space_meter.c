@@ -1,13 +1,8 @@
 /* services/replica/space/space_meter.c - see space_meter.h. */
 #include "services/replica/space/space_meter.h"
 #include "base/clock.h"
-#include "core/runtime/registry.h"
-#include "core/threads/waker.h"
-#include "services/messenger/extensions.h"
 #include <dirent.h>
 #include <fcntl.h>
-#include <pthread.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -16,16 +11,9 @@
 #define LISTING_NS (10 * NS_PER_S)
 enum { FILES_MAX = 20000, DEPTH_MAX = 8, STAT_BLOCK_BYTES = 512 };
 
-enum { METER_IDLE = 0, METER_BUSY, METER_CLOSED };
-
 struct space_meter {
+    struct offload offload;
     const char *path;
-    struct henge_messenger *messenger;
-    pthread_t thread;
-    uint32_t forks;
-    /* The fields below belong to the thread while this is METER_BUSY. All of its accesses are
-     * sequentially consistent, which hands them over. */
-    _Atomic uint32_t state;
     struct henge_space space;
     uint64_t listing_ns, listed_bytes;
 };
@@ -62,7 +50,8 @@ static uint64_t files_bytes(const char *path) {
     return bytes;
 }
 
-static void measure(struct space_meter *meter) {
+static void measure(struct offload *offload) {
+    struct space_meter *meter = (struct space_meter *)offload;
     struct statvfs system;
     if (clock_monotonic_ns() >= meter->listing_ns) {
         meter->listed_bytes = files_bytes(meter->path);
@@ -77,68 +66,27 @@ static void measure(struct space_meter *meter) {
     }
 }
 
-static void *run(void *context) {
-    struct space_meter *meter = context;
-    pthread_setname_np(pthread_self(), "henge-space");
-    for (uint32_t state; (state = atomic_load(&meter->state)) != METER_CLOSED;) {
-        if (state == METER_IDLE) {
-            futex_wait(&meter->state, METER_IDLE, TIME_NEVER);
-            continue;
-        }
-        measure(meter);
-        atomic_compare_exchange_strong(&meter->state, &state, METER_IDLE);
-        messenger_wake(meter->messenger);
-    }
-    return NULL;
-}
-
-/* The thread blocks all signals, because they belong to the application. */
-static bool start(struct space_meter *meter) {
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&meter->thread, NULL, run, meter);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error == 0;
-}
-
-enum henge_status space_meter_create(struct memory *memory, const char *path,
-                                     struct henge_messenger *messenger,
-                                     struct space_meter **meter_out) {
+struct space_meter *space_meter_create(struct memory *memory, const char *path) {
     struct space_meter *meter = memory_alloc(memory, sizeof(*meter), HENGE_MEMORY_CORE);
-    if (meter == NULL) {
-        return HENGE_NO_MEMORY;
+    if (meter != NULL) {
+        *meter = (struct space_meter){.path = path};
     }
-    *meter = (struct space_meter){.path = path, .messenger = messenger, .forks = registry_forks()};
-    if (messenger != NULL && !start(meter)) {
-        memory_release(memory, meter, sizeof(*meter), HENGE_MEMORY_CORE);
-        return HENGE_SYSTEM;
-    }
-    *meter_out = meter;
-    return HENGE_OK;
+    return meter;
 }
 
 void space_meter_destroy(struct memory *memory, struct space_meter *meter) {
-    /* The child of a fork has no such thread. */
-    if (meter != NULL && meter->messenger != NULL && meter->forks == registry_forks()) {
-        atomic_store(&meter->state, METER_CLOSED);
-        futex_wake_all(&meter->state);
-        pthread_join(meter->thread, NULL);
+    if (meter != NULL) {
+        (void)offload_close(&meter->offload);
     }
     memory_release(memory, meter, sizeof(*meter), HENGE_MEMORY_CORE);
 }
 
-void space_meter_begin(struct space_meter *meter) {
-    if (meter->messenger == NULL) {
-        measure(meter);
-        return;
-    }
-    atomic_store(&meter->state, METER_BUSY);
-    futex_wake_all(&meter->state);
+void space_meter_begin(struct space_meter *meter, struct offload_owner owner) {
+    offload_begin(&meter->offload, owner, measure);
 }
 
 bool space_meter_take(struct space_meter *meter, struct henge_space *space_out) {
-    if (atomic_load(&meter->state) != METER_IDLE) {
+    if (!offload_take(&meter->offload)) {
         return false;
     }
     *space_out = meter->space;
