@@ -13,8 +13,8 @@
  *     }
  *
  * All callbacks run inside that call. One thread at a time may use a shard, and shards share no
- * lock on the request path. Shard 0 also runs the managed topology (henge/topology.h), so its poll
- * occasionally blocks to sync an epoch.
+ * lock on the request path. Other threads use henge_replica_submit. Shard 0 also runs the managed
+ * topology (henge/topology.h), so its poll occasionally blocks to sync an epoch.
  *
  * Guarantees:
  *
@@ -37,8 +37,8 @@
  *                    are, a faulty one may have to remain a primary. So may one with a pinned view
  *                    while another owner is down or faulty. The condition keys_unavailable then
  *                    reports it.
- *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. A peer
- *                    that is blocked or slow can hold only a part of that.
+ *   Bounded memory   A shard holds at most memory_bytes_max, plus its queues to other members and
+ *                    threads. A peer that is blocked or slow can hold only a part of that.
  *   Overload         An operation that would exceed its delay_ms_max is rejected before it costs
  *                    anything. Once operations time out, new ones are held back or rejected too, so
  *                    that those which start complete in time. */
@@ -320,6 +320,23 @@ struct henge_operation {
  * [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_shard_submit(struct henge_shard *shard, const struct henge_operation *operation);
+
+/* Like henge_shard_submit, but for any thread. The operation passes through a lock-free queue to
+ * the shard that henge_shard_of names, and wakes it. `done` runs on that shard's thread, possibly
+ * before this call returns. One thread's operations on one key take effect in order.
+ *
+ * An operation that the shard rejects completes as not executed, with HENGE_BUSY for both overload
+ * and backpressure. After any status but HENGE_OK, `done` is not called.
+ *
+ *   HENGE_FULL     The shard has yet to take a sixteenth of memory_bytes_max from its queue, or the
+ *                  allocator has failed. Retry later.
+ *   HENGE_INVALID  As for henge_shard_submit, or ticket_out is set.
+ *   HENGE_STOPPED  The replica is stopping, or has stopped.
+ *
+ * All calls must have returned before henge_replica_destroy. If the runtime has `threads = 0`, only
+ * its thread may call this. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_replica_submit(struct henge_replica *replica, const struct henge_operation *operation);
 
 /* Says that nobody waits for the operation any longer. A read, or a write that has not been sent,
  * completes in the next poll, normally as not executed. A write that is in flight reports its real

@@ -1,7 +1,7 @@
 # Replication on top of the managed topology: henge/replica.h and henge/storage.h.
 henge_room(replica
     SOURCES
-        replica.c shard.c submit.c
+        intake.c replica.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
         background/rescan.c background/restore.c background/scrub.c background/source.c
         background/settle.c background/tombstones.c
@@ -12,6 +12,7 @@ henge_room(replica
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
         plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
         plumbing/floor.c plumbing/tasks.c plumbing/throttle.c
+        plumbing/parcels.c plumbing/routes.c requests/handoff.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/entries.c
         recovery/list_file.c recovery/notices.c recovery/trust.c recovery/unsettled.c
         requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c

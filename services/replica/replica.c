@@ -1,5 +1,6 @@
 /* services/replica/replica.c - the public functions that take a replica. */
 #include "base/caller_struct.h"
+#include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "io/transport/descriptor_set.h"
 #include "ring/partitions.h"
@@ -88,7 +89,7 @@ static enum henge_status shards_create(struct henge_replica *replica,
 
 static enum henge_status advertise(struct henge_replica *replica, char *reason) {
     char text[32];
-    (void)snprintf(text, sizeof(text), "%u+%d", replica->options.shards,
+    (void)snprintf(text, sizeof(text), "%u+%d+", replica->options.shards,
                    replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS);
     const enum henge_status status =
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, text);
@@ -155,6 +156,8 @@ static struct henge_replica *replica_allocate(struct henge_node *node,
         replica->options = *options;
         replica->options.storages = NULL;
         replica->options.topology = NULL;
+        replica->direct_members_max = PARTITION_PEERS_MAX;
+        replica->first_gateway = (uint16_t)hash64_text(node->config.name);
         store_stream_rate(replica, options->stream_bytes_per_s);
         memory_init(&replica->memory, &first.allocator);
         pthread_mutex_init(&replica->lock, NULL);

@@ -1,8 +1,10 @@
 /* services/replica/shard.c - a shard's creation and its poll. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
+#include "services/replica/intake.h"
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/recovery/list_file.h"
+#include "services/replica/requests/handoff.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */
@@ -51,6 +53,8 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     budgets_init(&shard->budgets, replica->options.memory_bytes_max,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
     lists_init(shard);
+    parcels_init(shard);
+    memory_init(&shard->handoff.submissions_memory, &replica->memory.allocator);
     queues_init(&shard->queues);
     unsettled_init(shard);
     notices_init(shard);
@@ -89,6 +93,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
 static void shard_close(struct henge_shard *shard, enum henge_status status) {
     shard->is_stopping = shard->is_closed = true;
     dispatch_end_all(shard, status);
+    intake_close(shard, status);
     fence_close(shard);
     henge_watchdog_destroy(shard->watchdog);
     henge_watchdog_destroy(shard->storage.watchdog);
@@ -115,6 +120,7 @@ void shard_destroy(struct henge_shard *shard) {
     commit_free(shard);
     storage_free(shard);
     answers_expire(shard, TIME_NEVER);
+    parcels_free(shard);
     peers_free(shard);
     blocks_deinit(&shard->blocks);
     ASSERT(blocks_held(&shard->blocks) == 0);
@@ -160,7 +166,9 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         break;
     case REQUEST_FORWARD:
     case REQUEST_FORWARD_EXTENDED:
-        forward_receive(shard, &request, event->id);
+        forward_receive(
+            shard, &request,
+            (struct respondent){.id = event->id, .deadline_ns = deadline_of(shard, &request)});
         break;
     case REQUEST_COMPARE:
     case REQUEST_COPY:
@@ -250,6 +258,7 @@ static bool take_events(struct henge_shard *shard) {
 /* Sends what is queued, and reads what has arrived. */
 static uint64_t exchange(struct henge_shard *shard) {
     uint64_t next_ns = TIME_NEVER;
+    parcels_flush(shard);
     shard->peers.has_unflushed = false;
     if (henge_messenger_poll(shard->messenger, shard->now_ns, &next_ns) != HENGE_OK) {
         replica_end(shard->replica, HENGE_STOPPED);
@@ -272,6 +281,12 @@ static void follow_view(struct henge_shard *shard) {
         dispatch_wake_all(shard); /* operations may be waiting for a new primary */
     }
     fence_switch(shard, view);
+}
+
+/* Takes what the member's other threads have posted. */
+static void take_mail(struct henge_shard *shard) {
+    handoff_receive(shard);
+    intake_step(shard);
 }
 
 static void advance(struct henge_shard *shard) {
@@ -299,6 +314,7 @@ static void commit(struct henge_shard *shard) {
             *withheld_ns = runtime_now_ns(shard->replica->node->runtime) + WITHHOLD_NS;
             return;
         }
+        parcels_flush(shard);
         commit_step(shard);
         *withheld_ns = 0;
         if (is_poll_late(shard)) { /* the next poll reads the messages before it starts a write */
@@ -314,6 +330,8 @@ static bool has_work(const struct henge_shard *shard) {
            !list_is_empty(&shard->ended_rounds) || !list_is_empty(&shard->queues.scheduled) ||
            !list_is_empty(&shard->barrier_links) || !list_is_empty(&shard->queues.due) ||
            !list_is_empty(&shard->peers.unblocked) || queues_may_unblock(shard) ||
+           !mailbox_is_empty(&shard->handoff.parcels) ||
+           !mailbox_is_empty(&shard->handoff.submissions) ||
            counter_get(&replica->node->gossip->counters.view_number) != shard->view->number ||
            replica_status(replica) != HENGE_OK;
 }
@@ -338,11 +356,14 @@ static void plan_next_poll(struct henge_shard *shard) {
 static void work(struct henge_shard *shard, bool may_have_paused) {
     follow_view(shard);
     if (!may_have_paused) { /* otherwise a message may say that the member has been deposed */
+        take_mail(shard);
         advance(shard);
     }
     uint64_t messenger_ns = exchange(shard);
     follow_view(shard);
     const bool had_events = take_events(shard);
+    handoff_withhold(shard);
+    take_mail(shard);
     lag_step(shard);
     dispatch_tick(shard);
     answers_expire(shard, shard->now_ns);
@@ -370,6 +391,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     checkpoint_step(shard);
     rescan_step(shard);
     restore_step(shard);
+    handoff_step(shard);
     shard_wake_at(shard, messenger_ns);
 }
 

@@ -1,6 +1,7 @@
 /* services/replica/submit.c - the public functions that start and cancel an operation. */
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
+#include "services/replica/intake.h"
 #include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
@@ -58,18 +59,26 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     return HENGE_OK;
 }
 
+bool operation_read(const struct henge_replica *replica, const struct henge_operation *given,
+                    struct henge_operation *operation_out) {
+    *operation_out = (struct henge_operation){.size_bytes = sizeof(*operation_out)};
+    if (!caller_struct_has_size(given, FIRST_BYTES)) {
+        return false;
+    }
+    caller_struct_read(operation_out, sizeof(*operation_out), FIRST_BYTES, given);
+    if (!operation_traits(operation_out->kind).has_argument) {
+        operation_out->value_bytes = 0;
+    }
+    const bool is_ok = is_valid(&replica->options, operation_out);
+    operation_out->key = operation_out->key != NULL ? operation_out->key : "";
+    return is_ok;
+}
+
 enum henge_status henge_shard_submit(struct henge_shard *shard,
                                      const struct henge_operation *given) {
     const struct henge_replica *replica = shard->replica;
-    struct henge_operation operation = {.size_bytes = sizeof(operation)};
-    if (!caller_struct_has_size(given, FIRST_BYTES)) {
-        return HENGE_INVALID;
-    }
-    caller_struct_read(&operation, sizeof(operation), FIRST_BYTES, given);
-    if (!operation_traits(operation.kind).has_argument) {
-        operation.value_bytes = 0;
-    }
-    if (!is_valid(&replica->options, &operation)) {
+    struct henge_operation operation;
+    if (!operation_read(replica, given, &operation)) {
         return HENGE_INVALID;
     }
     if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
@@ -79,7 +88,6 @@ enum henge_status henge_shard_submit(struct henge_shard *shard,
     if (shard->submitted_ns == 0) {
         shard->submitted_ns = runtime_now_ns(replica->node->runtime);
     }
-    operation.key = operation.key != NULL ? operation.key : "";
     const pthread_t outer = blocks_enter(&shard->blocks);
     const enum henge_status status = submit(shard, &operation);
     blocks_leave(&shard->blocks, outer);

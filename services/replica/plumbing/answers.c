@@ -2,7 +2,7 @@
  *
  * A member that stops reading must not keep this shard's memory. So its answers are dropped at the
  * deadline of their requests, and those to reads are not kept beyond its budget. */
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/plumbing/parcels.h"
 
 #define UNKNOWN_TIMEOUT_NS (30 * NS_PER_S)
 
@@ -22,6 +22,9 @@ bool answers_admit(const struct henge_shard *shard, uint32_t sender, size_t byte
  * sender. */
 static bool reply(struct henge_shard *shard, struct respondent respondent, const void *header,
                   const struct answer *answer) {
+    if (respondent.parcel != NULL) {
+        return parcel_reply(shard, respondent.parcel, answer);
+    }
     const struct message_parts parts = {header, WIRE_HEADER_BYTES, answer->shared};
     const enum henge_status status =
         messenger_reply_until(shard->messenger, respondent.id, &parts, answer->body,
@@ -57,6 +60,14 @@ static bool reply_or_keep(struct henge_shard *shard, struct respondent responden
     return true;
 }
 
+/* A request on the network times out, but a parcel has to return. */
+static void drop(struct henge_shard *shard, struct respondent respondent) {
+    if (respondent.parcel != NULL) {
+        (void)parcel_reply(shard, respondent.parcel,
+                           &(struct answer){.status = ANSWER_NONE, .is_in_doubt = true});
+    }
+}
+
 void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer) {
     budget_release(&shard->budgets, &respondent.charge);
     if (respondent.call != NULL) {
@@ -66,10 +77,15 @@ void respond(struct henge_shard *shard, struct respondent respondent, const stru
     if (respondent.deadline_ns == 0) {
         respondent.deadline_ns = shard->now_ns + UNKNOWN_TIMEOUT_NS;
     }
-    if (!reply_or_keep(shard, respondent, answer) && answer->is_repeatable) {
+    if (reply_or_keep(shard, respondent, answer)) {
+        return;
+    }
+    if (answer->is_repeatable) {
         (void)reply_or_keep(
             shard, respondent,
             &(struct answer){.status = ANSWER_REJECTED, .next = answer->body_bytes});
+    } else {
+        drop(shard, respondent);
     }
 }
 
@@ -82,7 +98,11 @@ static void unsent_free(struct henge_shard *shard, struct unsent_answer *unsent)
 void answers_resend(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->peers.unsent) {
         struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);
-        const struct answer answer = {.body = unsent->bytes + WIRE_HEADER_BYTES,
+        struct bytes_reader header = bytes_reader_of(unsent->bytes, WIRE_HEADER_BYTES);
+        const uint32_t status = (uint32_t)bytes_get_u64(&header);
+        const struct answer answer = {.status = status,
+                                      .next = bytes_get_u64(&header),
+                                      .body = unsent->bytes + WIRE_HEADER_BYTES,
                                       .body_bytes = unsent->size - WIRE_HEADER_BYTES,
                                       .shared =
                                           blocks_shared(unsent, sizeof(*unsent) + unsent->size)};
@@ -101,6 +121,7 @@ void answers_expire(struct henge_shard *shard, uint64_t until_ns) {
     LIST_FOR_EACH(link, &peers->unsent) {
         struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);
         if (unsent->respondent.deadline_ns <= until_ns) {
+            drop(shard, unsent->respondent);
             unsent_free(shard, unsent);
         } else {
             peers->unsent_expiry_ns =

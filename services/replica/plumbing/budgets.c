@@ -14,6 +14,7 @@ void budgets_init(struct budgets *budgets, uint64_t memory_bytes_max, uint64_t c
     set(&budgets->of[BUDGET_SERVED], 5 * part, part);
     set(&budgets->of[BUDGET_ANSWERS], part, part);
     set(&budgets->of[BUDGET_CALLS], 0, part < calls_bytes_max ? part : calls_bytes_max);
+    set(&budgets->of[BUDGET_PARCELS], 0, 2 * part); /* in a pool of their own */
     /* This memory is on other members, and each has room for at least two senders. */
     set(&budgets->of[BUDGET_FORWARDING], UINT64_MAX / 2, 0);
     budgets->of[BUDGET_FORWARDING].user_max = budgets->of[BUDGET_FORWARDED].shared / 2;

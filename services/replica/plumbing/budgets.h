@@ -25,6 +25,7 @@ enum budget_kind {
     BUDGET_FORWARDED, /* other shards' operations, by sender */
     BUDGET_ANSWERS,   /* that their connection has yet to accept, by sender */
     BUDGET_CALLS,     /* requests in flight, by link */
+    BUDGET_PARCELS,   /* requests to this member's other shards, by their final link */
     BUDGETS
 };
 

@@ -26,8 +26,11 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
     struct shard_offer offer = {.protocol = is_0_3 ? PROTOCOL_0_3 : PROTOCOL_0_2};
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
-    const unsigned long service = strtoul(end, NULL, 10);
-    offer.protocol = is_0_3 && *end == '+' ? PROTOCOL_LISTS : offer.protocol;
+    const bool has_lists = is_0_3 && *end == '+';
+    const unsigned long service = strtoul(end, &end, 10);
+    if (has_lists) {
+        offer.protocol = *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_LISTS;
+    }
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
         offer.service = (uint16_t)service;
@@ -44,6 +47,7 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_0_3:
         return kind <= REQUEST_FORWARD_EXTENDED;
     case PROTOCOL_LISTS:
+    case PROTOCOL_HANDOFF:
         break;
     }
     return kind <= REQUEST_SERIAL;

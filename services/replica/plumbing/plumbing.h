@@ -154,9 +154,11 @@ struct envelope {
     char name[HENGE_NAME_BYTES];
 };
 
-/* Where an answer goes: to a call of this shard, or else to a request of the messenger. */
+/* Where an answer goes: to a call of this shard, to another shard's parcel, or else to a request of
+ * the messenger. */
 struct respondent {
     struct call *call;
+    struct parcel *parcel;
     uint64_t id;
     uint64_t deadline_ns; /* after which nobody waits for the answer; 0: unknown */
     struct charge charge; /* released by the answer */

@@ -1,7 +1,8 @@
 /* state.h - the state behind henge/replica.h. docs/replication.md has the design.
  *
  * A shard belongs to the thread that polls it. Shards communicate only through struct
- * henge_replica, and never on the request path. Each file calls only those listed before it:
+ * henge_replica and struct handoff, and share no lock on the request path. Each file calls only
+ * those listed before it:
  *
  *   plumbing/     blocks.c      memory
  *                 budgets.c     divides it among kinds of work and peers
@@ -10,7 +11,9 @@
  *                 fence.c       pinned views, and admission
  *                 legacy.c      translates to and from older protocols
  *                 peers.c       other shards, and the requests sent to them
+ *                 parcels.c     requests to the other shards of this member
  *                 answers.c     the answers to their requests
+ *                 routes.c      which connection a forwarded request uses
  *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine
  *                 floor.c       which floor the next start could find
@@ -37,6 +40,7 @@
  *                 primary.c     executes them: the linearizability protocol
  *                 forward.c     sends them to another primary
  *                 dispatch.c    chooses between the two, and enforces deadlines
+ *                 handoff.c     handles the parcels that arrive
  *   background/   source.c      serves pages of a range
  *                 copy.c        copies what this shard lacks in a range
  *                 purge.c       removes the old versions in a range
@@ -55,7 +59,7 @@
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
  *                 member.c      drives the topology
- *   Public        submit.c, shard.c, replica.c
+ *   Public        submit.c, intake.c, shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */
 #ifndef SERVICES_REPLICA_PLUMBING_STATE_H
@@ -78,6 +82,7 @@
 #include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
 #include "services/replica/plumbing/floor_state.h"
+#include "services/replica/plumbing/handoff_state.h"
 #include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/newest.h"
@@ -252,6 +257,7 @@ struct henge_shard {
     uint64_t yielded_ns; /* background work is paused until then */
     struct fence fence;
     struct peers peers;
+    struct parcels parcels;
     struct relaying relaying;
     struct storage storage;
     struct commit commit;
@@ -298,6 +304,8 @@ struct henge_shard {
     struct budgets budgets;
     struct flow flows[BUDGET_USERS], all_flows;
     struct queues queues;
+
+    _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
 
 struct last_change {
@@ -348,6 +356,10 @@ struct henge_replica {
     struct henge_replica_options options; /* with defaults, and without the arrays */
     struct henge_shard *shards[HENGE_SHARDS_MAX];
     bool is_advertised;
+    /* routes.c. With more other members than this, forwarding to each shares a connection. */
+    uint32_t direct_members_max;
+    uint32_t
+        first_gateway; /* differs between members, which spreads them over a primary's shards */
 
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
     _Atomic bool is_open, has_no_successor;

@@ -89,6 +89,7 @@ struct answer {
      * it is replaced by a REJECTED whose `next` is its size. */
     bool is_repeatable;
     bool is_in_doubt; /* ANSWER_NONE: the member may have executed the request */
+    bool is_rerouted; /* ANSWER_NONE: a gateway has abandoned it on a failing link */
 };
 
 /* A version is (epoch, sequence). The flag puts it above the versions of unreplicated data. */

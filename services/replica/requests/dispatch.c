@@ -12,8 +12,6 @@ enum { REVIEW_DIVISOR = 8 };
 /* A primary that has gone silent may only be paused, and then still reports the exact outcome. It
  * is marked down after 0.4 s at the earliest, so this covers any pause of less than a second. */
 #define PAUSED_NS (750 * NS_PER_MS)
-/* An attempt that takes this long may be stuck on a failing link. */
-#define OVERDUE_NS NS_PER_S
 
 /* --- Beginning --- */
 
@@ -94,7 +92,7 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
     } else if (queue->is_in_doubt) {
         queue_fail_batch(shard, queue, HENGE_GONE);
     } else if (queue->primary != HENGE_NO_SLOT && henge_view_is_up(shard->view, queue->primary)) {
-        forward_begin(shard, queue, link_for(shard, queue->primary, queue->hash));
+        forward_begin(shard, queue);
     } else {
         /* Sending to a suspected member would leave a write in doubt, so wait for a new epoch
          * instead. */

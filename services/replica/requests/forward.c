@@ -18,7 +18,7 @@
  * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
  * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
  * tombstone, and the records of an answer have no key. */
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/plumbing/routes.h"
 #include "services/replica/requests/requests.h"
 
 enum {
@@ -87,6 +87,7 @@ static void forwarded(struct henge_shard *shard, void *owner, const struct answe
     if (answer->status == ANSWER_DONE) {
         deliver(shard, queue, answer);
     } else if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
+        queue->stalls += answer->is_rerouted;
         forward_abandon(shard, queue);
     } else {
         /* On a busy key, some write is always about to expire. The next batch must have enough time
@@ -169,8 +170,8 @@ static struct batch_summary choose_batch(struct queue *queue, bool has_two_times
     return batch;
 }
 
-static struct call *send_batch(struct henge_shard *shard, struct queue *queue,
-                               struct peer_link *primary, const struct batch_summary *batch) {
+static struct call *send_batch(struct henge_shard *shard, struct queue *queue, struct route route,
+                               const struct batch_summary *batch) {
     const bool may_write = batch->start_ns != TIME_NEVER;
     const uint64_t remaining_ms =
         (time_later(batch->end_ns, shard->now_ns) - shard->now_ns) / NS_PER_MS;
@@ -186,30 +187,32 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue,
     const struct request request = {
         .kind = batch->is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
         .token = may_write ? queue->token : 0,
-        .flags = may_write && forward_is_fenced(shard, primary->slot)
+        .flags = may_write && forward_is_fenced(shard, route.slot)
                      ? (uint32_t)((batch->end_ns - batch->start_ns) / NS_PER_MS)
                      : 0,
         .body = body.bytes,
         .body_bytes = body.size,
         .shared = byte_buffer_shared(&body),
         .timeout_ms = (uint32_t)time_earlier(remaining_ms + 1, INT32_MAX) + ANSWER_MS};
-    struct call *call = relay_send(shard, primary, &request, forwarded, queue);
+    route.is_repeatable = !may_write;
+    route.patience_ns = OVERDUE_NS << queue->stalls;
+    struct call *call = route_send(shard, &route, &request, forwarded, queue);
     byte_buffer_free(&shard->blocks, &body);
     return call;
 }
 
-void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
+void forward_begin(struct henge_shard *shard, struct queue *queue) {
     const struct batch_summary batch =
         choose_batch(queue, forward_is_fenced(shard, queue->primary));
     const size_t bytes =
         time_later(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
-    if (primary != NULL &&
-        !queue_reserve(
-            shard, queue,
-            charge_of(BUDGET_FORWARDING, link_id(primary->slot, primary->index), bytes))) {
+    const bool has_replica = peer_at(shard, queue->primary)->shards > 0;
+    const struct route route = route_to(shard, queue->primary, queue->hash);
+    if (has_replica &&
+        !queue_reserve(shard, queue, charge_of(BUDGET_FORWARDING, route.user, bytes))) {
         return;
     }
-    queue->forward = primary != NULL ? send_batch(shard, queue, primary, &batch) : NULL;
+    queue->forward = has_replica ? send_batch(shard, queue, route, &batch) : NULL;
     if (queue->forward == NULL) {
         queue_retry(shard, queue);
         return;
@@ -348,18 +351,22 @@ static void enqueue(struct henge_shard *shard, const struct request *request, ui
     }
 }
 
-void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
-    const struct respondent respondent = {.id = id, .deadline_ns = deadline_of(shard, request)};
+void forward_receive(struct henge_shard *shard, const struct request *request,
+                     struct respondent respondent) {
     struct henge_record first;
     const uint32_t count = count_operations(request, &first);
     const uint64_t hash = count > 0 ? key_hash(shard, &first) : 0;
-    const struct charge charge =
-        charge_of(BUDGET_FORWARDED, sender_id(id), operations_bytes(count, request->body_bytes));
+    const struct charge charge = charge_of(BUDGET_FORWARDED, sender_id(respondent.id),
+                                           operations_bytes(count, request->body_bytes));
     struct origin *origin = NULL;
     shard->forwarded_ns = shard->now_ns;
-    if (count > 0 && request->timeout_ms >= ANSWER_MS && shard_has(shard, hash) &&
-        henge_view_primary(shard->view, hash, NULL) == shard->self && !shard->is_stopping &&
-        budget_admits(&shard->budgets, charge)) {
+    const uint32_t index = lane_index(hash, shard->replica->options.shards);
+    const bool is_wanted = count > 0 && request->timeout_ms >= ANSWER_MS && !shard->is_stopping &&
+                           henge_view_primary(shard->view, hash, NULL) == shard->self;
+    if (is_wanted && index != shard->index && route_inward(shard, index, request, respondent)) {
+        return;
+    }
+    if (is_wanted && index == shard->index && budget_admits(&shard->budgets, charge)) {
         origin = blocks_alloc(&shard->blocks, sizeof(*origin));
     }
     if (origin != NULL) {

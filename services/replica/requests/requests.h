@@ -110,6 +110,9 @@ void handover_free(struct henge_shard *shard);
 /* An operation does not start within this time of its deadline, or an eighth of its timeout. */
 #define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
 
+/* An attempt that takes this long may be stuck on a failing link. It doubles with each stall. */
+#define OVERDUE_NS NS_PER_S
+
 /* What background work needs from its turn in a key's queue. */
 enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE };
 
@@ -331,8 +334,8 @@ void primary_begin(struct henge_shard *shard, struct queue *queue);
 
 /* --- forward.c --- */
 
-/* Chooses a batch, and sends it to the shard. */
-void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
+/* Chooses a batch, and sends it to queue->primary. */
+void forward_begin(struct henge_shard *shard, struct queue *queue);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct queue *queue);
 /* Returns false if the member runs a replica that cannot be sent this kind of operation. */
@@ -341,7 +344,8 @@ bool forward_is_supported(struct henge_shard *shard, uint32_t slot, enum henge_o
 bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
 /* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
 bool forward_supersede(struct henge_shard *shard, struct queue *queue);
-void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void forward_receive(struct henge_shard *shard, const struct request *request,
+                     struct respondent respondent);
 void forward_free(struct henge_shard *shard);
 
 /* --- dispatch.c --- */

@@ -1,0 +1,121 @@
+/* services/replica/intake.c - see intake.h.
+ *
+ * A submitter reserves its bytes in one counter before it posts. That counter limits the mailbox,
+ * and also tells a closing shard whether a submission is still on its way. */
+#include "services/replica/intake.h"
+#include "core/runtime/runtime_internal.h"
+#include <sched.h>
+
+#define INTAKE_CLOSED (UINT64_C(1) << 63)
+enum { MEMORY_DIVISOR = 16 }; /* of memory_bytes_max; only the last submission may exceed that */
+
+struct submission {
+    struct mail mail; /* must be first */
+    struct henge_operation operation;
+    uint64_t submitted_ns;
+    uint8_t bytes[]; /* the key and the value */
+};
+
+static size_t submission_bytes(const struct henge_operation *operation) {
+    return sizeof(struct submission) + operation->key_bytes + operation->value_bytes;
+}
+
+/* Relaxed, here and below: the mailbox orders the submission itself. */
+static enum henge_status reserve(struct henge_shard *shard, size_t bytes) {
+    _Atomic uint64_t *reserved = &shard->handoff.submitted_bytes;
+    uint64_t seen = atomic_load_explicit(reserved, memory_order_relaxed);
+    while (seen < shard->replica->options.memory_bytes_max / MEMORY_DIVISOR) {
+        if (atomic_compare_exchange_weak_explicit(reserved, &seen, seen + bytes,
+                                                  memory_order_relaxed, memory_order_relaxed)) {
+            return HENGE_OK;
+        }
+    }
+    return seen >= INTAKE_CLOSED ? HENGE_STOPPED : HENGE_FULL;
+}
+
+static void unreserve(struct henge_shard *shard, size_t bytes) {
+    atomic_fetch_sub_explicit(&shard->handoff.submitted_bytes, bytes, memory_order_relaxed);
+}
+
+enum henge_status henge_replica_submit(struct henge_replica *replica,
+                                       const struct henge_operation *given) {
+    struct henge_operation operation;
+    if (!operation_read(replica, given, &operation) || operation.ticket_out != NULL) {
+        return HENGE_INVALID;
+    }
+    const uint64_t hash = replica->options.hash(operation.key, operation.key_bytes);
+    struct henge_shard *shard = replica->shards[lane_index(hash, replica->options.shards)];
+    const size_t bytes = submission_bytes(&operation);
+    const enum henge_status status =
+        counter_get(&replica->stop_timeout_ms) != 0 ? HENGE_STOPPED : reserve(shard, bytes);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    struct submission *submission =
+        memory_alloc(&shard->handoff.submissions_memory, bytes, HENGE_MEMORY_CORE);
+    if (submission == NULL) {
+        unreserve(shard, bytes);
+        return HENGE_FULL;
+    }
+    submission->operation = operation;
+    submission->submitted_ns = runtime_now_ns(replica->node->runtime);
+    submission->operation.key = memcpy(submission->bytes, operation.key, operation.key_bytes);
+    if (operation.value_bytes > 0) {
+        submission->operation.value =
+            memcpy(submission->bytes + operation.key_bytes, operation.value, operation.value_bytes);
+    }
+    mailbox_post(&shard->handoff.submissions, &submission->mail);
+    messenger_wake(shard->messenger);
+    return HENGE_OK;
+}
+
+/* The time in the mailbox counts toward the timeout. */
+static enum henge_status start(struct henge_shard *shard, struct submission *submission) {
+    struct henge_operation *operation = &submission->operation;
+    const uint32_t timeout_ms =
+        operation->timeout_ms != 0 ? operation->timeout_ms : shard->replica->options.timeout_ms;
+    const uint64_t waited_ms =
+        (time_later(shard->polled_ns, submission->submitted_ns) - submission->submitted_ns) /
+        NS_PER_MS;
+    if (waited_ms >= timeout_ms) {
+        COUNT(shard, operations_not_executed, 1);
+        return HENGE_TIMEOUT;
+    }
+    operation->timeout_ms = timeout_ms - (uint32_t)waited_ms;
+    const enum henge_status status = henge_shard_submit(shard, operation);
+    return status == HENGE_FULL ? HENGE_BUSY : status; /* in a result, FULL means disk space */
+}
+
+static void take(struct henge_shard *shard, enum henge_status closing_status) {
+    for (struct mail *mail = mailbox_take_all(&shard->handoff.submissions); mail != NULL;) {
+        struct submission *submission = (struct submission *)mail;
+        const struct henge_operation *operation = &submission->operation;
+        const size_t bytes = submission_bytes(operation);
+        mail = mail_next(mail);
+        const struct henge_result rejection = {
+            .outcome = HENGE_NOT_EXECUTED,
+            .status = shard->is_closed ? closing_status : start(shard, submission)};
+        unreserve(shard, bytes);
+        if (rejection.status != HENGE_OK) {
+            operation->done(operation->context, &rejection);
+        }
+        memory_release(&shard->handoff.submissions_memory, submission, bytes, HENGE_MEMORY_CORE);
+    }
+}
+
+void intake_step(struct henge_shard *shard) {
+    if (!mailbox_is_empty(&shard->handoff.submissions)) {
+        take(shard, HENGE_OK);
+    }
+}
+
+/* The wait is only for threads that are between their reservation and their post. */
+void intake_close(struct henge_shard *shard, enum henge_status status) {
+    _Atomic uint64_t *reserved = &shard->handoff.submitted_bytes;
+    atomic_fetch_or_explicit(reserved, INTAKE_CLOSED, memory_order_relaxed);
+    take(shard, status);
+    while (atomic_load_explicit(reserved, memory_order_relaxed) != INTAKE_CLOSED) {
+        sched_yield();
+        take(shard, status);
+    }
+}
