@@ -75,6 +75,9 @@ struct floor {
     /* The storage is no old copy: the previous process has left its list, a peer remembers its
      * serial, or the member has been up since the start. */
     bool is_continuous;
+    /* A peer remembers this serial, which is later than the storage's. 0 once the member is up. */
+    uint64_t lost_serial;
+    bool predates_tombstones; /* the floor was older than tombstone_age_s at the start */
     /* After a crash, the serial says nothing about the last few seconds. So a comparison that the
      * catch-up skips is made up for in the background. */
     enum { COMPARISON_NONE = 0, COMPARISON_IF_SKIPPED, COMPARISON_DUE } comparison;

@@ -3,6 +3,7 @@
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
  * the saves, and only the checkpoint that finds no more writes has a sync of its own. The floor
  * stays a period behind, because a write below it would have to wait for an extra sync. */
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/recovery/recovery.h"
 
 #define PERIOD_NS (1500 * NS_PER_MS)
@@ -46,6 +47,25 @@ void serial_receive(struct henge_shard *shard, uint32_t sender, const struct req
     respond_with(shard, (struct respondent){.id = id}, ANSWER_DONE);
 }
 
+/* A comparison brings back the lost writes, but not deletions whose tombstones are gone. */
+static bool rollback_detected(struct henge_shard *shard, uint64_t remembered) {
+    struct floor *floor = &shard->floor;
+    if (floor->predates_tombstones) {
+        atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
+        replica_wake_all(shard->replica);
+        return false;
+    }
+    if (floor->lost_serial == 0) {
+        log_write(shard->replica->log, HENGE_LOG_WARN,
+                  "%s: the storage of shard %u lacks writes that it had synced, so its keys are "
+                  "compared with the other owners. Unless it was restored from a snapshot, check "
+                  "that its disk honors syncs",
+                  henge_node_name(shard->replica->node), shard->index);
+    }
+    floor->lost_serial = time_later(floor->lost_serial, remembered);
+    return true;
+}
+
 bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
     struct floor *floor = &shard->floor;
     /* The counter starts over with each stamp. */
@@ -53,9 +73,7 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
         serial_stamp(remembered) == serial_stamp(floor->serial) || MUTANT(SERIAL_RESTARTS_AT_ZERO);
     if (is_comparable && (uint32_t)remembered > (uint32_t)floor->serial &&
         !MUTANT(RESTORE_UNDETECTED)) {
-        atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
-        replica_wake_all(shard->replica);
-        return false;
+        return rollback_detected(shard, remembered);
     }
     floor->is_verified = true;
     floor->is_continuous |= is_comparable && floor->previous_run != 0;
@@ -111,11 +129,16 @@ void checkpoint_step(struct henge_shard *shard) {
         floor->epoch = shard->epoch;
         floor->advertised = 0;
     }
-    if ((!floor->is_continuous || floor->comparison == COMPARISON_IF_SKIPPED) &&
+    if ((!floor->is_continuous || floor->comparison == COMPARISON_IF_SKIPPED ||
+         floor->lost_serial != 0) &&
         fence_start_epoch(shard) != 0 && shard->epoch >= fence_start_epoch(shard) &&
         roster_is_up(shard->view, shard->self)) {
         floor->is_continuous = true;
         floor->comparison = COMPARISON_NONE;
+        floor->is_verified |= floor->lost_serial != 0;
+        floor->has_changes |= floor->lost_serial != 0;
+        floor->serial = time_later(floor->serial, floor->lost_serial);
+        floor->lost_serial = 0;
     }
     if (!task_is_scheduled(&floor->task) && shard->is_open &&
         (floor->has_changes || floor->is_unsynced || may_rise(shard) || must_advertise(floor))) {
@@ -130,6 +153,10 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
     const uint64_t *words = shard->storage.engine.state.unused;
     floor_load(floor, is_inherited ? words[WORD_FLOOR] : 0,
                is_inherited ? words[WORD_SERIAL] : (uint64_t)stamp << 32);
+    const uint64_t floor_ms = ((floor->value & UINT32_MAX) << FLOOR_SHIFT) / NS_PER_MS;
+    floor->predates_tombstones =
+        floor_ms + shard->replica->options.tombstone_age_s * UINT64_C(1000) <=
+        runtime_wall_ms(shard->replica->node->runtime);
     floor->is_verified = !is_inherited;
     floor->comparison = COMPARISON_IF_SKIPPED;
     floor->is_complete = floor->value == FLOOR_INFINITE;

@@ -86,7 +86,8 @@ void checkpoint_step(struct henge_shard *shard);
 bool checkpoint_close(struct henge_shard *shard);
 void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
-/* Returns false, and has the replica ended, if a peer remembers a later serial of this shard. */
+/* Takes the serial that a peer remembers of this shard. Returns false, and has the replica ended,
+ * if it shows that the storage is a copy that is too old to be repaired. */
 bool serial_verify(struct henge_shard *shard, uint64_t remembered);
 
 /* --- trust.c --- */

@@ -226,8 +226,9 @@ Test(restarts, an_engine_may_drop_the_unused_words) {
     expect_no_floor();
 }
 
-Test(restarts, a_copy_from_the_same_epoch_is_detected) {
+Test(restarts, a_copy_that_may_lack_deletions_is_refused) {
     form((uint32_t[]){1, 3, 2}, 0);
+    replicas.options.tombstone_age_s = QUIET_MS / 1000;
     const struct henge_storage_state copy = subject->tables[1].state;
     execute(HENGE_OP_PUT, 0, 30);
     replicas_run(QUIET_MS);
@@ -270,4 +271,16 @@ Test(restarts, a_copy_whose_serial_no_peer_remembers_is_repaired_before_it_is_up
     start(subject);
     REPLICAS_AWAIT(replicas_are_settled());
     cr_expect_eq(replicas_count(2), replicas_count(0));
+}
+
+Test(restarts, a_copy_that_is_newer_than_the_tombstones_is_repaired_before_it_is_up) {
+    crash_and_roll_back(QUIET_MS);
+    start(subject);
+    REPLICAS_AWAIT(replicas_are_settled());
+    cr_expect_eq(replicas_count(2), replicas_count(0));
+    replicas_run(QUIET_MS);
+    replicas_close(subject);
+    replicas.options.tombstone_age_s = 1;
+    start(subject);
+    REPLICAS_AWAIT(replicas_are_settled());
 }
