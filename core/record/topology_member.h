@@ -158,6 +158,11 @@ static inline bool member_is_in_a_ring(const struct topology_member *member) {
     return member->weight != 0 || member->next_weight != 0;
 }
 
+/* Returns whether the member, which may be NULL, is expected to serve keys again if it is down. */
+static inline bool member_may_return(const struct topology_member *member) {
+    return member != NULL && member_is_in_a_ring(member) && !member_is_lost(member);
+}
+
 static inline uint16_t topology_member_weight(const struct topology_member *member,
                                               enum henge_ring_which which) {
     return which == HENGE_RING_CURRENT ? member->weight : member->next_weight;

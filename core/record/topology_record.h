@@ -48,6 +48,7 @@ struct topology_record {
     uint64_t change_epoch; /* when the next ring was published; 0 if it equals the current ring */
     uint8_t replicas;
     bool is_held;
+    bool has_expiry; /* replicas may store expiry times; it is never cleared */
     uint32_t members_count, fences_count, queue_count, history_count;
     struct topology_member *members;  /* in name order */
     struct topology_fence *fences;    /* ascending */

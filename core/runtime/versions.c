@@ -5,7 +5,7 @@
 /* In the order of their bits. */
 static const char *const feature_texts[] = {"broadcast",         "installed-ring", "key-rotation",
                                             "replay-protection", "health",         "handoff",
-                                            "topology",          "partitions"};
+                                            "topology",          "partitions",     "expiry"};
 enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
 
 /* The numbers are those of henge_version_text. */

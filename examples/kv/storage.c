@@ -313,5 +313,6 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
                                   .remove = erase,
                                   .save = save,
                                   .sync = begin_sync,
-                                  .discard = discard};
+                                  .discard = discard,
+                                  .allows_expiry = true};
 }

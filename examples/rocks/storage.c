@@ -437,7 +437,8 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
                                           .remove = erase,
                                           .save = save,
                                           .sync = begin_sync,
-                                          .discard = discard};
+                                          .discard = discard,
+                                          .allows_expiry = true};
     if (!database_open(&storage->database, directory, sizing) ||
         !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||
         !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals)) ||

@@ -25,6 +25,8 @@
  *                    in doubt from then on: they may be gone, or reappear until overwritten.
  *   Damage           A record that a storage reports as damaged is never served or copied, and is
  *                    restored from the other owners. No write is lost unless two of its copies are.
+ *   Expiry           An expired key never returns. The primary's wall clock decides, so a wrong
+ *                    one makes keys expire early or late, but breaks no other guarantee.
  *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
  *                    or in doubt. It is applied at most once.
  *   Order            Operations on one key that are submitted to one shard take effect in that
@@ -62,6 +64,16 @@ enum {
     HENGE_SERVICE_SHARDS = 65280 /* shard i uses this messenger service plus i */
 };
 
+/* The state of a key, according to its primary. */
+struct henge_key_info {
+    /* Zero if the key is absent. Each change gives it a newer version than it has ever had, even
+     * before a deletion and whatever the clocks do, so a version can serve as a fencing token.
+     * Recovery from a fault may also give an unchanged key a newer version. */
+    struct henge_record_version version;
+    uint64_t expires_ms; /* the key is deleted once now_ms exceeds this; 0: never */
+    uint64_t now_ms;     /* the primary's wall clock, in milliseconds since 1970 */
+};
+
 /* --- Read-modify-write --- */
 
 /* The input of the application's update function. The bytes are valid during that call. */
@@ -85,6 +97,15 @@ HENGE_PUBLIC void henge_update_delete(struct henge_update *update);
 /* Sets the `value` of the operation's result. See henge_update_set. [non-blocking] */
 HENGE_PUBLIC void henge_update_reply(struct henge_update *update, const void *reply,
                                      size_t reply_bytes);
+
+/* Sets the key's expiry time, or clears it with 0. Without this call the key keeps the one that it
+ * has, also after henge_update_set. A time that has passed deletes the key, and an absent key is
+ * unaffected. See henge_terms for what the cluster needs. [non-blocking] */
+HENGE_PUBLIC void henge_update_expire(struct henge_update *update, uint64_t expires_ms);
+/* Returns the key's state before the update. An expired key is absent. [non-blocking] */
+HENGE_PUBLIC struct henge_key_info henge_update_info(struct henge_update *update);
+/* Returns the version that the key gets if the update changes it. [non-blocking] */
+HENGE_PUBLIC struct henge_record_version henge_update_next_version(struct henge_update *update);
 
 /* --- The replica --- */
 
@@ -275,7 +296,9 @@ struct henge_result {
      *                      disk space, or the primary has no memory for the result.
      *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
-     *   HENGE_UNSUPPORTED  The primary has no update function, or its release lacks this kind.
+     *   HENGE_UNSUPPORTED  The primary has no update function, its release lacks this kind or
+     *                      henge_terms, or some member does not support expiry.
+     *   HENGE_STALE        The key's version is not the if_version of henge_terms.
      *   HENGE_STOPPED      This replica has stopped. */
     enum henge_status status;
     bool existed;  /* the key had a value before the operation; not set for a put */
@@ -320,6 +343,32 @@ struct henge_operation {
  * [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_shard_submit(struct henge_shard *shard, const struct henge_operation *operation);
+
+/* Additions to an operation. A field of 0 adds nothing. */
+struct henge_terms {
+    size_t size_bytes;
+    /* The operation is executed only if the key has this version, which is zero for an absent key.
+     * Otherwise it fails with HENGE_STALE. */
+    bool is_conditional;
+    struct henge_record_version if_version;
+    /* PUT: the key expires this long after the primary's time, or else at this time. A put with
+     * neither clears the expiry time.
+     *
+     * The first key with an expiry time waits for an epoch that enables expiry for good. That needs
+     * henge_storage.allows_expiry on all members; until then, it fails with HENGE_UNSUPPORTED.
+     * Afterwards, a member that lacks it or runs an older release cannot serve. */
+    uint64_t ttl_ms, expires_ms;
+    /* Receives the key's state after the operation, just before `done` is called. It is all zeros
+     * if the operation has failed with another status than HENGE_STALE. */
+    struct henge_key_info *info_out;
+};
+
+/* Like henge_shard_submit, and copies the terms too. If the primary's release lacks this function,
+ * the operation fails with HENGE_UNSUPPORTED, even if the terms are empty. So use it also for an
+ * update command that the update functions of such members do not know. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_shard_submit_with(struct henge_shard *shard, const struct henge_operation *operation,
+                        const struct henge_terms *terms);
 
 /* Like henge_shard_submit, but for any thread. The operation passes through a lock-free queue to
  * the shard that henge_shard_of names, and wakes it. `done` runs on that shard's thread, possibly

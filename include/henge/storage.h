@@ -125,6 +125,11 @@ struct henge_storage {
      * none outside it, and must not uncover an earlier version of a key. The range may have been
      * discarded already. */
     void (*discard)(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last);
+
+    /* Set this if the engine stores values without interpreting them. Keys can expire once it is
+     * set on all members, and then it must stay set. henge appends 8 bytes to the value of such a
+     * key, also beyond value_bytes_max, and deletes it in the ordinary way. */
+    bool allows_expiry;
 };
 
 /* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should

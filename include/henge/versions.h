@@ -29,9 +29,10 @@ enum henge_feature {
     HENGE_FEATURE_KEY_ROTATION = 1 << 2,      /* henge/keys.h */
     HENGE_FEATURE_REPLAY_PROTECTION = 1 << 3, /* the setting require_replay_protection */
     HENGE_FEATURE_HEALTH = 1 << 4,            /* henge/health.h */
-    HENGE_FEATURE_HANDOFF = 1 << 5,   /* henge/transfers.h deletes only after a confirmed handoff */
-    HENGE_FEATURE_TOPOLOGY = 1 << 6,  /* follows a managed topology: henge/primary.h */
-    HENGE_FEATURE_PARTITIONS = 1 << 7 /* follows one with HENGE_PLACEMENT_PARTITIONS */
+    HENGE_FEATURE_HANDOFF = 1 << 5,  /* henge/transfers.h deletes only after a confirmed handoff */
+    HENGE_FEATURE_TOPOLOGY = 1 << 6, /* follows a managed topology: henge/primary.h */
+    HENGE_FEATURE_PARTITIONS = 1 << 7, /* follows one with HENGE_PLACEMENT_PARTITIONS */
+    HENGE_FEATURE_EXPIRY = 1 << 8      /* follows one in which keys expire: henge/replica.h */
 };
 
 struct henge_version {

@@ -4,7 +4,7 @@ henge_room(replica
         intake.c replica.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
         background/rescan.c background/restore.c background/scrub.c background/source.c
-        background/settle.c background/tombstones.c
+        background/settle.c background/tombstones.c background/expiry_sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/newest.c
         check/rules.c check/simulate.c check/world.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
@@ -17,6 +17,6 @@ henge_room(replica
         recovery/list_file.c recovery/notices.c recovery/trust.c recovery/unsettled.c
         requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
-        requests/round.c requests/serve.c requests/turns.c requests/waiting.c
+        requests/round.c requests/serve.c requests/turns.c requests/waiting.c requests/terms.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -74,6 +74,7 @@ static enum henge_status shards_create(struct henge_replica *replica,
             return fail(HENGE_INVALID, "every storage needs its size_bytes and all six callbacks",
                         reason);
         }
+        replica->allows_expiry = storage.allows_expiry && (i == 0 || replica->allows_expiry);
         status = shard_create(replica, i, &storage);
         if (status == HENGE_OK) {
             messenger_watch_silence(replica->shards[i]->messenger);
@@ -88,11 +89,7 @@ static enum henge_status shards_create(struct henge_replica *replica,
 }
 
 static enum henge_status advertise(struct henge_replica *replica, char *reason) {
-    char text[32];
-    (void)snprintf(text, sizeof(text), "%u+%d+", replica->options.shards,
-                   replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS);
-    const enum henge_status status =
-        henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, text);
+    const enum henge_status status = member_advertise(replica, false);
     replica->is_advertised = status == HENGE_OK;
     return status != HENGE_FULL
                ? status
@@ -227,7 +224,9 @@ void henge_replica_destroy(struct henge_replica *replica) {
     }
     /* The pair stays, because its absence has a meaning too: see shard_offer_of. */
     if (replica->is_advertised &&
-        henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, "0") == HENGE_NO_MEMORY) {
+        henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY,
+                                replica->allows_expiry ? "0" REPLICA_ALLOWS_EXPIRY : "0") ==
+            HENGE_NO_MEMORY) {
         log_write(replica->log, HENGE_LOG_WARN,
                   "%s: out of memory; the member still advertises its replica",
                   henge_node_name(replica->node));

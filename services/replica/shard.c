@@ -66,6 +66,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
     scrub_init(shard);
     sweep_init(shard);
+    expiry_sweep_init(shard);
     shard->storage.damage_file =
         (struct damage_file){.config = &replica->node->config, .shard = index};
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
@@ -108,6 +109,7 @@ void shard_destroy(struct henge_shard *shard) {
     copy_destroy(shard, shard->restore.copy);
     scrub_free(shard);
     sweep_free(shard);
+    expiry_sweep_free(shard);
     source_free(shard);
     forward_free(shard);
     relay_free(shard);
@@ -391,6 +393,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     checkpoint_step(shard);
     rescan_step(shard);
     restore_step(shard);
+    expiry_sweep_step(shard);
     handoff_step(shard);
     shard_wake_at(shard, messenger_ns);
 }

@@ -16,15 +16,18 @@ static bool is_valid(const struct henge_replica_options *options,
            (operation->value != NULL || operation->value_bytes == 0);
 }
 
-static enum henge_status submit(struct henge_shard *shard, const struct henge_operation *given) {
+static enum henge_status submit(struct henge_shard *shard, const struct henge_operation *given,
+                                const struct henge_terms *terms) {
     const struct henge_replica_options *options = &shard->replica->options;
     const uint64_t timeout_ns =
         (given->timeout_ms != 0 ? given->timeout_ms : options->timeout_ms) * NS_PER_MS;
     const uint64_t delay_ns =
         given->delay_ms_max != 0 ? given->delay_ms_max * NS_PER_MS : TIME_NEVER;
     const uint64_t hash = options->hash(given->key, given->key_bytes);
-    struct charge charge = flow_charge(shard, hash, operation_traits(given->kind).may_write,
-                                       operations_bytes(1, given->key_bytes + given->value_bytes));
+    struct charge charge =
+        flow_charge(shard, hash, operation_traits(given->kind).may_write,
+                    operations_bytes(1, given->key_bytes + given->value_bytes +
+                                            (terms != NULL ? sizeof(struct terms) : 0)));
     const enum henge_status status = flow_check(
         shard, charge, flow_limit_ns(shard, charge, timeout_ns, 0, given->ticket_out != NULL),
         delay_ns);
@@ -44,8 +47,8 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
         shard->queues.held_ns = shard->submitted_ns;
     }
     const uint64_t end_ns = shard->submitted_ns + timeout_ns;
-    struct operation *operation =
-        queue_add(shard, hash, given, end_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+    struct operation *operation = queue_add_with(
+        shard, hash, given, terms, end_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
     if (operation == NULL) {
         return HENGE_FULL;
     }
@@ -74,11 +77,13 @@ bool operation_read(const struct henge_replica *replica, const struct henge_oper
     return is_ok;
 }
 
-enum henge_status henge_shard_submit(struct henge_shard *shard,
-                                     const struct henge_operation *given) {
+static enum henge_status check_and_submit(struct henge_shard *shard,
+                                          const struct henge_operation *given,
+                                          const struct henge_terms *terms) {
     const struct henge_replica *replica = shard->replica;
     struct henge_operation operation;
-    if (!operation_read(replica, given, &operation)) {
+    if (!operation_read(replica, given, &operation) ||
+        (terms != NULL && terms_have_expiry(terms) && operation.kind != HENGE_OP_PUT)) {
         return HENGE_INVALID;
     }
     if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
@@ -89,10 +94,29 @@ enum henge_status henge_shard_submit(struct henge_shard *shard,
         shard->submitted_ns = runtime_now_ns(replica->node->runtime);
     }
     const pthread_t outer = blocks_enter(&shard->blocks);
-    const enum henge_status status = submit(shard, &operation);
+    const enum henge_status status = submit(shard, &operation, terms);
     blocks_leave(&shard->blocks, outer);
     COUNT(shard, operations_rejected, status != HENGE_OK);
     return status;
+}
+
+enum henge_status henge_shard_submit(struct henge_shard *shard,
+                                     const struct henge_operation *given) {
+    return check_and_submit(shard, given, NULL);
+}
+
+enum henge_status henge_shard_submit_with(struct henge_shard *shard,
+                                          const struct henge_operation *operation,
+                                          const struct henge_terms *given) {
+    const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_terms, info_out);
+    struct henge_terms terms = {.size_bytes = sizeof(terms)};
+    /* To ignore a term of a later release would execute another operation. */
+    if (given == NULL || !caller_struct_has_size(given, first_bytes) ||
+        !caller_struct_is_known(given, first_bytes, sizeof(terms))) {
+        return HENGE_INVALID;
+    }
+    caller_struct_read(&terms, sizeof(terms), first_bytes, given);
+    return check_and_submit(shard, operation, &terms);
 }
 
 /* A write that is in flight keeps its deadline, so that its outcome stays exact. */

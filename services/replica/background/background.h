@@ -140,6 +140,12 @@ void sweep_init(struct henge_shard *shard);
 void sweep_hurry(struct henge_shard *shard);
 void sweep_free(struct henge_shard *shard);
 
+/* --- expiry_sweep.c --- */
+
+void expiry_sweep_init(struct henge_shard *shard);
+void expiry_sweep_step(struct henge_shard *shard);
+void expiry_sweep_free(struct henge_shard *shard);
+
 /* --- orders.c; shard 0 only, like all that follows --- */
 
 /* Copies the order, and wakes the shards. Returns NULL if out of memory. */
@@ -189,6 +195,8 @@ void monitor_close(struct henge_replica *replica);
 
 /* --- member.c --- */
 
+/* Sets REPLICA_METADATA_KEY. Fails like henge_node_set_metadata. */
+enum henge_status member_advertise(struct henge_replica *replica, bool wants_expiry);
 /* `is_idle` means that the poll found no messages, so the topology may have woken the shard. */
 void member_step(struct henge_shard *shard, bool is_idle);
 

@@ -155,7 +155,8 @@ static void loaded(struct henge_shard *shard, struct turn *turn, const struct qu
 
 static void examine(struct henge_shard *shard, const struct henge_record *tombstone) {
     const struct henge_record_version version = tombstone->version;
-    const uint64_t written_ns = version.high >= VERSION_MANAGED ? version.low : version.high;
+    const uint64_t written_ns =
+        version.high >= VERSION_MANAGED ? version_sequence(version) : version.high;
     const uint64_t now_ns = shard_steady_ns(shard);
     const bool is_old = written_ns <= now_ns && now_ns - written_ns >= age_ns(shard);
     uint64_t token = 0;

@@ -73,10 +73,10 @@ static bool apply(struct arena *arena, const struct entry *entry, struct value *
     } else if (operation->kind == HENGE_OP_DELETE) {
         step.value = (struct value){0};
     } else if (operation->kind == HENGE_OP_UPDATE && world->options.update != NULL) {
-        step.call =
-            (struct update_call){{operation->command, operation->value, operation->value_bytes,
-                                  operation->key, operation->key_bytes, value->bytes, value->size},
-                                 act};
+        step.call = (struct update_call){.input = {operation->command, operation->value,
+                                                   operation->value_bytes, operation->key,
+                                                   operation->key_bytes, value->bytes, value->size},
+                                         .act = act};
         code = world->options.update(world->check.context, &step.call.input);
     }
     *value = step.value;

@@ -78,6 +78,19 @@ static void poll_topology(struct henge_shard *shard) {
     }
 }
 
+enum henge_status member_advertise(struct henge_replica *replica, bool wants_expiry) {
+    char text[32];
+    (void)snprintf(text, sizeof(text), "%u+%d+%s", replica->options.shards,
+                   replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS,
+                   !replica->allows_expiry ? ""
+                   : wants_expiry          ? REPLICA_WANTS_EXPIRY
+                                           : REPLICA_ALLOWS_EXPIRY);
+    const enum henge_status status =
+        henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, text);
+    replica->member.has_requested_expiry = wants_expiry && status == HENGE_OK;
+    return status;
+}
+
 static void check_conflicts(struct henge_replica *replica) {
     if (replica_status(replica) != HENGE_OK) {
         return;
@@ -95,6 +108,11 @@ static void check_conflicts(struct henge_replica *replica) {
                        "from a backup or a snapshot. Restore the right volume, or move all of the "
                        "member's data aside to rejoin as an empty member");
         replica_end(replica, HENGE_CONFLICT);
+    } else if (!replica->allows_expiry && expiry_is_enabled(replica->shards[0])) {
+        (void)snprintf(replica->reason, sizeof(replica->reason),
+                       "the cluster has keys that expire, which this member's storage engine does "
+                       "not support. Run it with an engine that sets allows_expiry");
+        replica_end(replica, HENGE_CONFLICT);
     }
 }
 
@@ -104,6 +122,10 @@ void member_step(struct henge_shard *shard, bool is_idle) {
     if (orders_collect(replica) || is_idle || shard->now_ns >= member->topology_ns ||
         shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
         poll_topology(shard);
+    }
+    if (atomic_load_explicit(&replica->wants_expiry, memory_order_relaxed) &&
+        !member->has_requested_expiry) {
+        (void)member_advertise(replica, true); /* the next poll retries */
     }
     check_conflicts(replica);
     monitor_step(shard);

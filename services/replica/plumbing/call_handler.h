@@ -24,6 +24,10 @@ struct update_call {
     struct henge_update input; /* must be first */
     void (*act)(struct update_call *call, enum update_action action, const void *bytes,
                 size_t size);
+    struct henge_key_info (*info)(struct update_call *call);
+    struct henge_record_version (*next_version)(struct update_call *call);
+    bool sets_expiry; /* henge_update_expire sets these */
+    uint64_t expires_ms;
 };
 
 #endif

@@ -10,8 +10,7 @@
 #define SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 
 #include "base/clock.h"
-#include "services/replica/plumbing/task_state.h"
-#include "services/replica/plumbing/wire.h"
+#include "services/replica/plumbing/expiry.h"
 
 enum { WORD_FLOOR = 0, WORD_SERIAL };
 enum { FLOOR_SHIFT = 30 }; /* a step of the floor is about a second */
@@ -23,8 +22,9 @@ static inline uint64_t floor_of(struct henge_record_version version) {
     return epoch == 0
                ? 0
                : time_earlier(epoch, UINT32_MAX - 1) << 32 |
-                     (epoch < UINT32_MAX ? time_earlier(version.low >> FLOOR_SHIFT, UINT32_MAX)
-                                         : 0);
+                     (epoch < UINT32_MAX
+                          ? time_earlier(version_sequence(version) >> FLOOR_SHIFT, UINT32_MAX)
+                          : 0);
 }
 
 static inline bool floor_is_above(uint64_t floor, struct henge_record_version version) {

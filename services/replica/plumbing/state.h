@@ -33,6 +33,7 @@
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
  *                 flows.c       rejects operations that would wait too long
+ *                 terms.c       conditions and expiry times of operations
  *                 queue.c       the operations on one key
  *                 waiting.c     keys that wait for memory or for a retry
  *                 turns.c       lets background work use a key's queue
@@ -51,6 +52,7 @@
  *                 scrub.c       periodic and requested repair passes
  *                 settle.c      settles the other entries, which repairs missed writes
  *                 tombstones.c  collects tombstones
+ *                 expiry_sweep.c deletes expired keys
  *   member/       orders.c      work that shard 0 hands to all shards
  *                 epoch_file.c  an epoch that all storages have saved
  *                 lease_file.c  keeps the promises of leases across a restart
@@ -81,6 +83,7 @@
 #include "services/messenger/extensions.h"
 #include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
+#include "services/replica/plumbing/expiry.h"
 #include "services/replica/plumbing/floor_state.h"
 #include "services/replica/plumbing/handoff_state.h"
 #include "services/replica/plumbing/lag_state.h"
@@ -295,6 +298,7 @@ struct henge_shard {
     struct restore restore;
     struct scrub scrub;
     struct sweep sweep;
+    struct expiry_state expiry;
 
     bool is_stopping, is_closed;
     uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */
@@ -344,6 +348,7 @@ struct member_state {
     struct monitor monitor;
     uint64_t stop_began_ns; /* 0: it is not stopping */
     bool has_withdrawn;
+    bool has_requested_expiry;
     bool has_deferred_event; /* there was no memory for its order */
     struct henge_topology_event deferred_event;
 };
@@ -356,6 +361,7 @@ struct henge_replica {
     struct henge_replica_options options; /* with defaults, and without the arrays */
     struct henge_shard *shards[HENGE_SHARDS_MAX];
     bool is_advertised;
+    bool allows_expiry; /* all storages do */
     /* routes.c. With more other members than this, forwarding to each shares a connection. */
     uint32_t direct_members_max;
     uint32_t
@@ -363,8 +369,9 @@ struct henge_replica {
 
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
     _Atomic bool is_open, has_no_successor;
-    _Atomic bool is_outdated; /* a peer remembers a later serial than a storage has */
-    counter stop_timeout_ms;  /* plus 1; 0: no stop was requested */
+    _Atomic bool is_outdated;  /* a peer remembers a later serial than a storage has */
+    _Atomic bool wants_expiry; /* a write is waiting for it */
+    counter stop_timeout_ms;   /* plus 1; 0: no stop was requested */
     counter stream_bytes_per_s;
     counter repair_requests;
     counter orders_version;

@@ -121,11 +121,12 @@ static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {
     return (WIRE_RECORD_HEADER_BYTES + key_bytes + value_bytes + 7) & ~(size_t)7;
 }
 
-/* Returns false if out of memory. The hash is not sent. */
-static inline bool wire_put_record(struct blocks *blocks, struct byte_buffer *buffer,
-                                   const struct henge_record *record) {
+/* Like wire_put_record, and appends `tail` to the value. A tombstone must have none. */
+static inline bool wire_put_record_with(struct blocks *blocks, struct byte_buffer *buffer,
+                                        const struct henge_record *record, const void *tail,
+                                        size_t tail_bytes) {
     const size_t value_bytes = record->is_deleted ? 0 : record->value_bytes;
-    const size_t size = wire_record_bytes(record->key_bytes, value_bytes);
+    const size_t size = wire_record_bytes(record->key_bytes, value_bytes + tail_bytes);
     uint8_t *bytes = byte_buffer_extend(blocks, buffer, size);
     if (bytes == NULL) {
         return false;
@@ -135,10 +136,17 @@ static inline bool wire_put_record(struct blocks *blocks, struct byte_buffer *bu
     bytes_put_u64(&writer, record->version.high);
     bytes_put_u64(&writer, record->version.low);
     bytes_put_u32(&writer, (uint32_t)record->key_bytes);
-    bytes_put_u32(&writer, record->is_deleted ? UINT32_MAX : (uint32_t)value_bytes);
+    bytes_put_u32(&writer, record->is_deleted ? UINT32_MAX : (uint32_t)(value_bytes + tail_bytes));
     bytes_put(&writer, record->key, record->key_bytes);
     bytes_put(&writer, record->value, value_bytes);
+    bytes_put(&writer, tail, tail_bytes);
     return true;
+}
+
+/* Returns false if out of memory. The hash is not sent. */
+static inline bool wire_put_record(struct blocks *blocks, struct byte_buffer *buffer,
+                                   const struct henge_record *record) {
+    return wire_put_record_with(blocks, buffer, record, NULL, 0);
 }
 
 /* Returns false at the end, or if the record is truncated. The hash is left 0. */

@@ -1,5 +1,8 @@
 /* apply.c - applies a batch of operations to a base value, and prepares their results. It runs on
- * the key's primary, and has no effect until primary.c writes the final value. */
+ * the key's primary, and has no effect until primary.c writes the final value.
+ *
+ * An expired base counts as absent, but the batch then has to write a version, even under a lease.
+ * So no result shows an expiry that a primary with a slower clock could undo. */
 #include "services/replica/plumbing/call_handler.h"
 #include "services/replica/requests/requests.h"
 
@@ -11,21 +14,84 @@ static bool needs_tombstone(const struct queue *queue, const struct value *value
     return value->bytes != NULL || queue->base.size == 0;
 }
 
+/* --- Time and versions --- */
+
+/* A batch that is being applied. */
+struct application {
+    struct henge_shard *shard;
+    const struct queue *queue;
+    struct value value;
+    uint64_t now_ms; /* 0 until it is needed */
+};
+
+static uint64_t now_ms_of(struct application *batch) {
+    batch->now_ms = batch->now_ms != 0 ? batch->now_ms : shard_wall_ms(batch->shard);
+    return batch->now_ms;
+}
+
+static bool has_expired(struct application *batch, uint64_t expires_ms) {
+    return expires_ms != 0 && is_expired(expires_ms, now_ms_of(batch));
+}
+
+static struct henge_key_info info_of(struct application *batch) {
+    const struct henge_record_version absent = {0};
+    return (struct henge_key_info){batch->value.bytes != NULL ? batch->value.version : absent,
+                                   batch->value.expires_ms, now_ms_of(batch)};
+}
+
+/* The sequence doubles as the age of a record. */
+struct henge_record_version version_assign(struct henge_shard *shard, const struct queue *queue) {
+    const uint64_t unused = queue->has_expiry ? LIFETIME_MASK : 0;
+    const uint64_t sequence =
+        time_later((shard->sequence | unused) + 1, shard_steady_ns(shard) & ~unused);
+    shard->sequence = sequence;
+    return (struct henge_record_version){VERSION_MANAGED |
+                                             (MUTANT(VERSION_OF_CLOCK) ? 1 : queue->quorum.epoch),
+                                         sequence | (queue->has_expiry ? VERSION_MARKED : 0)};
+}
+
+/* Replaces the value, or deletes it if `next` is absent or has expired. Each change has its own
+ * version, although only the batch's last one is stored. `next` may have that version already. */
+static enum henge_status change(struct application *batch, struct operation *operation,
+                                struct value next) {
+    if (next.size > batch->shard->replica->options.value_bytes_max) {
+        return HENGE_INVALID;
+    }
+    if (next.bytes == NULL || has_expired(batch, next.expires_ms)) {
+        operation->changes = needs_tombstone(batch->queue, &batch->value);
+        batch->value = (struct value){0};
+        return HENGE_OK;
+    }
+    if (next.expires_ms != 0 && !expiry_is_possible(batch->shard)) {
+        return HENGE_UNSUPPORTED;
+    }
+    if (!next.is_new) {
+        next.version = batch->value.is_new && MUTANT(VERSION_SHARED_BY_BATCH)
+                           ? batch->value.version
+                           : version_assign(batch->shard, batch->queue);
+        next.is_new = true;
+    }
+    operation->changes = true;
+    batch->value = next;
+    return HENGE_OK;
+}
+
 /* --- The update function --- */
 
 struct update {
     struct update_call call; /* must be first */
-    struct henge_shard *shard;
+    struct application *batch;
     struct operation *operation;
+    struct value next;
     enum { UPDATE_KEEPS = 0, UPDATE_SETS, UPDATE_DELETES } effect;
     enum henge_status status;
 };
 
 static void update_copy(struct update *update, struct byte_buffer *to, const void *bytes,
                         size_t size) {
-    struct blocks *blocks = &update->shard->blocks;
+    struct blocks *blocks = &update->batch->shard->blocks;
     struct byte_buffer copy = {0};
-    if (size > update->shard->replica->options.value_bytes_max) {
+    if (size > update->batch->shard->replica->options.value_bytes_max) {
         update->status = HENGE_INVALID;
     } else if (!byte_buffer_append(blocks, &copy, bytes, size)) {
         update->status = HENGE_NO_MEMORY;
@@ -46,6 +112,19 @@ static void update_act(struct update_call *call, enum update_action action, cons
     }
 }
 
+static struct henge_key_info update_info(struct update_call *call) {
+    return info_of(((struct update *)call)->batch);
+}
+
+static struct henge_record_version update_next_version(struct update_call *call) {
+    struct update *update = (struct update *)call;
+    if (!update->next.is_new) {
+        update->next.version = version_assign(update->batch->shard, update->batch->queue);
+        update->next.is_new = true;
+    }
+    return update->next.version;
+}
+
 void henge_update_set(struct henge_update *update, const void *value, size_t value_bytes) {
     struct update_call *call = (struct update_call *)update;
     call->act(call, UPDATE_SET, value, value_bytes);
@@ -61,45 +140,71 @@ void henge_update_reply(struct henge_update *update, const void *reply, size_t r
     call->act(call, UPDATE_REPLY, reply, reply_bytes);
 }
 
-static enum henge_status run_update(struct henge_shard *shard, const struct queue *queue,
-                                    struct operation *operation, struct value *value) {
-    const struct henge_replica_options *options = &shard->replica->options;
-    struct update update = {.call.act = update_act,
-                            .call.input = {.command = operation->command,
-                                           .argument = operation->argument,
-                                           .argument_bytes = operation->argument_bytes,
-                                           .key = queue->key,
-                                           .key_bytes = queue->key_bytes,
-                                           .value = value->bytes,
-                                           .value_bytes = value->size},
-                            .shard = shard,
+void henge_update_expire(struct henge_update *update, uint64_t expires_ms) {
+    struct update_call *call = (struct update_call *)update;
+    call->sets_expiry = true;
+    call->expires_ms = expires_ms;
+}
+
+struct henge_key_info henge_update_info(struct henge_update *update) {
+    struct update_call *call = (struct update_call *)update;
+    return call->info(call);
+}
+
+struct henge_record_version henge_update_next_version(struct henge_update *update) {
+    struct update_call *call = (struct update_call *)update;
+    return call->next_version(call);
+}
+
+static enum henge_status apply_effect(struct update *update) {
+    struct application *batch = update->batch;
+    struct operation *operation = update->operation;
+    const struct value *value = &batch->value;
+    struct value *next = &update->next;
+    next->expires_ms = update->call.sets_expiry ? update->call.expires_ms : value->expires_ms;
+    if (update->effect == UPDATE_SETS) {
+        next->bytes = operation->value.bytes;
+        next->size = operation->value.size;
+        if ((value->bytes == NULL || next->size > value->size) &&
+            space_rejects_put(batch->shard, &batch->queue->quorum, batch->queue->hash,
+                              next->size)) {
+            return HENGE_FULL;
+        }
+    } else if (update->effect == UPDATE_KEEPS) {
+        if (value->bytes == NULL || next->expires_ms == value->expires_ms) {
+            return HENGE_OK;
+        }
+        next->bytes = value->bytes;
+        next->size = value->size;
+    }
+    return change(batch, operation, *next);
+}
+
+static enum henge_status run_update(struct application *batch, struct operation *operation) {
+    const struct henge_replica_options *options = &batch->shard->replica->options;
+    struct update update = {.call = {.input = {.command = operation->command,
+                                               .argument = operation->argument,
+                                               .argument_bytes = operation->argument_bytes,
+                                               .key = batch->queue->key,
+                                               .key_bytes = batch->queue->key_bytes,
+                                               .value = batch->value.bytes,
+                                               .value_bytes = batch->value.size},
+                                     .act = update_act,
+                                     .info = update_info,
+                                     .next_version = update_next_version},
+                            .batch = batch,
                             .operation = operation};
     if (options->update == NULL) {
         return HENGE_UNSUPPORTED;
     }
-    if (value->size > options->value_bytes_max) { /* written under a higher limit */
+    if (batch->value.size > options->value_bytes_max) { /* written under a higher limit */
         return HENGE_INVALID;
     }
-    byte_buffer_free(&shard->blocks, &operation->reply);
+    byte_buffer_free(&batch->shard->blocks, &operation->reply);
     operation->result.code = options->update(options->context, &update.call.input);
-    if (update.status != HENGE_OK) {
-        return update.status;
-    }
-    if (update.effect == UPDATE_SETS &&
-        (value->bytes == NULL || operation->value.size > value->size) &&
-        space_rejects_put(shard, &queue->quorum, queue->hash, operation->value.size)) {
-        return HENGE_FULL;
-    }
     operation->result.value = operation->reply.bytes;
     operation->result.value_bytes = operation->reply.size;
-    operation->changes = update.effect == UPDATE_SETS ||
-                         (update.effect == UPDATE_DELETES && needs_tombstone(queue, value));
-    if (operation->changes) {
-        *value = update.effect == UPDATE_SETS
-                     ? (struct value){operation->value.bytes, operation->value.size}
-                     : (struct value){0};
-    }
-    return HENGE_OK;
+    return update.status != HENGE_OK ? update.status : apply_effect(&update);
 }
 
 /* --- Applying the batch --- */
@@ -117,47 +222,66 @@ enum henge_status check_limits(struct henge_shard *shard, const struct queue *qu
         operation->argument_bytes > options->value_bytes_max) {
         return HENGE_INVALID;
     }
+    if (operation->terms != NULL && terms_have_expiry(&operation->terms->given) &&
+        !expiry_is_possible(shard)) {
+        return HENGE_UNSUPPORTED;
+    }
     return operation->kind == HENGE_OP_PUT &&
                    space_rejects_put(shard, &queue->quorum, queue->hash, operation->argument_bytes)
                ? HENGE_FULL
                : HENGE_OK;
 }
 
-static enum henge_status apply_kind(struct henge_shard *shard, const struct queue *queue,
-                                    struct operation *operation, struct value *value) {
+static uint64_t expiry_of_put(struct application *batch, const struct operation *put) {
+    const struct henge_terms *terms = put->terms != NULL ? &put->terms->given : NULL;
+    if (terms == NULL || terms->ttl_ms == 0) {
+        return terms != NULL ? terms->expires_ms : 0;
+    }
+    const uint64_t now_ms = now_ms_of(batch);
+    return now_ms + time_earlier(terms->ttl_ms, UINT64_MAX - now_ms);
+}
+
+static enum henge_status apply_kind(struct application *batch, struct operation *operation) {
     switch (operation->kind) {
     case HENGE_OP_GET:
-        operation->result.value = value->bytes;
-        operation->result.value_bytes = value->size;
+        operation->result.value = batch->value.bytes;
+        operation->result.value_bytes = batch->value.size;
         return HENGE_OK;
     case HENGE_OP_EXISTS:
         return HENGE_OK;
     case HENGE_OP_PUT:
         operation->result.existed = false;
-        operation->changes = true;
-        *value = (struct value){operation->argument, operation->argument_bytes};
-        return HENGE_OK;
+        return change(batch, operation,
+                      (struct value){.bytes = operation->argument,
+                                     .size = operation->argument_bytes,
+                                     .expires_ms = expiry_of_put(batch, operation)});
     case HENGE_OP_DELETE:
-        operation->changes = needs_tombstone(queue, value);
-        *value = (struct value){0};
-        return HENGE_OK;
+        return change(batch, operation, (struct value){0});
     case HENGE_OP_UPDATE:
-        return run_update(shard, queue, operation, value);
+        return run_update(batch, operation);
     }
     return HENGE_UNSUPPORTED; /* forwarded by a later release */
 }
 
-/* A rejected operation leaves the value as it was. */
-static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
-                                   struct operation *operation, struct value *value) {
-    struct value next = *value;
-    enum henge_status status = check_limits(shard, queue, operation);
-    status = status == HENGE_OK ? apply_kind(shard, queue, operation, &next) : status;
-    if (operation->changes && next.size > shard->replica->options.value_bytes_max) {
-        operation->changes = false;
-        return HENGE_INVALID;
+static bool meets_condition(struct application *batch, const struct terms *terms) {
+    if (terms == NULL || !terms->given.is_conditional) {
+        return true;
     }
-    *value = next;
+    const struct henge_record_version version = info_of(batch).version;
+    return version.high == terms->given.if_version.high &&
+           version.low == terms->given.if_version.low;
+}
+
+/* A rejected operation leaves the value as it was. */
+static enum henge_status apply_one(struct application *batch, struct operation *operation) {
+    enum henge_status status = check_limits(batch->shard, batch->queue, operation);
+    if (status == HENGE_OK) {
+        status =
+            meets_condition(batch, operation->terms) ? apply_kind(batch, operation) : HENGE_STALE;
+    }
+    if (operation->terms != NULL) {
+        operation->terms->info = info_of(batch);
+    }
     return status;
 }
 
@@ -174,17 +298,19 @@ static void shorten_batch(struct queue *queue, struct operation *last) {
 }
 
 enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
-    const struct henge_record base = record_in(&queue->base);
-    struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
+    struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
+    const bool expires = has_expired(&batch, batch.value.expires_ms);
+    batch.value = expires ? (struct value){0} : batch.value;
     const void *returned = NULL;
     const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
     size_t results_bytes = 0, arguments_bytes = 0;
-    bool changes = false, rewrites = false, has_existed = value.bytes != NULL;
+    bool changes = false, has_existed = batch.value.bytes != NULL;
+    bool rewrites = expires && !MUTANT(EXPIRY_NOT_REPLICATED);
     BATCH_FOR_EACH(operation, queue) {
         operation->changes = false;
-        operation->result = (struct henge_result){.existed = value.bytes != NULL};
+        operation->result = (struct henge_result){.existed = batch.value.bytes != NULL};
         const enum henge_status status =
-            operation->is_completed ? HENGE_OK : apply_one(shard, queue, operation, &value);
+            operation->is_completed ? HENGE_OK : apply_one(&batch, operation);
         if (status == HENGE_NO_MEMORY) {
             return EFFECT_NO_MEMORY;
         }
@@ -193,7 +319,7 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
         }
         changes |= operation->changes;
         rewrites |= operation->duty == DUTY_REWRITE && !operation->is_completed;
-        has_existed |= value.bytes != NULL;
+        has_existed |= batch.value.bytes != NULL;
         /* Consecutive gets of one value share its bytes. */
         if (operation->result.value != NULL && operation->result.value != returned) {
             results_bytes += operation->result.value_bytes;
@@ -203,12 +329,12 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
         arguments_bytes += operation->argument_bytes;
         if (operation != queue->batch_last &&
             (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max) &&
-            !(operation_is_read(operation->next) && value.bytes == returned)) {
+            !(operation_is_read(operation->next) && batch.value.bytes == returned)) {
             shorten_batch(queue, operation);
             break;
         }
     }
-    *value_out = value;
+    *value_out = batch.value;
     return changes && has_existed ? EFFECT_CHANGES
            : rewrites             ? EFFECT_REWRITE
            : changes              ? EFFECT_TOMBSTONE

@@ -65,7 +65,7 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
             operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
         } else if (is_misdirected(shard, queue, operation, is_own)) {
             operation_fail(shard, queue, operation, false, HENGE_GONE);
-        } else if (!is_own && !forward_is_supported(shard, queue->primary, operation->kind)) {
+        } else if (!is_own && !forward_is_supported(shard, queue->primary, operation)) {
             operation_fail(shard, queue, operation, false, HENGE_UNSUPPORTED);
         }
         if (operation == last) {

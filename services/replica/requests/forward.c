@@ -17,7 +17,8 @@
  *
  * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
  * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
- * tombstone, and the records of an answer have no key. */
+ * tombstone, and the records of an answer have no key. With KIND_HAS_TERMS, the values of an
+ * operation and of its result end as terms.h describes, and neither is a tombstone. */
 #include "services/replica/plumbing/routes.h"
 #include "services/replica/requests/requests.h"
 
@@ -30,15 +31,30 @@ enum {
 enum {
     FLAG_EXISTED = 1,
     FLAG_SAME_VALUE = 2, /* same as the previous value in this answer; omitted */
+    FLAG_HAS_INFO = 4,
+    FLAG_NO_VALUE = 8, /* other than the info */
     STATUS_SHIFT = 8,
     CODE_SHIFT = 32,
     KIND_SHIFT = 32
 };
 
+/* A release that lacks terms finds an unknown kind. */
+#define KIND_HAS_TERMS (UINT32_C(1) << 31)
+
+static bool is_extended(const struct operation *operation) {
+    return operation->terms != NULL || !legacy_has_operation(operation->kind);
+}
+
 /* --- The sender --- */
 
 /* Returns false if the record is not a result. */
-static bool result_of(const struct henge_record *record, struct henge_result *result_out) {
+static bool result_of(struct henge_record *record, struct terms *terms,
+                      struct henge_result *result_out) {
+    if ((record->version.low & FLAG_HAS_INFO) != 0 &&
+        (terms == NULL || !info_take(record, &terms->info))) {
+        return false;
+    }
+    record->is_deleted |= (record->version.low & FLAG_NO_VALUE) != 0;
     const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
     *result_out = (struct henge_result){
         .status = status < HENGE_STATUS_COUNT ? (enum henge_status)status : HENGE_OK,
@@ -56,7 +72,7 @@ static void deliver(struct henge_shard *shard, struct queue *queue, const struct
     struct henge_result result;
     BATCH_FOR_EACH(operation, queue) {
         /* An answer is truncated if the primary ran out of memory. */
-        if (!wire_get_record(&reader, &record) || !result_of(&record, &result)) {
+        if (!wire_get_record(&reader, &record) || !result_of(&record, operation->terms, &result)) {
             operation_fail(shard, queue, operation, true, HENGE_FULL);
             continue;
         }
@@ -99,8 +115,8 @@ static void forwarded(struct henge_shard *shard, void *owner, const struct answe
 }
 
 bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
-                          enum henge_operation_kind kind) {
-    return legacy_has_operation(kind) || peer_at(shard, slot)->shards == 0 ||
+                          const struct operation *operation) {
+    return !is_extended(operation) || peer_at(shard, slot)->shards == 0 ||
            peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
 }
 
@@ -108,16 +124,20 @@ bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
     return peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
 }
 
+static bool is_plain_put(const struct operation *operation) {
+    return operation->kind == HENGE_OP_PUT && operation->terms == NULL;
+}
+
 /* Once the later put is done, each of the batch's has either taken effect before it or never will,
  * and then counts as immediately overwritten. So they are done too, without an answer. */
 bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
     struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
-    if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed ||
+    if (put == NULL || !is_plain_put(put) || put->is_completed ||
         !forward_is_fenced(shard, queue->primary)) {
         return false;
     }
     BATCH_FOR_EACH(operation, queue) {
-        if (operation->kind != HENGE_OP_PUT && !operation->is_superseded) {
+        if (!is_plain_put(operation) && !operation->is_superseded) {
             return false;
         }
     }
@@ -133,15 +153,29 @@ bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
     return true;
 }
 
-static struct henge_record record_of(const struct queue *queue, const struct operation *operation) {
-    return (struct henge_record){
+static size_t terms_bytes(const struct operation *operation) {
+    return operation->terms != NULL ? TERMS_BYTES : 0;
+}
+
+/* The buffer has the capacity. */
+static void put_operation(struct henge_shard *shard, struct byte_buffer *body,
+                          const struct operation *operation) {
+    const struct queue *queue = operation->queue;
+    uint64_t kind = (uint64_t)operation->kind + 1;
+    uint8_t terms[TERMS_BYTES];
+    if (operation->terms != NULL) {
+        kind |= KIND_HAS_TERMS;
+        terms_write(&operation->terms->given, terms);
+    }
+    const struct henge_record record = {
         .version = {legacy_operation_code(operation->kind, operation->command),
-                    ((uint64_t)operation->kind + 1) << KIND_SHIFT | operation->command},
+                    kind << KIND_SHIFT | operation->command},
         .key = queue->key,
         .key_bytes = queue->key_bytes,
         .value = operation->argument,
         .value_bytes = operation->argument_bytes,
-        .is_deleted = !operation_traits(operation->kind).has_argument};
+        .is_deleted = !operation_traits(operation->kind).has_argument && operation->terms == NULL};
+    (void)wire_put_record_with(&shard->blocks, body, &record, terms, terms_bytes(operation));
 }
 
 struct batch_summary {
@@ -159,10 +193,11 @@ static struct batch_summary choose_batch(struct queue *queue, bool has_two_times
          operation = operation->next) {
         queue->batch_last = operation;
         batch.count++;
-        batch.bytes += wire_record_bytes(queue->key_bytes, operation->argument_bytes);
+        batch.bytes +=
+            wire_record_bytes(queue->key_bytes, operation->argument_bytes + terms_bytes(operation));
         batch.end_ns =
             time_later(batch.end_ns, has_two_times ? operation->deadline_ns : operation->cutoff_ns);
-        batch.is_extended |= !legacy_has_operation(operation->kind);
+        batch.is_extended |= is_extended(operation);
         if (!operation_is_read(operation)) {
             batch.start_ns = time_earlier(batch.start_ns, operation->cutoff_ns);
         }
@@ -181,8 +216,7 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue, s
     }
     body.size = 0;
     BATCH_FOR_EACH(operation, queue) {
-        const struct henge_record record = record_of(queue, operation);
-        (void)wire_put_record(&shard->blocks, &body, &record); /* the buffer has the capacity */
+        put_operation(shard, &body, operation);
     }
     const struct request request = {
         .kind = batch->is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
@@ -235,6 +269,7 @@ struct origin {
     bool is_truncated;
     struct byte_buffer body;
     size_t value_at, value_bytes; /* of the last value in `body`; value_at is 0 without one */
+    struct henge_key_info info;   /* of the operation that is being completed */
 };
 
 static void origin_free(struct henge_shard *shard, struct origin *origin) {
@@ -243,7 +278,7 @@ static void origin_free(struct henge_shard *shard, struct origin *origin) {
     blocks_release(&shard->blocks, origin, sizeof(*origin));
 }
 
-static void put_result(struct origin *origin, const struct henge_result *result) {
+static void put_result(struct origin *origin, const struct henge_result *result, bool has_info) {
     struct byte_buffer *body = &origin->body;
     const bool is_same =
         result->value != NULL && origin->value_at > 0 &&
@@ -251,32 +286,39 @@ static void put_result(struct origin *origin, const struct henge_result *result)
         memcmp(body->bytes + origin->value_at, result->value, result->value_bytes) == 0;
     /* To the sender, a primary that has stopped looks like one that is gone. */
     const enum henge_status status = result->status == HENGE_STOPPED ? HENGE_GONE : result->status;
-    const struct henge_record record = {
+    const bool has_value = result->value != NULL && !is_same;
+    const size_t info_bytes = has_info ? INFO_BYTES : 0;
+    uint8_t info[INFO_BYTES];
+    struct henge_record record = {
         .version = {legacy_result_code(result),
                     (result->existed ? FLAG_EXISTED : 0u) | (is_same ? FLAG_SAME_VALUE : 0u) |
                         (uint64_t)status << STATUS_SHIFT | (uint64_t)result->code << CODE_SHIFT},
         .value = result->value,
-        .value_bytes = result->value_bytes,
-        .is_deleted = result->value == NULL || is_same};
+        .value_bytes = has_value ? result->value_bytes : 0,
+        .is_deleted = !has_value && !has_info};
+    if (has_info) {
+        record.version.low |= FLAG_HAS_INFO | (has_value ? 0u : FLAG_NO_VALUE);
+        info_write(&origin->info, info);
+    }
     const size_t at = body->size;
-    origin->is_truncated = origin->is_truncated ||
-                           at + wire_record_bytes(0, record.is_deleted ? 0 : record.value_bytes) >
-                               WIRE_MESSAGE_BYTES_MAX - WIRE_HEADER_BYTES ||
-                           !wire_put_record(&origin->shard->blocks, body, &record);
-    if (!origin->is_truncated && !record.is_deleted) {
+    origin->is_truncated =
+        origin->is_truncated ||
+        at + wire_record_bytes(0, record.value_bytes + info_bytes) >
+            WIRE_MESSAGE_BYTES_MAX - WIRE_HEADER_BYTES ||
+        !wire_put_record_with(&origin->shard->blocks, body, &record, info, info_bytes);
+    if (!origin->is_truncated && has_value) {
         origin->value_at = at + WIRE_RECORD_HEADER_BYTES;
         origin->value_bytes = record.value_bytes;
     }
 }
 
-static void collect(void *context, const struct henge_result *result) {
-    struct origin *origin = context;
+static void add_result(struct origin *origin, const struct henge_result *result, bool has_info) {
     struct henge_shard *shard = origin->shard;
     const bool may_retry = result->outcome == HENGE_NOT_EXECUTED &&
                            (result->status == HENGE_TIMEOUT || result->status == HENGE_GONE ||
                             result->status == HENGE_STOPPED);
     origin->is_final |= !may_retry;
-    put_result(origin, result);
+    put_result(origin, result, has_info);
     if (--origin->remaining == 0) {
         const struct answer answer = {.body = origin->body.bytes,
                                       .body_bytes = origin->body.size,
@@ -287,6 +329,14 @@ static void collect(void *context, const struct henge_result *result) {
                 is_final ? &answer : &(struct answer){.status = ANSWER_REJECTED});
         origin_free(shard, origin);
     }
+}
+
+static void collect(void *origin, const struct henge_result *result) {
+    add_result(origin, result, false);
+}
+
+static void collect_with_info(void *origin, const struct henge_result *result) {
+    add_result(origin, result, true);
 }
 
 /* Returns the number of operations, or 0 if they do not all have the first one's key. */
@@ -303,12 +353,16 @@ static uint32_t count_operations(const struct request *request, struct henge_rec
 }
 
 /* An unknown kind is queued too, so that its failure is reported in order. */
-static struct henge_operation operation_of(const struct henge_record *record) {
-    const uint32_t kind = (uint32_t)(record->version.low >> KIND_SHIFT);
+static struct henge_operation operation_of(struct henge_record *record,
+                                           struct henge_terms *terms_out) {
+    uint32_t kind = (uint32_t)(record->version.low >> KIND_SHIFT);
+    const bool has_terms = kind > KIND_HAS_TERMS && terms_take(record, terms_out);
+    kind -= has_terms ? KIND_HAS_TERMS : 0;
     struct henge_operation operation = {.key = record->key,
                                         .key_bytes = record->key_bytes,
                                         .value = record->value,
-                                        .value_bytes = record->value_bytes};
+                                        .value_bytes = record->value_bytes,
+                                        .done = has_terms ? collect_with_info : collect};
     if (kind == 0) {
         legacy_operation_decode(record->version.high, &operation);
     } else {
@@ -328,11 +382,12 @@ static void enqueue(struct henge_shard *shard, const struct request *request, ui
     bool returns_value = false;
     struct henge_record record;
     while (wire_get_record(&reader, &record)) {
-        struct henge_operation given = operation_of(&record);
-        given.done = collect;
+        struct henge_terms terms = {.info_out = &origin->info};
+        struct henge_operation given = operation_of(&record, &terms);
         given.context = origin;
         struct operation *operation =
-            queue_add(shard, hash, &given, shard->now_ns + start_ms * NS_PER_MS);
+            queue_add_with(shard, hash, &given, given.done == collect ? NULL : &terms,
+                           shard->now_ns + start_ms * NS_PER_MS);
         if (operation == NULL) {
             break;
         }

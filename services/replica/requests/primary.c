@@ -106,24 +106,52 @@ static void send_write(struct henge_shard *shard, struct queue *queue, bool is_f
                                  .ended = is_first ? first_write_ended : write_ended});
 }
 
+/* Returns the version under which to store the value. */
+static struct henge_record_version stored_version(struct henge_shard *shard, struct queue *queue,
+                                                  const struct value *value) {
+    struct henge_record_version version =
+        value->is_new ? value->version : version_assign(shard, queue);
+    /* A read reports the version of its rewrite, so that a write can be conditional on it. */
+    if (!value->is_new && value->bytes != NULL && !queue->is_in_doubt) {
+        BATCH_FOR_EACH(operation, queue) {
+            if (operation->terms != NULL) {
+                operation->terms->info.version = version;
+            }
+        }
+    }
+    if (value->expires_ms != 0) {
+        const uint64_t now_ms = shard_wall_ms(shard);
+        version.low |= lifetime_encode(time_later(value->expires_ms, now_ms) - now_ms);
+    }
+    return version;
+}
+
 static void write_version(struct henge_shard *shard, struct queue *queue, struct value value,
                           bool changes) {
+    if (!value.is_new && MUTANT(EXPIRY_LOST_BY_REWRITE)) {
+        value.expires_ms = 0;
+    }
+    /* No expiry time is stored before an epoch excludes the members that would misread it. */
+    if (value.expires_ms != 0 && !queue->has_expiry) {
+        expiry_request(shard);
+        queue_retry(shard, queue);
+        return;
+    }
     if (MUTANT(RECOVERY_CHANGES_TOKEN) &&
         henge_quorum_begin(shard->view, queue->hash, &queue->quorum) != HENGE_OK) {
         queue_retry(shard, queue);
         return;
     }
-    /* The sequence doubles as the age of a tombstone. */
-    shard->sequence = time_later(shard->sequence + 1, shard_steady_ns(shard));
-    const struct henge_record record = {
-        .version = {VERSION_MANAGED | (MUTANT(VERSION_OF_CLOCK) ? 1 : queue->quorum.epoch),
-                    shard->sequence},
-        .key = queue->key,
-        .key_bytes = queue->key_bytes,
-        .value = value.bytes,
-        .value_bytes = value.size,
-        .is_deleted = value.bytes == NULL};
-    const size_t bytes = wire_record_bytes(queue->key_bytes, value.size);
+    value.is_new &= !MUTANT(RECOVERY_CHANGES_TOKEN);
+    const struct henge_record record = {.version = stored_version(shard, queue, &value),
+                                        .key = queue->key,
+                                        .key_bytes = queue->key_bytes,
+                                        .value = value.bytes,
+                                        .value_bytes = value.size,
+                                        .is_deleted = value.bytes == NULL};
+    const uint64_t expiry = htole64(value.expires_ms);
+    const size_t expiry_bytes = value.expires_ms != 0 ? EXPIRY_BYTES : 0;
+    const size_t bytes = wire_record_bytes(queue->key_bytes, value.size + expiry_bytes);
     struct byte_buffer write = {0};
     if (!queue->is_in_doubt && !(reserve(shard, queue, held_bytes(queue) + bytes) &&
                                  queue_admit(shard, queue, serve_charge(0, bytes)))) {
@@ -133,7 +161,7 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
         (!queue->is_in_doubt && (shard->is_stopping || handover_is_deposed(shard) ||
                                  space_delays_write(shard, &record))) ||
-        !wire_put_record(&shard->blocks, &write, &record)) {
+        !wire_put_record_with(&shard->blocks, &write, &record, &expiry, expiry_bytes)) {
         queue_retry(shard, queue);
         return;
     }
@@ -266,6 +294,10 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, 
     const enum effect effect = batch_apply(shard, queue, &value);
     if (effect == EFFECT_NO_MEMORY) {
         queue_retry(shard, queue);
+    } else if (effect == EFFECT_REWRITE && value.bytes == NULL && MUTANT(EXPIRY_SKIPPED_BY_LEASE) &&
+               !record_in(&queue->base).is_deleted &&
+               leases_cover(shard, &queue->quorum, queue->hash)) {
+        complete(shard, queue);
     } else if (effect != EFFECT_NONE) {
         write_version(shard, queue, value, effect != EFFECT_REWRITE);
     } else if (MUTANT(READ_UNCONFIRMED)) {
@@ -288,7 +320,7 @@ static bool may_have_lost_newer(const struct henge_shard *shard, const struct qu
                                 const struct henge_storage_call *load) {
     return load->is_incomplete && !MUTANT(DAMAGED_COPY_TRUSTED) &&
            !(is_base_current(queue) &&
-             record_in(&queue->base).version.low > shard->storage.damage_sequence);
+             version_sequence(record_in(&queue->base).version) > shard->storage.damage_sequence);
 }
 
 static void choose_base(struct henge_shard *shard, struct queue *queue) {
@@ -331,26 +363,31 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
  * Only if neither has happened can the write be repeated under the new token. */
 static void doubt_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
     struct queue *queue = owner;
-    const struct henge_record write = record_in(&queue->write);
     if (!take_result(shard, queue, result)) {
         return;
     }
     if ((result->newer.size > 0 || !result->is_own_same) && !MUTANT(DOUBT_REWRITTEN_BLINDLY)) {
         queue_fail_batch(shard, queue, HENGE_GONE);
     } else {
-        write_version(shard, queue,
-                      (struct value){write.is_deleted ? NULL : write.value, write.value_bytes},
-                      true);
+        write_version(shard, queue, value_in(&queue->write), true);
     }
 }
 
-void primary_begin(struct henge_shard *shard, struct queue *queue) {
+static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) {
     const struct operation *first = queue->first;
+    return first->kind == HENGE_OP_PUT && !first->is_completed &&
+           (first->terms == NULL || !first->terms->given.is_conditional ||
+            MUTANT(CONDITION_WITHOUT_BASE)) &&
+           check_limits(shard, queue, first) == HENGE_OK;
+}
+
+void primary_begin(struct henge_shard *shard, struct queue *queue) {
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
     if (!reserve(shard, queue, time_later(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
         return;
     }
+    queue->has_expiry = expiry_is_enabled(shard) || MUTANT(EXPIRY_BEFORE_EPOCH);
     /* A batch that may have taken effect is never applied to another base. */
     if (queue->is_in_doubt && !MUTANT(DOUBT_APPLIED_AGAIN)) {
         if (queue->write_token == queue->quorum.since_epoch) {
@@ -359,8 +396,7 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
             read_versions(shard, queue, &queue->write,
                           (struct round_options){.ended = doubt_read_ended});
         }
-    } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
-               check_limits(shard, queue, first) == HENGE_OK) {
+    } else if (needs_no_base(shard, queue)) {
         execute_on_own_copy(shard, queue, false);
     } else if (queue_admit(shard, queue, load_charge())) {
         const struct get get = {.reserved_bytes = queue->charge.bytes, .charge = load_charge()};

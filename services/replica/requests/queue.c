@@ -110,9 +110,19 @@ static void queue_free(struct henge_shard *shard, struct queue *queue) {
 
 /* --- Operations --- */
 
-struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
-                            const struct henge_operation *given, uint64_t cutoff_ns) {
-    const size_t size = sizeof(struct operation) + given->value_bytes;
+static size_t terms_offset(size_t argument_bytes) {
+    return (sizeof(struct operation) + argument_bytes + 7) & ~(size_t)7;
+}
+
+static size_t block_bytes(size_t argument_bytes, bool has_terms) {
+    return has_terms ? terms_offset(argument_bytes) + sizeof(struct terms)
+                     : sizeof(struct operation) + argument_bytes;
+}
+
+struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
+                                 const struct henge_operation *given,
+                                 const struct henge_terms *terms, uint64_t cutoff_ns) {
+    const size_t size = block_bytes(given->value_bytes, terms != NULL);
     __builtin_prefetch(bucket_of(shard, hash));
     struct operation *operation = blocks_alloc(&shard->blocks, size);
     struct queue *queue =
@@ -133,6 +143,10 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
     if (given->value_bytes > 0) {
         memcpy(operation->argument, given->value, given->value_bytes);
     }
+    if (terms != NULL) {
+        operation->terms = (void *)((uint8_t *)operation + terms_offset(given->value_bytes));
+        *operation->terms = (struct terms){.given = *terms};
+    }
     *(queue->first == NULL ? &queue->first : &queue->last->next) = operation;
     queue->last = operation;
     if (cutoff_ns < queue->expiry_ns) {
@@ -151,6 +165,11 @@ static void report(struct henge_shard *shard, struct operation *operation,
         return;
     }
     operation->is_completed = true;
+    if (operation->terms != NULL && operation->terms->given.info_out != NULL) {
+        const bool has_info = result->outcome == HENGE_DONE || result->status == HENGE_STALE;
+        *operation->terms->given.info_out =
+            has_info ? operation->terms->info : (struct henge_key_info){.now_ms = 0};
+    }
     if (operation->duty != DUTY_NONE) { /* background work is no part of the load */
         operation->done(operation->context, result);
         return;
@@ -236,7 +255,8 @@ void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
         *link = operation->next;
         byte_buffer_free(&shard->blocks, &operation->value);
         byte_buffer_free(&shard->blocks, &operation->reply);
-        blocks_release(&shard->blocks, operation, sizeof(*operation) + operation->argument_bytes);
+        blocks_release(&shard->blocks, operation,
+                       block_bytes(operation->argument_bytes, operation->terms != NULL));
     }
 }
 

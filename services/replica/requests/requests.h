@@ -5,6 +5,7 @@
 #include "services/replica/requests/operation_kinds.h"
 #include "services/replica/plumbing/plumbing.h"
 #include "services/replica/recovery/recovery.h"
+#include "services/replica/requests/terms.h"
 #include "services/replica/space/space.h"
 
 /* --- serve.c --- */
@@ -113,8 +114,9 @@ void handover_free(struct henge_shard *shard);
 /* An attempt that takes this long may be stuck on a failing link. It doubles with each stall. */
 #define OVERDUE_NS NS_PER_S
 
-/* What background work needs from its turn in a key's queue. */
-enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE };
+/* What background work needs from its turn in a key's queue. DUTY_EXPIRE is a load, and a read if
+ * the copy has expired. */
+enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE, DUTY_EXPIRE };
 
 struct operation {
     struct operation *next;
@@ -141,6 +143,7 @@ struct operation {
     void *context;
     struct henge_result result;      /* the result, if that write commits */
     struct byte_buffer value, reply; /* from the update function */
+    struct terms *terms;             /* NULL if it has none */
     size_t argument_bytes;
     uint8_t argument[];
 };
@@ -192,6 +195,7 @@ struct queue {
     uint64_t write_token;
     uint32_t failures; /* the low bits of the storage's count, when the load began */
     uint32_t stalls;   /* requests of this batch that were abandoned on a failing link */
+    bool has_expiry;   /* the quorum's epoch has enabled expiry */
     bool is_in_doubt;  /* `write` changes the value, and has been sent */
 
     size_t key_bytes;
@@ -237,8 +241,13 @@ static inline bool operation_has_expired(const struct operation *operation, uint
 void queues_init(struct queues *queues);
 /* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
  * memory. */
-struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
-                            const struct henge_operation *given, uint64_t cutoff_ns);
+struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
+                                 const struct henge_operation *given,
+                                 const struct henge_terms *terms, uint64_t cutoff_ns);
+static inline struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
+                                          const struct henge_operation *given, uint64_t cutoff_ns) {
+    return queue_add_with(shard, hash, given, NULL, cutoff_ns);
+}
 /* Returns whether a key with this hash has operations. */
 bool queue_exists(struct henge_shard *shard, uint64_t hash);
 /* Calls `done`, unless it has already been called. */
@@ -311,16 +320,30 @@ bool turns_end_loads(struct henge_shard *shard, struct queue *queue, bool is_dam
 struct value {
     const void *bytes; /* NULL: the key is absent */
     size_t size;
+    uint64_t expires_ms;
+    struct henge_record_version version; /* as applications see it */
+    bool is_new; /* the batch has assigned that version, which has never been written */
 };
+
+/* Returns the value of the record in a buffer, even if it has expired. */
+static inline struct value value_in(const struct byte_buffer *buffer) {
+    struct henge_record record = record_in(buffer);
+    const uint64_t expires_ms = record_take_expiry(&record);
+    return record.is_deleted ? (struct value){0}
+                             : (struct value){record.value, record.value_bytes, expires_ms,
+                                              version_public(record.version), false};
+}
 
 enum effect {
     EFFECT_NONE,
     EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
-    EFFECT_REWRITE,   /* it changes nothing, but needs a new version */
+    EFFECT_REWRITE,   /* its operations change nothing, but the key needs a new version */
     EFFECT_CHANGES,
     EFFECT_NO_MEMORY
 };
 
+/* Returns a version for the key that is newer than all that this shard has assigned. */
+struct henge_record_version version_assign(struct henge_shard *shard, const struct queue *queue);
 /* Returns why an operation is rejected whatever the key's value, or HENGE_OK. */
 enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
                                const struct operation *operation);
@@ -338,8 +361,9 @@ void primary_begin(struct henge_shard *shard, struct queue *queue);
 void forward_begin(struct henge_shard *shard, struct queue *queue);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct queue *queue);
-/* Returns false if the member runs a replica that cannot be sent this kind of operation. */
-bool forward_is_supported(struct henge_shard *shard, uint32_t slot, enum henge_operation_kind kind);
+/* Returns false if the member runs a replica that cannot be sent this operation. */
+bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
+                          const struct operation *operation);
 /* Returns whether the member executes a forwarded write only under the sender's token. */
 bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
 /* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */

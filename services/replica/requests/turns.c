@@ -35,7 +35,9 @@ bool turns_end_loads(struct henge_shard *shard, struct queue *queue, bool is_dam
     const struct henge_result loaded = {.outcome = HENGE_DONE};
     bool has_others = false;
     BATCH_FOR_EACH(operation, queue) {
-        if (operation->duty == DUTY_LOAD) {
+        if (operation->duty == DUTY_LOAD ||
+            (operation->duty == DUTY_EXPIRE &&
+             !is_expired(value_in(&queue->base).expires_ms, shard_wall_ms(shard)))) {
             operation_complete(shard, operation, is_damaged ? &damaged : &loaded);
         }
         has_others |= !operation->is_completed;

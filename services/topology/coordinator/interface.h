@@ -13,6 +13,7 @@
 #define SERVICES_TOPOLOGY_COORDINATOR_INTERFACE_H
 
 #include "core/record/topology_record.h"
+#include "services/topology/coordinator/expiry_stance.h"
 #include "services/topology/coordinator/report.h"
 
 struct coordinator; /* opaque */
@@ -38,15 +39,23 @@ struct coordinator_peer {
     bool has_replica;    /* it runs henge/replica.h */
     bool has_feature;    /* HENGE_FEATURE_TOPOLOGY */
     bool has_partitions; /* HENGE_FEATURE_PARTITIONS */
+    enum expiry_stance expiry;
     /* Its coordinator counts faults across the cluster, and it reports no existing records. */
     bool is_before_0_3;
 };
 
-/* Returns true if the peer's release cannot decode the record, which may be NULL. The peer may
- * still hold an earlier record. */
+/* Returns true if the peer's release or storage engine cannot follow the record, which may be NULL.
+ * The peer may still hold an earlier record. */
 static inline bool peer_is_too_old(const struct coordinator_peer *peer,
                                    const struct topology_record *record) {
-    return record != NULL && record->is_partitioned && !peer->has_partitions;
+    return record != NULL && ((record->is_partitioned && !peer->has_partitions) ||
+                              (record->has_expiry && peer->expiry == EXPIRY_UNSUPPORTED));
+}
+
+/* Names what such a peer lacks. */
+static inline const char *peer_lacks(const struct coordinator_peer *peer,
+                                     const struct topology_record *record) {
+    return record->is_partitioned && !peer->has_partitions ? "partitions" : "expiry";
 }
 
 /* The cluster as this node sees it. Pointers need only be valid during the call. */

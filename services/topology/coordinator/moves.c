@@ -101,9 +101,9 @@ static enum henge_status join(struct draft *draft, const char *name) {
         return HENGE_OK;
     }
     if (peer_is_live(peer) && peer_is_too_old(&peer->gossip, &draft->record)) {
-        return draft_refuse(
-            draft, HENGE_REFUSED,
-            "%s cannot join because it runs a release without partitions; upgrade it", name);
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "%s cannot join because it runs a release without %s; upgrade it", name,
+                            peer_lacks(&peer->gossip, &draft->record));
     }
     if (!peer_follows(peer, draft->base)) {
         return draft_refuse(draft, HENGE_REFUSED,

@@ -77,6 +77,9 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
         return false;
     }
     liveness_update(draft);
+    if (!draft_has_notes(draft)) {
+        expiry_enable_if_wanted(draft);
+    }
     if (!draft_has_notes(draft) && draft_is_due(draft, coordinator->policy_ns) &&
         policy_advance(&coordinator->policy, draft) != HENGE_OK) {
         return false;

@@ -144,6 +144,10 @@ enum henge_status requests_dequeue(struct draft *draft);
 enum henge_status requests_check_base(const struct draft *draft, struct batch batch,
                                       uint64_t if_epoch);
 
+/* --- expiry.c --- */
+
+void expiry_enable_if_wanted(struct draft *draft);
+
 /* --- policy.c: the changes that need no operator --- */
 
 struct policy {

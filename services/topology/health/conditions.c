@@ -220,8 +220,8 @@ static void members_outdated_describe(const struct henge_topology *topology,
                                       struct henge_condition_state *out) {
     CONDITION_CAUSE(
         out,
-        "the topology has partitions, which the release on these members cannot follow, so they serve no keys: %s",
-        topology->health.outdated.text);
+        "the topology has %s, which the release on these members cannot follow, so they serve no keys: %s",
+        topology->record->has_expiry ? "expiry" : "partitions", topology->health.outdated.text);
     CONDITION_REMEDY(out, "upgrade those members, or stop them");
 }
 

@@ -3,11 +3,18 @@
 #ifndef SERVICES_TOPOLOGY_MEMBER_EXTENSIONS_H
 #define SERVICES_TOPOLOGY_MEMBER_EXTENSIONS_H
 
+#include "henge/members.h"
 #include "henge/topology.h"
+#include "services/topology/coordinator/expiry_stance.h"
 
 /* The value is "SHARDS+SERVICE": the number of shards, and the messenger service of the first
- * one. Older releases write a space, and read either. */
+ * one. Older releases write a space, and read either. They ignore the letters that follow. */
 #define REPLICA_METADATA_KEY "henge.replica"
+#define REPLICA_ALLOWS_EXPIRY "e"
+#define REPLICA_WANTS_EXPIRY "E"
+
+/* Any thread. */
+enum expiry_stance member_expiry_stance(const struct henge_member *member);
 
 /* The value is "ID PARTITIONS_MAX". A member that uses henge_ring_hash has no such pair. */
 #define KEY_HASH_METADATA_KEY "henge.hash"

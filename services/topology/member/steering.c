@@ -17,6 +17,23 @@
 #define RETRY_NS (100 * NS_PER_MS)
 enum { STEPS_MAX = 8 }; /* per poll */
 
+enum expiry_stance member_expiry_stance(const struct henge_member *member) {
+    const char *replica = henge_member_metadata_get(member, REPLICA_METADATA_KEY);
+    struct henge_version version;
+    if (replica != NULL) {
+        return strstr(replica, REPLICA_WANTS_EXPIRY) != NULL    ? EXPIRY_WANTED
+               : strstr(replica, REPLICA_ALLOWS_EXPIRY) != NULL ? EXPIRY_SUPPORTED
+                                                                : EXPIRY_UNSUPPORTED;
+    }
+    if (henge_member_metadata_get(member, TOPOLOGY_REPORT_KEY) == NULL) {
+        return EXPIRY_UNCONCERNED;
+    }
+    return henge_member_version(member, &version) == HENGE_OK &&
+                   (version.features & HENGE_FEATURE_EXPIRY) != 0
+               ? EXPIRY_SUPPORTED
+               : EXPIRY_UNSUPPORTED;
+}
+
 static void peer_at(const void *context, size_t index, struct coordinator_peer *peer_out) {
     struct henge_member member;
     struct henge_version version;
@@ -45,6 +62,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .is_reduced = henge_member_is_reduced(&member),
         .has_feature = (features & HENGE_FEATURE_TOPOLOGY) != 0,
         .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0,
+        .expiry = member_expiry_stance(&member),
         .is_before_0_3 = !has_version || (version.major == 0 && version.minor < 3)};
     peer_out->has_transfers =
         henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);

@@ -1,0 +1,12 @@
+/* expiry_stance.h - what a member's gossip record says about expiry. See expiry.c. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_EXPIRY_STANCE_H
+#define SERVICES_TOPOLOGY_COORDINATOR_EXPIRY_STANCE_H
+
+enum expiry_stance {
+    EXPIRY_UNCONCERNED = 0, /* it runs neither a topology nor a replica */
+    EXPIRY_UNSUPPORTED,     /* by its release, or by its storage engine */
+    EXPIRY_SUPPORTED,
+    EXPIRY_WANTED
+};
+
+#endif
