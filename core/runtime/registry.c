@@ -74,12 +74,25 @@ static struct henge_runtime **runtime_find(const struct henge_runtime *runtime) 
 }
 
 /* Does not dereference the node, which may have been freed. */
+static bool has_node(const struct henge_runtime *runtime, const struct henge_node *node) {
+    for (uint32_t id = 0; runtime->nodes != NULL && id < runtime->sizes.nodes; id++) {
+        if (atomic_load_explicit(&runtime->nodes[id], memory_order_relaxed) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A simulation has a runtime for each of its members, so the caller's own is searched first. */
 static bool is_node(const struct henge_node *node) {
+    const char *loop = (const char *)app_loop_first();
+    if (loop != NULL &&
+        has_node((const void *)(loop - offsetof(struct henge_runtime, loop)), node)) {
+        return true;
+    }
     for (struct henge_runtime *runtime = runtimes; runtime != NULL; runtime = runtime->next) {
-        for (uint32_t id = 0; runtime->nodes != NULL && id < runtime->sizes.nodes; id++) {
-            if (atomic_load_explicit(&runtime->nodes[id], memory_order_relaxed) == node) {
-                return true;
-            }
+        if (has_node(runtime, node)) {
+            return true;
         }
     }
     return false;

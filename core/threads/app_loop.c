@@ -13,6 +13,7 @@
 enum { DESCRIPTORS_MAX = 64 };
 
 static _Thread_local struct app_loop *mine; /* started by this thread, and not stopped */
+static _Thread_local void (*background_observer)(bool begins);
 
 void app_loop_init(struct app_loop *loop) {
     atomic_init(&loop->descriptor, -1);
@@ -126,12 +127,14 @@ static void sleep_for_work(uint64_t timeout_ns) {
 }
 
 static void work(uint64_t timeout_ns) {
+    app_loop_note_background(true);
     sleep_for_work(timeout_ns);
     for (struct app_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (is_running(loop)) {
             round_at(loop, runtime_clock_now(&loop->clock));
         }
     }
+    app_loop_note_background(false);
 }
 
 void app_loop_wait_word(const struct app_loop *loop, _Atomic uint32_t *word) {
@@ -166,4 +169,24 @@ void app_loop_lock(pthread_mutex_t *mutex) {
 
 bool app_loop_owns_any(void) {
     return mine != NULL;
+}
+
+struct app_loop *app_loop_switch(struct app_loop *loops) {
+    struct app_loop *previous = mine;
+    mine = loops;
+    return previous;
+}
+
+struct app_loop *app_loop_first(void) {
+    return mine;
+}
+
+void app_loop_observe_background(void (*observer)(bool begins)) {
+    background_observer = observer;
+}
+
+void app_loop_note_background(bool begins) {
+    if (background_observer != NULL) {
+        background_observer(begins);
+    }
 }

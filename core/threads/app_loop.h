@@ -53,4 +53,17 @@ void app_loop_lock(pthread_mutex_t *mutex);
 /* Returns whether the calling thread owns a runtime. */
 bool app_loop_owns_any(void);
 
+/* Lets one thread simulate many processes. It replaces the runtimes that the calling thread owns,
+ * and returns the previous ones, so that a blocking call polls only those of its own process. A new
+ * process starts with NULL. */
+struct app_loop *app_loop_switch(struct app_loop *loops);
+/* Returns the first runtime that the calling thread owns, or NULL. */
+struct app_loop *app_loop_first(void);
+
+/* For benchmarks. A call on the owner's thread may do work that a runtime with threads would do in
+ * the background. Such work is bracketed by app_loop_note_background, which passes it on to the
+ * calling thread's observer, if there is one. The brackets may nest. */
+void app_loop_observe_background(void (*observer)(bool begins));
+void app_loop_note_background(bool begins);
+
 #endif

@@ -89,6 +89,10 @@ struct henge_transport_adapter {
     /* Closes a stream and discards its unread input. Also called for streams that never
      * connected. */
     void (*close_stream)(void *context, int stream);
+    /* Optional. Returns a stream on which a call that returned -EAGAIN may now succeed, or -EAGAIN
+     * if there are no more. henge then retries only these streams, instead of all of them at every
+     * wakeup, which matters with hundreds of connections. A spurious report is harmless. */
+    int (*next_ready)(void *context);
 };
 
 #ifdef __cplusplus

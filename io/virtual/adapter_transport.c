@@ -1,13 +1,14 @@
 /* io/virtual/adapter_transport.c - the driver for an application's own network (henge/transport.h).
  *
- * The adapter's functions never block. Adapters need not report readiness, so after each wait the
- * driver retries every operation that returned -EAGAIN and polls every endpoint for input.
+ * The adapter's functions never block. After each wait the driver polls every endpoint for input,
+ * and retries the streams that the adapter reports as ready, or all if it has no next_ready.
  *
  * Any thread may open an endpoint, so a lock serializes the calls to the adapter. It is never held
  * during a callback to the sink. */
 #include "base/assert.h"
 #include "base/caller_struct.h"
 #include "base/clock.h"
+#include "base/map.h"
 #include "henge/transport.h"
 #include "io/transport/event_set.h"
 #include "io/transport/proactor.h"
@@ -30,9 +31,10 @@ struct adapter_loop {
     pthread_mutex_t lock; /* serializes calls to the adapter */
     struct event_set events;
     struct buffer_pool received;
-    bool is_stalled; /* out of receive buffers */
-    int *endpoints;  /* the adapter's handles, by endpoint ID */
-    int *streams;    /* by slot; -1 if there is none */
+    bool is_stalled;  /* out of receive buffers */
+    int *endpoints;   /* the adapter's handles, by endpoint ID */
+    int *streams;     /* by slot; -1 if there is none */
+    struct map slots; /* by the stream's handle; only if the adapter has next_ready */
 };
 
 #define LOCKED(loop, call)                                                                         \
@@ -129,6 +131,12 @@ static bool receive_one(struct adapter_loop *loop, uint32_t id) {
     return true;
 }
 
+/* Returns false if out of memory. The slot owns the handle either way. */
+static bool stream_bind(struct adapter_loop *loop, uint32_t slot, int handle) {
+    loop->streams[slot] = handle;
+    return loop->adapter.next_ready == NULL || map_set(&loop->slots, (uint64_t)handle, slot);
+}
+
 static bool accept_one(struct adapter_loop *loop, uint32_t id) {
     struct henge_address peer = {0};
     int result;
@@ -137,10 +145,10 @@ static bool accept_one(struct adapter_loop *loop, uint32_t id) {
         return result != -EAGAIN;
     }
     const struct proactor_stream *stream = proactor_accepted(&loop->transport, id, &peer, -1);
-    if (stream != NULL) {
-        loop->streams[stream_id_slot(stream->id)] = result;
-    } else {
+    if (stream == NULL) {
         LOCKED(loop, loop->adapter.close_stream(loop->adapter.context, result));
+    } else if (!stream_bind(loop, stream_id_slot(stream->id), result)) {
+        stream_close(&loop->transport, stream->id);
     }
     return true;
 }
@@ -166,6 +174,33 @@ static void try_endpoint(struct adapter_loop *loop, uint32_t id) {
     proactor_endpoint_ready(&loop->transport, id);
 }
 
+static void try_every_stream(struct transport *transport) {
+    for (uint32_t i = 0; i < transport->settings.endpoints_max; i++) {
+        const struct list_link *streams = &transport->endpoints[i].streams;
+        for (struct list_link *link = streams->next; link != streams; link = link->next) {
+            struct proactor_stream *stream = LIST_ITEM(link, struct proactor_stream, sibling);
+            proactor_stream_try(transport, stream, stream->pending);
+        }
+    }
+}
+
+static void try_ready_streams(struct adapter_loop *loop) {
+    struct transport *transport = &loop->transport;
+    for (uint32_t count = 0; count < transport->settings.streams_max; count++) {
+        int handle;
+        LOCKED(loop, handle = loop->adapter.next_ready(loop->adapter.context));
+        if (handle < 0) {
+            return;
+        }
+        const uint32_t *slot = map_find(&loop->slots, (uint64_t)handle);
+        if (slot != NULL) {
+            struct proactor_stream *stream = &transport->streams[*slot];
+            proactor_stream_try(transport, stream, stream->pending);
+        }
+    }
+    transport->is_behind = true;
+}
+
 /* Returns true if there are events for the sink. */
 static bool try_all(struct adapter_loop *loop) {
     struct transport *transport = &loop->transport;
@@ -176,12 +211,10 @@ static bool try_all(struct adapter_loop *loop) {
             try_endpoint(loop, i);
         }
     }
-    for (uint32_t i = 0; i < transport->settings.endpoints_max; i++) {
-        const struct list_link *streams = &transport->endpoints[i].streams;
-        for (struct list_link *link = streams->next; link != streams; link = link->next) {
-            struct proactor_stream *stream = LIST_ITEM(link, struct proactor_stream, sibling);
-            proactor_stream_try(transport, stream, stream->pending);
-        }
+    if (loop->adapter.next_ready != NULL) {
+        try_ready_streams(loop);
+    } else {
+        try_every_stream(transport);
     }
     return transport->delivered > delivered || !list_is_empty(&transport->streams_finished);
 }
@@ -227,7 +260,9 @@ static int32_t connect_try(struct adapter_loop *loop, uint32_t slot) {
         if (result < 0) {
             return result != -EAGAIN ? result : -ENOBUFS;
         }
-        *number = result;
+        if (!stream_bind(loop, slot, result)) {
+            return -ENOMEM;
+        }
     }
     LOCKED(loop, result = adapter->connected(adapter->context, *number));
     return result;
@@ -254,6 +289,10 @@ static int32_t adapter_stream_try(struct transport *transport, uint32_t slot,
 
 static void adapter_stream_move(struct transport *transport, uint32_t from_slot, uint32_t to_slot) {
     struct adapter_loop *loop = adapter_loop_of(transport);
+    uint32_t *slot = map_find(&loop->slots, (uint64_t)loop->streams[from_slot]);
+    if (slot != NULL) {
+        *slot = to_slot;
+    }
     loop->streams[to_slot] = loop->streams[from_slot];
     loop->streams[from_slot] = -1;
 }
@@ -263,6 +302,7 @@ static void adapter_stream_release(struct transport *transport, uint32_t slot) {
     const int number = loop->streams[slot];
     if (number >= 0) {
         loop->streams[slot] = -1;
+        (void)map_remove(&loop->slots, (uint64_t)number);
         LOCKED(loop, loop->adapter.close_stream(loop->adapter.context, number));
     }
 }
@@ -279,6 +319,7 @@ static void adapter_destroy(struct transport *transport) {
     adapter_close_own(transport);
     pthread_mutex_destroy(&loop->lock);
     buffer_pool_deinit(&loop->received, transport->memory);
+    map_deinit(&loop->slots);
     memory_release(transport->memory, loop->endpoints, settings->endpoints_max * sizeof(int),
                    HENGE_MEMORY_NET);
     memory_release(transport->memory, loop->streams, settings->streams_max * sizeof(int),
@@ -339,6 +380,7 @@ static enum henge_status adapter_create(struct transport *transport, char *reaso
     struct adapter_loop *loop = adapter_loop_of(transport);
     struct henge_transport_adapter *adapter = &loop->adapter;
     loop->events = (struct event_set){.epoll = -1, .wake_descriptor = -1};
+    loop->slots = map_of(transport->memory, HENGE_MEMORY_NET);
     pthread_mutex_init(&loop->lock, NULL); /* cannot fail on Linux */
     caller_struct_read(adapter, sizeof(*adapter),
                        CALLER_STRUCT_FIRST_BYTES(struct henge_transport_adapter, close_stream),

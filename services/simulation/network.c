@@ -12,6 +12,7 @@ enum { DATAGRAMS_QUEUED_MAX = 128, NO_STREAM = -1, STALL_MS = 500, LONG_STALL_MS
 struct packet {
     struct packet *next;
     uint32_t from;
+    bool is_refusal; /* of a datagram that was sent to `from` */
     uint64_t due_ns;
     size_t size, taken;
     uint8_t bytes[];
@@ -20,6 +21,12 @@ struct packet {
 struct packets {
     struct packet *first, *last;
     size_t count, bytes;
+};
+
+/* An operation on the stream may succeed from then on. */
+struct readiness {
+    int stream;
+    uint64_t due_ns;
 };
 
 struct host {
@@ -32,6 +39,9 @@ struct host {
     uint64_t streams_due_ns; /* when a stream operation may next succeed */
     uint64_t sending_until_ns, receiving_until_ns;
     uint64_t polls;
+    struct simnet_usage usage;
+    struct readiness *ready; /* only with options.on_input */
+    size_t ready_count, ready_capacity;
 };
 
 enum socket_state {
@@ -140,20 +150,91 @@ static bool chance(struct simnet *network, uint32_t percent) {
     return percent > 0 && random_below(&network->random, 100) < percent;
 }
 
+static void report_input(const struct simnet *network, uint32_t host, uint64_t at_ns) {
+    if (network->options.on_input != NULL) {
+        network->options.on_input(network->options.context, host, at_ns);
+    }
+}
+
 static void wake(struct simnet *network, uint32_t host, uint64_t at_ns) {
     network->hosts[host].streams_due_ns = time_earlier(network->hosts[host].streams_due_ns, at_ns);
+    report_input(network, host, at_ns);
+}
+
+static void wake_stream(struct simnet *network, int stream, uint64_t at_ns) {
+    const struct socket *socket = &network->sockets[stream];
+    struct host *host = &network->hosts[socket->host];
+    if (network->options.on_input != NULL && socket->state != SOCKET_CLOSED) {
+        if (host->ready_count == host->ready_capacity) {
+            host->ready = array_grow(host->ready, host->ready_capacity, sizeof(*host->ready));
+            host->ready_capacity = host->ready_capacity != 0 ? 2 * host->ready_capacity : 1;
+        }
+        host->ready[host->ready_count++] = (struct readiness){stream, at_ns};
+    }
+    wake(network, socket->host, at_ns);
+}
+
+/* Moves the entries that are due to the end, and wakes the host for the others. */
+static void sort_ready(struct host *host) {
+    for (size_t i = 0, waiting = 0; i < host->ready_count; i++) {
+        const struct readiness entry = host->ready[i];
+        if (entry.due_ns > host->network->now_ns) {
+            host->streams_due_ns = time_earlier(host->streams_due_ns, entry.due_ns);
+            host->ready[i] = host->ready[waiting];
+            host->ready[waiting++] = entry;
+        }
+    }
+}
+
+static bool has_ready_stream(const struct host *host) {
+    return host->ready_count > 0 &&
+           host->ready[host->ready_count - 1].due_ns <= host->network->now_ns;
+}
+
+static int stream_next_ready(void *context) {
+    struct host *host = context;
+    if (!has_ready_stream(host)) {
+        sort_ready(host);
+    }
+    return has_ready_stream(host) && is_scheduled(host) ? host->ready[--host->ready_count].stream
+                                                        : -EAGAIN;
+}
+
+uint64_t simnet_input_ns(const struct simnet *network, uint32_t host) {
+    const struct packet *datagram = network->hosts[host].datagrams.first;
+    return time_earlier(network->hosts[host].streams_due_ns,
+                        datagram != NULL ? datagram->due_ns : TIME_NEVER);
 }
 
 bool simnet_has_input(const struct simnet *network, uint32_t host) {
-    return network->hosts[host].streams_due_ns <= network->now_ns ||
-           has_arrived(network, &network->hosts[host].datagrams);
+    return simnet_input_ns(network, host) <= network->now_ns;
+}
+
+struct simnet_usage simnet_usage(const struct simnet *network, uint32_t host) {
+    return network->hosts[host].usage;
 }
 
 uint64_t simnet_polls(const struct simnet *network, uint32_t host) {
     return network->hosts[host].polls;
 }
 
+/* Whether a fault may be holding back the outcome of an operation on the stream. */
+static bool may_be_stalled(const struct simnet *network, int stream) {
+    const struct socket *own = &network->sockets[stream], *peer = &network->sockets[stream ^ 1];
+    return own->state == SOCKET_CONNECTING ||
+           (own->state == SOCKET_OPEN && (own->input.first != NULL || peer->input.first != NULL ||
+                                          own->is_reset || peer->state == SOCKET_CLOSED));
+}
+
 void simnet_links_changed(struct simnet *network) {
+    if (network->options.on_input != NULL) {
+        for (int stream = 0; stream < network->sockets_count; stream++) {
+            if (may_be_stalled(network, stream)) {
+                wake_stream(network, stream, 0);
+            }
+        }
+        return;
+    }
     for (uint32_t host = 0; host < network->options.hosts; host++) {
         wake(network, host, 0);
     }
@@ -161,6 +242,7 @@ void simnet_links_changed(struct simnet *network) {
 
 /* --- Datagrams --- */
 
+/* Without `bytes`, it reports that the port of `from` is closed. */
 static void deliver(struct host *host, uint32_t from, const void *bytes, size_t count,
                     uint64_t due_ns) {
     struct packets *queue = &host->datagrams;
@@ -173,7 +255,10 @@ static void deliver(struct host *host, uint32_t from, const void *bytes, size_t 
             place = &(*place)->next;
         }
     }
-    packets_insert(queue, place, packet_create(from, bytes, count, due_ns));
+    struct packet *packet = packet_create(from, bytes != NULL ? bytes : "", count, due_ns);
+    packet->is_refusal = bytes == NULL;
+    packets_insert(queue, place, packet);
+    report_input(host->network, host->index, due_ns);
 }
 
 void simnet_inject(struct simnet *network, uint32_t from, uint32_t to, const void *bytes,
@@ -183,16 +268,23 @@ void simnet_inject(struct simnet *network, uint32_t from, uint32_t to, const voi
 
 static int datagram_send(void *context, int endpoint, const struct henge_address *to,
                          const void *bytes, size_t count) {
-    const struct host *host = context;
+    struct host *host = context;
     struct simnet *network = host->network;
     struct host *peer = host_at(network, to);
     (void)endpoint;
-    if (peer != NULL) {
-        const struct simnet_link link = link_between(network, host->index, peer->index);
-        if ((link.faults & (SIMNET_DOWN | SIMNET_DROPS_DATAGRAMS | SIMNET_SENDER_CRASHED)) == 0 &&
-            !chance(network, link.loss_percent)) {
-            deliver(peer, host->index, bytes, count, network->now_ns + link.datagram_delay_ns);
-        }
+    host->usage.datagram_bytes += count;
+    if (peer == NULL) {
+        return 0;
+    }
+    const struct simnet_link link = link_between(network, host->index, peer->index);
+    if ((link.faults & (SIMNET_DOWN | SIMNET_DROPS_DATAGRAMS | SIMNET_SENDER_CRASHED)) != 0 ||
+        chance(network, link.loss_percent)) {
+        return 0;
+    }
+    if (peer->is_listening) {
+        deliver(peer, host->index, bytes, count, network->now_ns + link.datagram_delay_ns);
+    } else if (network->options.reports_closed_ports) {
+        deliver(host, peer->index, NULL, 0, network->now_ns + 2 * link.datagram_delay_ns);
     }
     return 0;
 }
@@ -204,9 +296,10 @@ static int datagram_receive(void *context, int endpoint, struct henge_address *f
         return -EAGAIN;
     }
     *from_out = simnet_address(host->datagrams.first->from);
+    const bool is_refusal = host->datagrams.first->is_refusal;
     const size_t size = packets_read(&host->datagrams, buffer, capacity);
     packets_drop_first(&host->datagrams);
-    return (int)size;
+    return is_refusal ? -ECONNREFUSED : (int)size;
 }
 
 /* --- Opening and closing connections --- */
@@ -220,7 +313,8 @@ static bool is_flowing(const struct simnet *network, int stream) {
 
 static int stream_connect(void *context, const struct henge_address *from,
                           const struct henge_address *to) {
-    const struct host *host = context, *peer = host_at(host->network, to);
+    struct host *host = context;
+    const struct host *peer = host_at(host->network, to);
     struct simnet *network = host->network;
     int stream = network->first_free;
     (void)from;
@@ -238,6 +332,7 @@ static int stream_connect(void *context, const struct henge_address *from,
     network->sockets[stream] = (struct socket){.state = SOCKET_CONNECTING, .host = host->index};
     network->sockets[stream + 1] =
         (struct socket){.state = SOCKET_UNREACHED, .host = peer->index, .next = NO_STREAM};
+    host->usage.connections++;
     return stream;
 }
 
@@ -269,10 +364,11 @@ static int backlog_take(struct host *host) {
     const int stream = host->backlog_first;
     host->backlog_first = host->network->sockets[stream].next;
     host->network->sockets[stream].state = SOCKET_OPEN;
+    host->usage.connections++;
     return stream;
 }
 
-/* A runtime begins each poll by accepting, and then retries all of its streams. */
+/* A runtime begins each poll by accepting, and then retries its streams. */
 static int stream_accept(void *context, int endpoint, struct henge_address *from_out) {
     struct host *host = context;
     if (endpoint != 0 || !is_scheduled(host)) {
@@ -294,13 +390,14 @@ static void stream_close(void *context, int stream) {
     struct simnet *network = ((struct host *)context)->network;
     struct socket *own = &network->sockets[stream], *peer = &network->sockets[stream ^ 1];
     own->state = SOCKET_CLOSED;
+    network->hosts[own->host].usage.connections--;
     if (peer->state == SOCKET_CLOSED || peer->state == SOCKET_UNREACHED) {
         packets_clear(&own->input);
         packets_clear(&peer->input);
         network->sockets[stream & ~1].next = network->first_free;
         network->first_free = stream & ~1;
     } else {
-        wake(network, peer->host, 0);
+        wake_stream(network, stream ^ 1, 0);
     }
 }
 
@@ -334,10 +431,10 @@ static int read_input(struct simnet *network, int stream, uint8_t *buffer, size_
         }
     }
     if (input->first != NULL && !has_arrived(network, input)) {
-        wake(network, own->host, input->first->due_ns);
+        wake_stream(network, stream, input->first->due_ns);
     }
     if (was_full && size > 0) {
-        wake(network, network->sockets[stream ^ 1].host, 0);
+        wake_stream(network, stream ^ 1, 0);
     }
     return size > 0 || input->first == NULL ? (int)size : -EAGAIN;
 }
@@ -395,9 +492,10 @@ static int stream_write(void *context, int stream, const void *bytes, size_t cou
     }
     packets_insert(&peer->input, packets_end(&peer->input),
                    packet_create(host->index, bytes, size, due_ns));
-    wake(network, peer->host, due_ns);
+    host->usage.stream_bytes += size;
+    wake_stream(network, stream ^ 1, due_ns);
     if (has_timed_out(network, stream)) {
-        wake(network, host->index, 0);
+        wake_stream(network, stream, 0);
     }
     return (int)size;
 }
@@ -427,6 +525,7 @@ static void endpoint_close(void *context, int endpoint) {
 }
 
 struct henge_transport_adapter simnet_adapter(struct simnet *network, uint32_t host) {
+    const bool is_event_driven = network->options.on_input != NULL;
     return (struct henge_transport_adapter){.size_bytes = sizeof(struct henge_transport_adapter),
                                             .context = &network->hosts[host],
                                             .name = "simulation",
@@ -439,7 +538,9 @@ struct henge_transport_adapter simnet_adapter(struct simnet *network, uint32_t h
                                             .connected = stream_connected,
                                             .read = stream_read,
                                             .write = stream_write,
-                                            .close_stream = stream_close};
+                                            .close_stream = stream_close,
+                                            .next_ready =
+                                                is_event_driven ? stream_next_ready : NULL};
 }
 
 /* --- The network --- */
@@ -461,6 +562,7 @@ struct simnet *simnet_create(const struct simnet_options *options) {
 void simnet_destroy(struct simnet *network) {
     for (uint32_t i = 0; i < network->options.hosts; i++) {
         packets_clear(&network->hosts[i].datagrams);
+        free(network->hosts[i].ready);
     }
     for (int stream = 0; stream < network->sockets_count; stream++) {
         packets_clear(&network->sockets[stream].input);

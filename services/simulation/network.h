@@ -54,6 +54,15 @@ struct simnet_options {
     /* Optional. A blocking henge call runs every runtime of its thread. A host receives input only
      * while this returns true, so that a paused process stays paused. */
     bool (*is_scheduled)(void *context, uint32_t host);
+    /* Optional, for an event-driven simulation: the host has to be polled at that time. The adapters
+     * then report which streams are ready, so every change of a link needs simnet_links_changed. */
+    void (*on_input)(void *context, uint32_t host, uint64_t at_ns);
+    bool reports_closed_ports; /* to the sender of a datagram, as ICMP does */
+};
+
+struct simnet_usage {
+    uint32_t connections;                  /* that the host has open at present */
+    uint64_t datagram_bytes, stream_bytes; /* that it has sent */
 };
 
 /* Aborts if out of memory. */
@@ -68,6 +77,9 @@ struct henge_transport_adapter simnet_adapter(struct simnet *network, uint32_t h
 
 /* Whether the host's runtime has to be polled. */
 bool simnet_has_input(const struct simnet *network, uint32_t host);
+/* When it next has to be polled, or TIME_NEVER. */
+uint64_t simnet_input_ns(const struct simnet *network, uint32_t host);
+struct simnet_usage simnet_usage(const struct simnet *network, uint32_t host);
 /* How often the host's runtimes have polled the network. */
 uint64_t simnet_polls(const struct simnet *network, uint32_t host);
 /* Gives every host input, so that it retries its stalled streams. Call it when a link changes. */
