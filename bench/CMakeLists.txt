@@ -83,9 +83,14 @@ add_dependencies(bench_cluster bench_single henged)
 henge_bench(cluster/topology LINK crowd henge_static Threads::Threads)
 henge_bench(cluster/failover LINK crowd henge_static Threads::Threads)
 target_sources(bench_failover PRIVATE cluster/failover_member.c)
+henge_bench(scale/store LINK replica)
+target_sources(bench_store PRIVATE
+    scale/churn.c scale/clients.c scale/cluster.c scale/disk.c scale/failures.c scale/load.c
+    scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
+    scale/process.c scale/results.c scale/run.c)
 # The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
-        topology failover placement)
+        topology failover placement store)
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree

@@ -138,9 +138,10 @@ static void print_pair(const char *before, const char *text) {
 }
 
 static void print_json_row(const struct report_row *row) {
+    const int digits = row->unit[0] == '\0' ? 15 : 4; /* a count is exact */
     print_pair("{\"name\":", row->name);
-    printf(",\"n\":%llu,\"value\":%.4g,\"low\":%.4g,\"high\":%.4g", (unsigned long long)row->n,
-           row->value, row->low, row->high);
+    printf(",\"n\":%llu,\"value\":%.*g,\"low\":%.*g,\"high\":%.*g", (unsigned long long)row->n,
+           digits, row->value, digits, row->low, digits, row->high);
     print_pair(",\"unit\":", row->unit);
     if (row->reference == NULL) {
         fputs(",\"reference\":null,\"reference_value\":null,\"ratio\":null", stdout);
@@ -187,22 +188,32 @@ static void print_table_row(const struct report_row *row) {
     putchar('\n');
 }
 
-void report_print(const char *bench, const char *n_name, const struct report_row *rows,
-                  size_t count, bool json) {
+static const char *kernel_release(struct utsname *system) {
+    return uname(system) == 0 ? system->release : "unknown";
+}
+
+void report_print_heading(const char *bench) {
     char machine[MACHINE_BYTES];
-    describe_machine(machine);
     struct utsname system;
-    const char *kernel = uname(&system) == 0 ? system.release : "unknown";
-    if (json) {
-        print_json(bench, machine, kernel, rows, count);
-        return;
-    }
-    printf("%s: %s, Linux %s, commit %s, ", bench, machine, kernel, REPORT_COMMIT);
+    describe_machine(machine);
+    printf("%s: %s, Linux %s, commit %s, ", bench, machine, kernel_release(&system), REPORT_COMMIT);
     if (pinned_cpu >= 0) {
         printf("pinned to CPU %d%s\n\n", pinned_cpu, build_warning());
     } else {
         printf("not pinned%s\n\n", build_warning());
     }
+}
+
+void report_print(const char *bench, const char *n_name, const struct report_row *rows,
+                  size_t count, bool json) {
+    if (json) {
+        char machine[MACHINE_BYTES];
+        struct utsname system;
+        describe_machine(machine);
+        print_json(bench, machine, kernel_release(&system), rows, count);
+        return;
+    }
+    report_print_heading(bench);
     printf("%-36s %8s %8s %-11s %20s  %-30s %8s  %6s  %s\n", "", n_name, "median", "",
            "quartiles   ", "reference", "", "ratio", "goal");
     for (size_t i = 0; i < count; i++) {

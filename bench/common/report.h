@@ -46,6 +46,8 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 void report_pin(void);
 void report_pin_to(int cpu);
 
+/* The line above a table, which names the machine and the build. */
+void report_print_heading(const char *bench);
 /* n_name heads the column of `n`. */
 void report_print(const char *bench, const char *n_name, const struct report_row *rows,
                   size_t count, bool json);

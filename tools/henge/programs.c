@@ -103,6 +103,7 @@ static const struct verb benches[] = {
     {"cluster", "", "resource usage and detection times of N nodes", bench_run},
     {"topology", "", "time and traffic to spread a topology epoch", bench_run},
     {"failover", "", "time from a member's failure to the next write", bench_run},
+    {"store", "", "a replicated store of any size under faults, in simulated time", bench_run},
 };
 const struct verb_table bench_verbs = {
     .group = "bench ",

@@ -1,0 +1,23 @@
+/* bench/scale/results.h - the benchmark's output. A table is printed as its rows are added, and
+ * JSON at the end. */
+#ifndef BENCH_SCALE_RESULTS_H
+#define BENCH_SCALE_RESULTS_H
+
+#include "bench/common/report.h"
+#include "bench/scale/options.h"
+
+struct results {
+    const struct options *options;
+    const char *section;
+    struct report_row *rows;
+    size_t count;
+};
+
+void results_begin(struct results *results, const struct options *options);
+void results_section(struct results *results, const char *name);
+/* `unit` is "" for a count. */
+void results_add(struct results *results, const char *name, double value, const char *unit);
+void results_add_seconds(struct results *results, const char *name, uint64_t ns);
+void results_end(struct results *results);
+
+#endif

@@ -1,0 +1,185 @@
+/* bench/scale/run.c - see run.h. */
+#include "bench/scale/run.h"
+#include "bench/scale/meter.h"
+#include "bench/scale/process.h"
+#include <stdio.h>
+
+#define GOAL_CHECK_NS (100 * NS_PER_MS)
+#define PROGRESS_NS (15 * NS_PER_S)
+#define REBOOT_NS (3 * NS_PER_S)
+
+/* --- Time --- */
+
+static void show_progress(struct run *run) {
+    const uint64_t wall_ns = clock_monotonic_ns();
+    if (run->progress_ns != 0 && wall_ns >= run->progress_ns) {
+        fprintf(
+            stderr, "  [%s: %.0f s simulated, %u members running, %llu epochs, %.0f s of CPU]\n",
+            run->results.section, (double)(run->cluster.now_ns - run->baseline.now_ns) / NS_PER_S,
+            run_count_running(run),
+            (unsigned long long)(run->cluster.epochs - run->baseline.epochs),
+            (double)(clock_thread_cpu_ns() - run->baseline.cpu_ns) / NS_PER_S);
+    }
+    run->progress_ns = wall_ns >= run->progress_ns ? wall_ns + PROGRESS_NS : run->progress_ns;
+}
+
+void run_probe_member(struct run *run, const struct member *member) {
+    const struct henge_ring *ring = observer_ring(&run->cluster, HENGE_RING_CURRENT);
+    const uint32_t slot = henge_ring_slot_of(ring, member->name);
+    for (uint32_t i = 0; i < run->clients.keys_count; i++) {
+        if (observer_is_owner(ring, slot, run->clients.keys[i].hash)) {
+            clients_probe(&run->clients, &run->clients.keys[i], HENGE_OP_PUT);
+        }
+    }
+}
+
+void run_set_reboots(struct run *run, bool is_on) {
+    run->reboot_ns = is_on ? run->cluster.now_ns + run_copy_ns(run) / 10 : TIME_NEVER;
+}
+
+static void reboot(struct run *run) {
+    struct member *member = cluster_pick(&run->cluster, ZONES);
+    cluster_log(&run->cluster, "%s reboots", member->name);
+    member_kill(member, MEMBER_EXITED, REBOOT_NS);
+    run_probe_member(run, member);
+    run->reboots++;
+    run_set_reboots(run, true);
+}
+
+void run_for(struct run *run, uint64_t ns) {
+    struct cluster *cluster = &run->cluster;
+    for (const uint64_t end_ns = cluster->now_ns + ns; cluster->now_ns < end_ns;) {
+        if (cluster->now_ns >= run->reboot_ns) {
+            reboot(run);
+        }
+        clients_step(&run->clients);
+        cluster_tick(cluster);
+        if (run->options->is_verbose && run->logged_epoch < cluster->epochs) {
+            observer_log_epochs(cluster, &run->logged_epoch);
+        }
+        show_progress(run);
+    }
+}
+
+bool run_until(struct run *run, bool (*is_reached)(struct run *run), const char *goal,
+               uint64_t since_ns) {
+    struct cluster *cluster = &run->cluster;
+    const uint64_t end_ns = cluster->now_ns + run->options->limit_s * NS_PER_S;
+    while (!is_reached(run)) {
+        if (cluster->now_ns >= end_ns) {
+            const char *advice = observer_status(cluster).advice;
+            fprintf(stderr, "henge bench store: %s: not reached within %u s (--limit-s): %s%s%s\n",
+                    run->results.section, run->options->limit_s, goal,
+                    advice[0] != '\0' ? ". The topology's advice: " : "", advice);
+            results_add(&run->results, "goals not reached", 1, "");
+            run->has_failed = true;
+            return false;
+        }
+        run_for(run, is_reached == run_has_probed ? cluster->tick_ns : GOAL_CHECK_NS);
+    }
+    if (since_ns != TIME_NEVER) {
+        results_add_seconds(&run->results, goal, cluster->now_ns - since_ns);
+    }
+    return true;
+}
+
+bool run_is_settled(struct run *run) {
+    return observer_is_settled(&run->cluster);
+}
+
+bool run_has_probed(struct run *run) {
+    return run->clients.probes == 0;
+}
+
+/* --- Sections --- */
+
+uint32_t run_count_running(const struct run *run) {
+    uint32_t count = 0;
+    FOR_EACH_MEMBER(member, &run->cluster) {
+        count += member->runtime != NULL;
+    }
+    return count;
+}
+
+void run_begin_section(struct run *run, const char *name) {
+    results_section(&run->results, name);
+    run->baseline =
+        (struct baseline){run->cluster.now_ns, clock_thread_cpu_ns(), run->cluster.epochs};
+    run->clients.counts = (struct client_counts){0};
+    (void)meter_take();
+}
+
+void run_end_section(struct run *run) {
+    struct results *results = &run->results;
+    const struct client_counts *counts = &run->clients.counts;
+    const struct meter_reading longest = meter_take();
+    const double cpu_ms = (double)(clock_thread_cpu_ns() - run->baseline.cpu_ns) / NS_PER_MS;
+    const uint64_t duration_ns = time_later(run->cluster.now_ns - run->baseline.now_ns, 1);
+    results_add(results, "epochs", (double)(run->cluster.epochs - run->baseline.epochs), "");
+    results_add(results, "operations", (double)counts->done, "");
+    results_add(results, "failed attempts", (double)counts->failed, "");
+    results_add_seconds(results, "longest outage of a key with two owners up",
+                        counts->longest_outage_ns);
+    results_add(results, "CPU per member",
+                cpu_ms / run_count_running(run) / ((double)duration_ns / NS_PER_S), "ms/s");
+    results_add(results, "CPU of the longest shard poll", (double)longest.poll_ns / NS_PER_MS,
+                "ms");
+    results_add(results, "CPU of the longest background job",
+                (double)longest.background_ns / NS_PER_MS, "ms");
+}
+
+/* --- The cluster --- */
+
+void run_form(struct run *run) {
+    struct cluster *cluster = &run->cluster;
+    cluster_init(cluster, run->options, run->capacity);
+    clients_init(&run->clients, cluster);
+    run->has_cluster = true;
+    run->reboot_ns = TIME_NEVER;
+    run->logged_epoch = 0;
+    run_begin_section(run, "start");
+    while (cluster->count < run->options->members) {
+        (void)cluster_add(cluster, cluster->count % ZONES);
+        process_check_signals();
+    }
+    if (run_until(run, run_is_settled, "time until the topology is formed", run->baseline.now_ns)) {
+        results_add(&run->results, "partitions", observer_status(cluster).partitions, "");
+        clients_probe_all(&run->clients, HENGE_OP_PUT);
+        (void)run_until(run, run_has_probed, "time until every key is written", TIME_NEVER);
+    }
+    run->clients.rate = run->options->rate;
+}
+
+/* Erases the last key on every disk. That one is never deleted. */
+static void lose_a_write(struct run *run) {
+    const struct key *key = &run->clients.keys[run->clients.keys_count - 1];
+    const struct henge_record record = {.hash = key->hash,
+                                        .version = {UINT64_MAX, UINT64_MAX},
+                                        .key = &key->id,
+                                        .key_bytes = sizeof(key->id)};
+    FOR_EACH_MEMBER(member, &run->cluster) {
+        simtable_remove(&member->disks[henge_shard_of(key->hash, run->options->shards)].table,
+                        &record);
+    }
+}
+
+void run_verify(struct run *run) {
+    struct clients *clients = &run->clients;
+    run_begin_section(run, "verification");
+    clients->rate = 0;
+    if (run->options->loses_a_write) {
+        run_for(run, NS_PER_S);
+        lose_a_write(run);
+    }
+    if (run->cluster.epochs != 0) {
+        clients_probe_all(clients, HENGE_OP_GET);
+        (void)run_until(run, run_has_probed, "time until every key is read", TIME_NEVER);
+    }
+    results_add(&run->results, "acknowledged writes", (double)clients->writes_acknowledged, "");
+    results_add(&run->results, "unreadable keys", clients->probes, "");
+    results_add(&run->results, "reads that found a lost write", (double)clients->wrong_reads, "");
+    run->has_failed |= clients->wrong_reads != 0;
+    cluster_deinit(&run->cluster);
+    clients_deinit(clients);
+    run->has_cluster = false;
+}
