@@ -282,12 +282,26 @@ static json_t *failure(enum henge_status status, const char *reason) {
     return control_error(text, "%s", reason[0] != '\0' ? reason : text);
 }
 
-/* Returns {"epoch","plan"}, or an error. */
-static json_t *plan_reply(struct own_topology *own, const struct change_list *list) {
+/* Returns {"epoch","plan"}, or an error. `if_epoch` may be 0. */
+static json_t *plan_reply(struct own_topology *own, const struct change_list *list,
+                          uint64_t if_epoch) {
     struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
     char reason[HENGE_REASON_BYTES] = "";
-    const enum henge_status status = henge_topology_plan(own->topology, list->changes, list->count,
-                                                         &plan, reason, sizeof(reason));
+    const struct henge_view *view;
+    henge_reader_begin(own->reader, &view);
+    henge_view_pin(view);
+    henge_reader_end(own->reader);
+    enum henge_status status = HENGE_STALE;
+    if (if_epoch != 0 && if_epoch != henge_view_epoch(view)) {
+        snprintf(reason, sizeof(reason),
+                 "the epoch is %" PRIu64 ", not %" PRIu64
+                 "; 'henge topology history' shows what has changed",
+                 henge_view_epoch(view), if_epoch);
+    } else {
+        status = henge_topology_plan_view(own->topology, view, list->changes, list->count, &plan,
+                                          reason, sizeof(reason));
+    }
+    henge_view_unpin(view);
     if (status != HENGE_OK) {
         return failure(status, reason);
     }
@@ -298,22 +312,12 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
                      "may_be_rolled_back", plan.may_be_rolled_back);
 }
 
-json_t *own_topology_plan(struct own_topology *own, const json_t *request) {
+json_t *own_topology_plan(struct own_topology *own, uint64_t client, const json_t *request) {
     struct change_list list;
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    const uint64_t if_epoch = (uint64_t)json_number(request, "if_epoch", 0);
     json_t *error = changes_parse(request, &list);
-    if (error != NULL) {
-        return error;
-    }
-    henge_topology_status(own->topology, &status);
-    if (if_epoch != 0 && if_epoch != status.epoch) {
-        return control_error(henge_status_text(HENGE_STALE),
-                             "the epoch is %" PRIu64 ", not %" PRIu64
-                             "; 'henge topology history' shows what has changed",
-                             status.epoch, if_epoch);
-    }
-    return plan_reply(own, &list);
+    (void)client;
+    return error != NULL ? error
+                         : plan_reply(own, &list, (uint64_t)json_number(request, "if_epoch", 0));
 }
 
 static json_t *no_store_error(const struct own_topology *own) {
@@ -335,7 +339,7 @@ static json_t *no_store_error(const struct own_topology *own) {
     return error;
 }
 
-json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request) {
+static json_t *change_start(struct own_topology *own, uint64_t client, const json_t *request) {
     struct change_list list;
     char reason[HENGE_REASON_BYTES] = "";
     const int64_t timeout_ms = json_number(request, "timeout_ms", 0);
@@ -359,13 +363,29 @@ json_t *own_topology_change(struct own_topology *own, uint64_t client, const jso
     admin_log(HENGE_LOG_INFO, "control call %.400s: started",
               text != NULL ? text : "topology change");
     free(text);
-    /* The store decides, so a plan that fails on this node's epoch is only left out. */
-    own->reply = plan_reply(own, &list);
-    if (json_object_get(own->reply, "error") != NULL) {
-        (void)json_object_clear(own->reply);
-    }
     own->client = client;
     own->due_ms = 0;
+    return NULL;
+}
+
+/* The plan comes first, because it must not see the change. */
+json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request) {
+    struct change_list list;
+    json_t *error = changes_parse(request, &list);
+    if (error != NULL) {
+        return error;
+    }
+    json_t *plan = plan_reply(own, &list, 0);
+    error = own_topology_run(own, change_start, client, request);
+    if (error != NULL) {
+        json_decref(plan);
+        return error;
+    }
+    /* The store decides, so a plan that fails on this node's epoch is only left out. */
+    if (json_object_get(plan, "error") != NULL) {
+        (void)json_object_clear(plan);
+    }
+    own->reply = plan;
     return NULL;
 }
 

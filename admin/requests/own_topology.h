@@ -16,9 +16,10 @@ struct own_topology {
     struct henge_topology *topology; /* NULL: not created yet */
     uint64_t due_ms;                 /* of the next own_topology_turn */
     bool is_borrowed;
-    bool is_stalled;  /* borrowed: the last call has timed out */
-    bool is_behind;   /* borrowed: at the last check, this member could not vote yet */
-    uint64_t rest_ms; /* borrowed: no call before this time */
+    bool is_stalled;             /* borrowed: the last call has timed out */
+    bool is_behind;              /* borrowed: at the last check, this member could not vote yet */
+    uint64_t rest_ms;            /* borrowed: no call before this time */
+    struct henge_reader *reader; /* the server's */
     bool has_observer_failed;
     uint32_t replicas; /* 0: not known yet */
     json_t *weights;   /* see own_topology_learn_weights */
@@ -59,8 +60,11 @@ void own_topology_learn_replicas(struct own_topology *own);
 /* Refreshes own->weights, the roster's {name: weight}. Outside any section. */
 void own_topology_learn_weights(struct own_topology *own);
 
+/* These two plan, which would stall an application's thread, so call them directly instead of
+ * through own_topology_run. Outside any section. */
+
 /* Answers the request "topology plan" (control/protocol.h). */
-json_t *own_topology_plan(struct own_topology *own, const json_t *request);
+json_t *own_topology_plan(struct own_topology *own, uint64_t client, const json_t *request);
 /* Starts the request "topology change". Returns an error, or NULL if a later own_topology_turn
  * returns the reply. */
 json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request);

@@ -37,7 +37,7 @@ typedef void amend_function(struct henge_admin *admin, const json_t *request, js
 static amend_function info_amend, ring_amend, metrics_amend;
 
 /* These return NULL if the reply follows later. */
-static topology_function topology_show, topology_history, topology_plan;
+static topology_function topology_show, topology_history;
 
 static const struct verb {
     const char *name;
@@ -48,6 +48,7 @@ static const struct verb {
     bool with_hint; /* the answer depends on whether this node is in contact */
     bool acts;      /* its `read` or `topology` does more than read */
     bool is_local;  /* never for other members */
+    bool plans;     /* its `topology` runs on the server's thread */
     bool needs_replicas;
     bool needs_weights;   /* of the roster, if the placement is by partitions */
     bool is_applications; /* an application's callback takes the place of `change` */
@@ -78,9 +79,9 @@ static const struct verb {
     {"topology", .topology = topology_show, .with_hint = true},
     {"topology history", .topology = topology_history, .with_hint = true},
     {"topology export", .read = export_request, .amend = export_amend, .with_hint = true},
-    {"topology plan", .topology = topology_plan},
+    {"topology plan", .topology = own_topology_plan, .plans = true},
     {"topology ok-to-stop", .topology = stop_request, .with_hint = true},
-    {"topology change", .topology = own_topology_change, .acts = true},
+    {"topology change", .topology = own_topology_change, .acts = true, .plans = true},
 };
 
 static const struct verb *verb_find(const char *name) {
@@ -147,6 +148,19 @@ static json_t *read_run(struct henge_admin *admin, const struct verb *verb, cons
     return reply;
 }
 
+static json_t *topology_run(struct henge_admin *admin, const struct verb *verb, uint64_t client,
+                            const json_t *request) {
+    struct own_topology *own = &admin->topology;
+    own_topology_observe(own);
+    if (own->topology == NULL) {
+        return control_error(henge_status_text(HENGE_SYSTEM),
+                             "cannot observe the topology; see the daemon's log");
+    }
+    own->reader = admin->reader;
+    return verb->plans ? verb->topology(own, client, request)
+                       : own_topology_run(own, verb->topology, client, request);
+}
+
 static enum control_next own_request_handle(struct henge_admin *admin, uint64_t client,
                                             const json_t *request, json_t **reply_out) {
     const char *name = json_text(request, "verb", "");
@@ -161,11 +175,7 @@ static enum control_next own_request_handle(struct henge_admin *admin, uint64_t 
         reply = read_run(admin, verb, request);
     }
     if (reply == NULL && verb->topology != NULL) {
-        own_topology_observe(&admin->topology);
-        reply = admin->topology.topology != NULL
-                    ? own_topology_run(&admin->topology, verb->topology, client, request)
-                    : control_error(henge_status_text(HENGE_SYSTEM),
-                                    "cannot observe the topology; see the daemon's log");
+        reply = topology_run(admin, verb, client, request);
         if (reply == NULL) {
             return CONTROL_LATER;
         }
@@ -528,9 +538,4 @@ static json_t *topology_history(struct own_topology *own, uint64_t client, const
     (void)client;
     (void)request;
     return json_topology_history(own->topology);
-}
-
-static json_t *topology_plan(struct own_topology *own, uint64_t client, const json_t *request) {
-    (void)client;
-    return own_topology_plan(own, request);
 }

@@ -287,6 +287,15 @@ henge_topology_plan(struct henge_topology *topology, const struct henge_change *
                     size_t count, struct henge_topology_plan *plan_out, char *reason_out,
                     size_t reason_bytes);
 
+/* The same against a view of the topology's node, which the caller has pinned (henge_view_pin). A
+ * plan for a large cluster takes a while, so use this to keep it off the polling thread. Any
+ * thread, as long as the topology is not being destroyed. [may block: allocates] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_topology_plan_view(const struct henge_topology *topology, const struct henge_view *view,
+                         const struct henge_change *changes, size_t count,
+                         struct henge_topology_plan *plan_out, char *reason_out,
+                         size_t reason_bytes);
+
 /* --- Status, as of the last poll. Set size_bytes; strings are valid until the next poll. --- */
 
 enum henge_store_health {

@@ -352,17 +352,16 @@ enum henge_status henge_topology_change(struct henge_topology *topology, uint64_
     return explain(status, reason, reason_out, reason_bytes);
 }
 
-enum henge_status henge_topology_plan(struct henge_topology *topology,
+/* Requires a view. */
+static enum henge_status plan_changes(struct henge_topology *topology,
                                       const struct henge_change *changes, size_t count,
                                       struct henge_topology_plan *plan_out, char *reason_out,
                                       size_t reason_bytes) {
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
     struct henge_change *all = NULL;
-    enum henge_status status =
-        has_node(topology) ? changes_read(topology, changes, count, &all, reason) : HENGE_STOPPED;
+    enum henge_status status = changes_read(topology, changes, count, &all, reason);
     if (status == HENGE_OK) {
-        view_enter(topology);
         const struct coordinator_cluster cluster = steering_cluster(topology);
         struct topology_report acting = topology->report;
         if (topology->steering.coordinator == NULL) {
@@ -375,7 +374,6 @@ enum henge_status henge_topology_plan(struct henge_topology *topology,
             !assessment_loss(topology, all, count, &plan)) {
             status = HENGE_NO_MEMORY;
         }
-        view_leave(topology);
     }
     memory_release(&topology->memory, all, count * sizeof(*all), HENGE_MEMORY_CORE);
     if (status == HENGE_OK) {
@@ -384,4 +382,35 @@ enum henge_status henge_topology_plan(struct henge_topology *topology,
                             sizeof(plan));
     }
     return explain(status, reason, reason_out, reason_bytes);
+}
+
+enum henge_status henge_topology_plan(struct henge_topology *topology,
+                                      const struct henge_change *changes, size_t count,
+                                      struct henge_topology_plan *plan_out, char *reason_out,
+                                      size_t reason_bytes) {
+    if (!has_node(topology)) {
+        return explain(HENGE_STOPPED, "", reason_out, reason_bytes);
+    }
+    view_enter(topology);
+    const enum henge_status status =
+        plan_changes(topology, changes, count, plan_out, reason_out, reason_bytes);
+    view_leave(topology);
+    return status;
+}
+
+/* Plans as a new observer would, and so reads only the fields that are constant. */
+enum henge_status henge_topology_plan_view(const struct henge_topology *topology,
+                                           const struct henge_view *view,
+                                           const struct henge_change *changes, size_t count,
+                                           struct henge_topology_plan *plan_out, char *reason_out,
+                                           size_t reason_bytes) {
+    if (!has_node(topology)) {
+        return explain(HENGE_STOPPED, "", reason_out, reason_bytes);
+    }
+    struct henge_topology observer = {.node = topology->node,
+                                      .options = topology->options,
+                                      .link.installed_version = view->ring->installed_version};
+    memory_init(&observer.memory, &topology->memory.allocator);
+    view_use(&observer, view);
+    return plan_changes(&observer, changes, count, plan_out, reason_out, reason_bytes);
 }

@@ -323,18 +323,23 @@ static inline bool has_node(const struct henge_topology *topology) {
            !atomic_load_explicit(&topology->events->has_ended, memory_order_relaxed);
 }
 
+static inline void view_use(struct henge_topology *topology, const struct henge_view *view) {
+    const struct view_topology *managed = view->topology;
+    const uint32_t index =
+        managed == NULL ? HENGE_NO_SLOT : view_topology_index(managed, henge_view_self(view));
+    topology->view = view;
+    topology->record = managed == NULL ? NULL : &managed->record;
+    topology->self = index == HENGE_NO_SLOT ? NULL : &managed->record.members[index];
+}
+
 /* Pins the latest view. Unlike a read-side critical section, a pin does not block other nodes
  * during a sync. */
 static inline void view_enter(struct henge_topology *topology) {
-    henge_reader_begin(topology->reader, &topology->view);
-    henge_view_pin(topology->view);
+    const struct henge_view *view;
+    henge_reader_begin(topology->reader, &view);
+    henge_view_pin(view);
     henge_reader_end(topology->reader);
-    const struct view_topology *managed = topology->view->topology;
-    const uint32_t index = managed == NULL
-                               ? HENGE_NO_SLOT
-                               : view_topology_index(managed, henge_view_self(topology->view));
-    topology->record = managed == NULL ? NULL : &managed->record;
-    topology->self = index == HENGE_NO_SLOT ? NULL : &managed->record.members[index];
+    view_use(topology, view);
 }
 
 static inline void view_leave(struct henge_topology *topology) {
