@@ -11,7 +11,8 @@
  * setting and with all signals blocked. Any application thread may call the functions here, except
  * as noted below. One more thread, henge_maintain, does the work that blocks on DNS or the disk. It
  * is not pinned, and runs neither the thread hooks nor the application's allocator, log callback or
- * clock. The little memory that it needs comes from malloc.
+ * clock. The little memory that it needs comes from malloc. The same holds for the henge-offload
+ * threads, which start on demand to write files and plan topology changes for henge/replica.h.
  *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and
