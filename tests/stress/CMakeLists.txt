@@ -32,3 +32,7 @@ henge_stress_test(stress_transfers
 
 henge_stress_test(stress_shard_pool
     SOURCES stress_shard_pool.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK replica)
+
+henge_stress_test(stress_offload
+    SOURCES stress_offload.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK replica)
+target_link_options(stress_offload PRIVATE LINKER:--wrap=fsync,--wrap=coordinator_step)
