@@ -95,23 +95,23 @@ static bool thread_start(struct offload *offload) {
 
 /* --- The owner --- */
 
-void offload_run_inline(struct offload *offload) {
-    offload->run(offload);
-}
-
 void offload_begin(struct offload *offload, struct offload_owner owner,
                    void (*run)(struct offload *offload)) {
     ASSERT(!offload->is_pending);
     offload->owner = owner;
     offload->run = run;
     offload->is_pending = true;
-    if (!has_threads(owner)) {
-        offload_run_inline(offload);
+    if (owner.runtime == NULL) {
+        run(offload);
+    } else if (!has_threads(owner)) {
+        app_loop_note_background(true);
+        run(offload);
+        app_loop_note_background(false);
     } else if ((atomic_fetch_or(&offload->state, ALIVE | BUSY) & ALIVE) != 0) {
         futex_wake_all(&offload->state);
     } else if (!thread_start(offload)) {
         atomic_store(&offload->state, 0);
-        offload_run_inline(offload);
+        run(offload);
     }
 }
 

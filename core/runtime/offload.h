@@ -44,9 +44,6 @@ bool offload_take(struct offload *offload);
  * false in a forked child if a job was running at the fork: its state is then inconsistent. */
 bool offload_close(struct offload *offload);
 
-/* Every job that gets no thread passes through here, so that a benchmark can account for it. */
-void offload_run_inline(struct offload *offload);
-
 /* What a job uses in place of the owner's `memory`, and of the runtime's log. */
 struct memory *offload_memory(struct offload_owner owner, struct memory *memory);
 const struct henge_log *offload_log(struct henge_runtime *runtime);
