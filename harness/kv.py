@@ -15,6 +15,7 @@ from harness.resp import Client
 from harness.waiting import PATIENCE_S, until
 
 STALL_MS = 60000
+SEEDS_MAX = 16
 COUNTERS = ("fetches_full", "fetches_missed", "keys_copied", "ranges_deleted")
 
 
@@ -71,17 +72,18 @@ class Member(KvProcess):
         self.directory = f"{cluster.directory}/{name}"
         self.control = self.directory + ".sock"
         self.address: Optional[str] = None
+        self.program: Optional[str] = None  # in place of the cluster's
         self.variables = {"HENGE_CONTROL": self.control} if cluster.is_controlled else {}
         super().__init__(name, self.directory + ".log" if cluster.is_logged else None)
         os.makedirs(self.directory, exist_ok=True)
 
     def command(self) -> list[object]:
-        return [*self.cluster.wrapper, self.cluster.program, 0, self.cluster.size]
+        return [*self.cluster.wrapper, self.program or self.cluster.program, 0, self.cluster.size]
 
     def environment(self) -> dict[str, str]:
         seeds = [each.address for each in self.cluster.members if each.address and each is not self]
         settings = {"NAME": self.name, "ZONE": self.zone, "INSECURE": "yes",
-                    "DATA_DIR": self.directory, "JOIN": ",".join(seeds),
+                    "DATA_DIR": self.directory, "JOIN": ",".join(seeds[:SEEDS_MAX]),
                     "BIND": self.address or f"127.0.0.1:{free_port()}"} | self.cluster.settings
         return os.environ | henge_variables(settings) | self.cluster.variables | self.variables
 
