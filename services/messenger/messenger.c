@@ -171,6 +171,7 @@ static void messenger_free(struct henge_messenger *messenger) {
     explicit_bzero(&messenger->keys, sizeof(messenger->keys));
     map_deinit(&messenger->by_member);
     map_deinit(&messenger->by_serial);
+    map_deinit(&messenger->sampler.probed_slots);
     map_deinit(&messenger->inbox_of_member);
     memory_release(memory, messenger->connections, count * sizeof(struct connection *),
                    HENGE_MEMORY_NET);
@@ -201,6 +202,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     messenger->run = seal_run_draw(node->config.verify_members != 0);
     messenger->sink = messenger_sink(messenger);
     messenger->by_member = map_of(memory, HENGE_MEMORY_NET);
+    messenger->sampler.probed_slots = map_of(memory, HENGE_MEMORY_NET);
     messenger->by_serial = map_of(memory, HENGE_MEMORY_NET);
     messenger->inbox_of_member = map_of(memory, HENGE_MEMORY_NET);
     /* The daemon's own traffic is light, so an idle daemon does not pay for loading libgcrypt. */

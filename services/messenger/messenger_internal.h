@@ -397,6 +397,7 @@ static inline void link_answered(struct henge_messenger *messenger,
 static inline void link_keep_probing(struct henge_messenger *messenger,
                                      const struct connection *connection) {
     messenger->sampler.probing_ns = runtime_now_ns(messenger->node->runtime) + PROBING_NS;
+    (void)map_set(&messenger->sampler.probed_slots, connection->slot, 0);
     if (!link_is_trial(messenger, connection)) {
         messenger->sampler.probed_service = connection->service;
     }

@@ -1,7 +1,9 @@
 /* services/messenger/probes.c - tests the links that have symptoms, until they work again.
  *
  * The application's requests to a member stop once the primaries have moved, so the messenger keeps
- * pinging it. It also pings a few others, which shows whether the fault is on this side.
+ * pinging it. It also pings a few others, which shows whether the fault is on this side. A
+ * messenger probes only the links that it has seen fail, or each of a node's messengers would
+ * connect to every unreachable member.
  *
  * A connection that retransmits is tested with a new one, a trial, because under packet loss TCP
  * backs off for seconds on a path that still works. Opening the trial counts as an answer. It then
@@ -109,8 +111,13 @@ static bool probe_link(struct henge_messenger *messenger, const struct henge_vie
 void probes_send(struct henge_messenger *messenger, const struct henge_view *view) {
     bool has_probed = false, needs_trials = false;
     for (uint32_t slot = 0; slot < link_table_slots(links_of(messenger)); slot++) {
+        if (map_find(&messenger->sampler.probed_slots, slot) == NULL) {
+            continue;
+        }
         const struct link_status link = link_read(links_of(messenger), slot);
-        if (link.failures.is_open && is_probed(view, slot)) {
+        if (!link.failures.is_open) {
+            (void)map_remove(&messenger->sampler.probed_slots, slot);
+        } else if (is_probed(view, slot)) {
             has_probed = true;
             needs_trials |= probe_link(messenger, view, slot, &link);
         }

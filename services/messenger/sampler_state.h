@@ -14,6 +14,7 @@
 #define SERVICES_MESSENGER_SAMPLER_STATE_H
 
 #include "base/clock.h"
+#include "base/map.h"
 #include <stdbool.h>
 
 #define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
@@ -26,6 +27,7 @@ struct sampler {
     bool watches_silence;    /* messenger_watch_silence */
     uint64_t probing_ns;     /* probes.c runs until this time, after a failure; 0: not now */
     uint16_t probed_service; /* of the connection that failed last */
+    struct map probed_slots; /* a set: the members with which this messenger has had failures */
 };
 
 /* What the last check found. */

@@ -208,9 +208,12 @@ static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     }
     const uint64_t epoch =
         member->weight == 0 ? shard->view->topology->record.change_epoch : member->status_epoch;
-    struct peer_link *link = link_at(shard, slot, 0);
+    /* Replication will need the connection to this shard anyway. */
+    struct peer_link *link =
+        link_for(shard, slot, lane_of(shard->index, shard->replica->options.shards).first);
     if (link != NULL && link->reached_epoch != epoch &&
-        messenger_reaches(shard->messenger, slot, peer_at(shard, slot)->service)) {
+        messenger_reaches(shard->messenger, slot,
+                          (uint16_t)(peer_at(shard, slot)->service + link->index))) {
         link->reached_epoch = epoch;
     }
     return link == NULL || link->reached_epoch != epoch;
