@@ -67,6 +67,10 @@ static void *resize(void *memory, size_t size) {
     return resized;
 }
 
+void *allocate_uninitialized(size_t size) {
+    return resize(NULL, size);
+}
+
 void *allocate(size_t size) {
     return memset(resize(NULL, size), 0, size);
 }

@@ -83,7 +83,7 @@ static bool run_commands(struct client *client) {
     struct session *session = &client->session;
     struct buffer *in = &client->in;
     const struct clients *clients = session->clients;
-    struct command command;
+    struct command command = {.arguments = clients->arguments};
     const uint64_t since_ms = client->needs_input ? client->unread_ms : client->input_ms;
     session->is_late = clients->limits.delay_ms_max > 0 && since_ms != 0 &&
                        clients->now_ms - since_ms > clients->limits.delay_ms_max;
@@ -481,6 +481,8 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
     clients->engine = engine;
     clients->limits = limits;
+    /* Only the pages that commands have needed become resident. */
+    clients->arguments = allocate_uninitialized(RESP_ARGUMENTS_MAX * sizeof(*clients->arguments));
     STAILQ_INIT(&clients->ready);
     TAILQ_INIT(&clients->waiting);
 }

@@ -1,92 +1,28 @@
 /* commands.c - validates a command, and answers it or passes it to the engine. */
+#include "examples/frontend/keys.h"
 #include "examples/frontend/routing.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 static const char wrong_arguments[] = "-ERR wrong number of arguments";
 
-static void reply(struct session *session, const char *text) {
-    resp_write_text(replies_now(&session->replies), text);
-}
-
-/* --- Commands on keys --- */
-static void on_key(struct session *session, enum operation_kind operation, enum reply_kind kind,
-                   const struct command *command, struct slice value) {
-    operations_start(session, operation, kind, &command->arguments[1], 1, value);
-}
-
-/* Each key is a separate operation. */
-static void on_keys(struct session *session, enum operation_kind operation,
-                    const struct command *command) {
-    operations_start(session, operation, NUMBER, &command->arguments[1], command->count - 1,
-                     (struct slice){0});
-}
-
-static void run_get(struct session *session, const struct command *command) {
-    on_key(session, GET, VALUE, command, (struct slice){0});
-}
-
-static void run_set(struct session *session, const struct command *command) {
-    if (command->count == 3) {
-        on_key(session, SET, STATUS, command, command->arguments[2]);
-    } else if (resp_is_word(command->arguments[3], "nx")) {
-        on_key(session, SET_NX, STATUS_IF_SET, command, command->arguments[2]);
-    } else {
-        reply(session, wrong_arguments);
-    }
-}
-
-static void run_setnx(struct session *session, const struct command *command) {
-    on_key(session, SET_NX, NUMBER_IF_SET, command, command->arguments[2]);
-}
-
-static void run_del(struct session *session, const struct command *command) {
-    on_keys(session, DELETE, command);
-}
-
-static void run_exists(struct session *session, const struct command *command) {
-    on_keys(session, EXISTS, command);
-}
-
-static void add(struct session *session, const struct command *command, int64_t sign) {
-    int64_t amount = 1;
-    if (command->count == 3 && !resp_parse_integer(command->arguments[2], &amount)) {
-        reply(session, "-ERR value is not an integer or out of range");
-    } else if (sign < 0 && amount == INT64_MIN) {
-        reply(session, "-ERR decrement would overflow");
-    } else if (sign * amount == 1) { /* every version of kv can execute this operation */
-        on_key(session, INCR, INTEGER, command, (struct slice){0});
-    } else {
-        const int size =
-            snprintf(session->digits, sizeof(session->digits), "%" PRId64, sign * amount);
-        on_key(session, INCR_BY, INTEGER, command, (struct slice){session->digits, (size_t)size});
-    }
-}
-
-static void run_increment(struct session *session, const struct command *command) {
-    add(session, command, 1);
-}
-
-static void run_decrement(struct session *session, const struct command *command) {
-    add(session, command, -1);
-}
-
 /* --- Commands that describe this process --- */
 static void run_echo(struct session *session, const struct command *command) {
     const struct slice text = command->arguments[1];
     struct reply *echo = replies_add(&session->replies, VALUE, 1, (struct slice){"", 0});
     const bool has_memory = reply_reserve(echo, text.size);
-    reply_part(echo, &(struct result){has_memory ? SUCCEEDED : NO_MEMORY, true, text});
+    reply_part(echo, &(struct result){.outcome = has_memory ? SUCCEEDED : NO_MEMORY,
+                                      .existed = true,
+                                      .value = text});
 }
 
 static void run_ping(struct session *session, const struct command *command) {
     if (command->count > 1) {
         run_echo(session, command);
     } else {
-        reply(session, "+PONG");
+        session_reply(session, "+PONG");
     }
 }
 
@@ -132,7 +68,7 @@ static void run_primary(struct session *session, const struct command *command) 
 /* READONLY, READWRITE and ASKING change nothing, because only primaries serve commands. */
 static void run_cluster_mode(struct session *session, const struct command *command) {
     (void)command;
-    reply(session, session->clients->routing != NULL ? "+OK" : ROUTING_DISABLED);
+    session_reply(session, session->clients->routing != NULL ? "+OK" : ROUTING_DISABLED);
 }
 
 /* Unknown settings are reported as empty, which redis-benchmark accepts. */
@@ -141,9 +77,9 @@ static void run_config(struct session *session, const struct command *command) {
     const struct slice name = command->arguments[2];
     const bool sets = resp_is_word(command->arguments[1], "set");
     if (sets != (command->count == 4)) {
-        reply(session, wrong_arguments);
+        session_reply(session, wrong_arguments);
     } else if (sets) {
-        reply(session, engine->config_set(engine->self, name, command->arguments[3]));
+        session_reply(session, engine->config_set(engine->self, name, command->arguments[3]));
     } else {
         struct buffer *out = replies_now(&session->replies);
         struct buffer value = {0};
@@ -159,12 +95,12 @@ static void run_config(struct session *session, const struct command *command) {
 static void run_repair(struct session *session, const struct command *command) {
     const struct engine *engine = &session->clients->engine;
     (void)command;
-    reply(session, engine->repair(engine->self));
+    session_reply(session, engine->repair(engine->self));
 }
 
 static void run_quit(struct session *session, const struct command *command) {
     (void)command;
-    reply(session, "+OK");
+    session_reply(session, "+OK");
     session->is_ending = true;
 }
 
@@ -174,13 +110,14 @@ static void run_quit(struct session *session, const struct command *command) {
  * therefore discards the commands that follow MULTI, and fails the EXEC. */
 static void run_multi(struct session *session, const struct command *command) {
     (void)command;
-    reply(session, session->is_in_transaction ? "-ERR MULTI calls can not be nested" : "+OK");
+    session_reply(session,
+                  session->is_in_transaction ? "-ERR MULTI calls can not be nested" : "+OK");
     session->is_in_transaction = true;
 }
 
 static void run_exec(struct session *session, const struct command *command) {
     (void)command;
-    reply(
+    session_reply(
         session,
         !session->is_in_transaction
             ? "-ERR EXEC without MULTI"
@@ -190,36 +127,65 @@ static void run_exec(struct session *session, const struct command *command) {
 
 static void run_discard(struct session *session, const struct command *command) {
     (void)command;
-    reply(session, session->is_in_transaction ? "+OK" : "-ERR DISCARD without MULTI");
+    session_reply(session, session->is_in_transaction ? "+OK" : "-ERR DISCARD without MULTI");
     session->is_in_transaction = false;
 }
 
 static void run_watch(struct session *session, const struct command *command) {
     (void)command;
-    reply(session, "-ERR kv does not support transactions");
+    session_reply(session, "-ERR kv does not support transactions");
+}
+
+/* --- Scripts --- */
+/* Most scripts that reach a store like this one come from a library that releases a lock. */
+static void run_script(struct session *session, const struct command *command) {
+    (void)command;
+    session_reply(
+        session,
+        "-ERR kv does not support Lua scripts; release a lock with DELIFEQ key token, and extend it with SET key token IFEQ token PX milliseconds");
 }
 
 /* --- Dispatch --- */
 enum { ANY = RESP_ARGUMENTS_MAX };
-enum { READS = 1, WRITES = 2, MANY_KEYS = 4, RUNS_IN_TRANSACTION = 8 };
+enum { READS = 1, WRITES = 2, MANY_KEYS = 4, PAIRS = 8, RUNS_IN_TRANSACTION = 16 };
 
 static void run_command(struct session *session, const struct command *command);
 
 static const struct definition {
     const char *name;
     size_t least, most; /* argument count, including the name */
-    void (*run)(struct session *session, const struct command *command);
+    command_function *run;
     unsigned flags; /* with READS or WRITES, the first argument is a key */
 } definitions[] = {
-    {"get", 2, 2, run_get, READS},
-    {"set", 3, 4, run_set, WRITES},
-    {"setnx", 3, 3, run_setnx, WRITES},
-    {"incr", 2, 2, run_increment, WRITES},
-    {"incrby", 3, 3, run_increment, WRITES},
-    {"decr", 2, 2, run_decrement, WRITES},
-    {"decrby", 3, 3, run_decrement, WRITES},
-    {"del", 2, ANY, run_del, WRITES | MANY_KEYS},
-    {"exists", 2, ANY, run_exists, READS | MANY_KEYS},
+    {"get", 2, 2, keys_get, READS},
+    {"set", 3, ANY, keys_set, WRITES},
+    {"setnx", 3, 3, keys_setnx, WRITES},
+    {"incr", 2, 2, keys_increment, WRITES},
+    {"incrby", 3, 3, keys_increment, WRITES},
+    {"decr", 2, 2, keys_decrement, WRITES},
+    {"decrby", 3, 3, keys_decrement, WRITES},
+    {"del", 2, ANY, keys_del, WRITES | MANY_KEYS},
+    {"exists", 2, ANY, keys_exists, READS | MANY_KEYS},
+    {"mget", 2, ANY, keys_mget, READS | MANY_KEYS},
+    {"mset", 3, ANY, keys_mset, WRITES | MANY_KEYS | PAIRS},
+    {"setex", 4, 4, keys_setex, WRITES},
+    {"psetex", 4, 4, keys_psetex, WRITES},
+    {"getex", 2, ANY, keys_getex, WRITES},
+    {"getdel", 2, 2, keys_getdel, WRITES},
+    {"delifeq", 3, 3, keys_delifeq, WRITES},
+    {"unlink", 2, ANY, keys_del, WRITES | MANY_KEYS},
+    {"append", 3, 3, keys_append, WRITES},
+    {"strlen", 2, 2, keys_strlen, READS},
+    {"type", 2, 2, keys_type, READS},
+    {"expire", 3, ANY, keys_expire, WRITES},
+    {"pexpire", 3, ANY, keys_pexpire, WRITES},
+    {"expireat", 3, ANY, keys_expireat, WRITES},
+    {"pexpireat", 3, ANY, keys_pexpireat, WRITES},
+    {"persist", 2, 2, keys_persist, WRITES},
+    {"ttl", 2, 2, keys_ttl, READS},
+    {"pttl", 2, 2, keys_pttl, READS},
+    {"expiretime", 2, 2, keys_expiretime, READS},
+    {"pexpiretime", 2, 2, keys_pexpiretime, READS},
     {"ping", 1, 2, run_ping, 0},
     {"echo", 2, 2, run_echo, 0},
     {"dbsize", 1, 1, run_dbsize, 0},
@@ -235,6 +201,9 @@ static const struct definition {
     {"multi", 1, ANY, run_multi, RUNS_IN_TRANSACTION},
     {"exec", 1, 1, run_exec, RUNS_IN_TRANSACTION},
     {"discard", 1, 1, run_discard, RUNS_IN_TRANSACTION},
+    {"eval", 1, ANY, run_script, 0},
+    {"evalsha", 1, ANY, run_script, 0},
+    {"script", 1, ANY, run_script, 0},
     {"quit", 1, 1, run_quit, RUNS_IN_TRANSACTION},
     {"repair", 1, 1, run_repair, 0},
     {"cluster", 2, ANY, layout_command, 0},
@@ -254,6 +223,10 @@ static const struct definition *find(struct slice name) {
     return NULL;
 }
 
+static size_t key_step(const struct definition *definition) {
+    return (definition->flags & PAIRS) != 0 ? 2 : 1;
+}
+
 /* Writes the name, the arity, the flags, the first and last key, the step between keys, and four
  * lists that may be empty. */
 static void write_definition(struct buffer *out, const struct definition *definition) {
@@ -264,7 +237,8 @@ static void write_definition(struct buffer *out, const struct definition *defini
     char text[128];
     snprintf(text, sizeof(text), ":%s%zu\r\n%s\r\n:%d\r\n:%d\r\n:%d\r\n*0\r\n*0\r\n*0\r\n*0",
              definition->least == definition->most ? "" : "-", definition->least, flags, has_key,
-             (definition->flags & MANY_KEYS) != 0 ? -1 : has_key, has_key);
+             (definition->flags & MANY_KEYS) != 0 ? -1 : has_key,
+             has_key ? (int)key_step(definition) : 0);
     resp_write_number(out, '*', 10);
     resp_write_string(out, definition->name);
     resp_write_text(out, text);
@@ -299,7 +273,8 @@ static bool redirect(struct session *session, const struct definition *definitio
                      const struct command *command) {
     return session->replies.is_cluster_port && (definition->flags & (READS | WRITES)) != 0 &&
            routing_redirect(session, &command->arguments[1],
-                            (definition->flags & MANY_KEYS) != 0 ? command->count - 1 : 1);
+                            (definition->flags & MANY_KEYS) != 0 ? command->count - 1 : 1,
+                            key_step(definition));
 }
 
 /* Any web page can make a browser send an HTTP request to this port, and the lines of its body
@@ -316,17 +291,19 @@ static bool is_http(const struct command *command) {
 void command_run(struct session *session, const struct command *command) {
     const struct definition *definition = find(command->arguments[0]);
     const bool is_valid = definition != NULL && command->count >= definition->least &&
-                          command->count <= definition->most;
+                          command->count <= definition->most &&
+                          ((definition->flags & PAIRS) == 0 || command->count % 2 == 1);
     if (is_valid && session->is_in_transaction && (definition->flags & RUNS_IN_TRANSACTION) == 0) {
-        reply(session, "+QUEUED");
+        session_reply(session, "+QUEUED");
     } else if (is_valid) {
         if (!redirect(session, definition, command)) {
             definition->run(session, command);
         }
     } else if (is_http(command)) {
-        reply(session, "-ERR Protocol error: this port speaks the Redis protocol, not HTTP");
+        session_reply(session,
+                      "-ERR Protocol error: this port speaks the Redis protocol, not HTTP");
         session->is_ending = true;
     } else {
-        reply(session, definition == NULL ? "-ERR unknown command" : wrong_arguments);
+        session_reply(session, definition == NULL ? "-ERR unknown command" : wrong_arguments);
     }
 }

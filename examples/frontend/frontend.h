@@ -36,6 +36,7 @@ void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
 void buffer_take(struct buffer *buffer, size_t size);
 void buffer_free(struct buffer *buffer);
 void *allocate(size_t size); /* zeroed; release with free() */
+void *allocate_uninitialized(size_t size);
 
 /* Without the empty statement, GCC drops the calls of a function that only prefetches. */
 static inline void prefetch(const void *address) {
@@ -65,7 +66,7 @@ enum {
     RESP_COMMAND_MAX = 2 * RESP_VALUE_MAX + 1024 * 1024,
     RESP_FRAME_MAX = 16, /* the bytes around a value */
     RESP_INLINE_MAX = 64 * 1024,
-    RESP_ARGUMENTS_MAX = 1024
+    RESP_ARGUMENTS_MAX = 256 * 1024
 };
 
 struct slice {
@@ -74,15 +75,15 @@ struct slice {
 };
 
 struct command {
-    struct slice arguments[RESP_ARGUMENTS_MAX]; /* point into the input buffer */
-    size_t count;                               /* 0 for an empty line, which gets no reply */
-    bool is_inline;                             /* a line of text, as opposed to an array */
+    struct slice *arguments; /* RESP_ARGUMENTS_MAX, which point into the input buffer */
+    size_t count;            /* 0 for an empty line, which gets no reply */
+    bool is_inline;          /* a line of text, as opposed to an array */
     size_t missing; /* if it is incomplete: the bytes that its current argument lacks, or 0 */
 };
 
 /* Parses one command and returns its size in bytes, or 0 if it is incomplete. Returns -1 if it is
- * malformed or too large, after which the stream cannot be resynchronized.
- * Quoted arguments of an inline command are decoded in place. */
+ * malformed or too large, after which the stream cannot be resynchronized. The caller provides
+ * command_out->arguments. Quoted arguments of an inline command are decoded in place. */
 ssize_t resp_read(char *bytes, size_t size, struct command *command_out);
 void resp_write_text(struct buffer *out, const char *text);           /* appends CRLF to `text` */
 void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or '*' for an array */
@@ -96,14 +97,21 @@ bool resp_is_word(struct slice argument, const char *word); /* ignores case */
 
 /* --- The engine: operations on one key --- */
 /* The kinds from SET_NX on are sent between members, as update commands. Only append to them. */
-enum operation_kind { GET = 0, EXISTS, SET, DELETE, SET_NX, INCR, INCR_BY };
+enum operation_kind {
+    GET = 0,
+    EXISTS,
+    GET_EXPIRY, /* EXISTS, and also the times */
+    SCAN,       /* see scans.h */
+    SET,
+    DELETE,
+    SET_NX,
+    INCR,
+    INCR_BY,
+    CHANGE
+};
 
 static inline bool is_read(enum operation_kind kind) {
-    return kind <= EXISTS;
-}
-
-static inline bool is_increment(enum operation_kind kind) {
-    return kind == INCR || kind == INCR_BY;
+    return kind < SET;
 }
 
 struct result {
@@ -116,11 +124,15 @@ struct result {
         NOT_AN_INTEGER,
         WOULD_OVERFLOW,
         NEEDS_TOPOLOGY,
-        NEEDS_UPGRADE, /* the primary does not know the operation; nothing was changed */
-        NO_MEMORY      /* GET: there was none for the value, of which only the size is set */
+        NEEDS_UPGRADE, /* a member does not support the operation; nothing was changed */
+        TOO_LARGE,
+        NO_MEMORY,         /* GET: there was none for the value, of which only the size is set */
+        NO_MEMORY_IN_DOUBT /* likewise, for the value that a write has returned */
     } outcome;
     bool existed;       /* the key had a value before the operation; not set for SET */
-    struct slice value; /* GET, INCR, INCR_BY; valid only during the callback */
+    bool is_applied;    /* SET_NX, CHANGE: its conditions held */
+    struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE; valid only during the callback */
+    uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
 };
 
 /* An operation in flight. The caller embeds it in its own struct. */
@@ -145,7 +157,8 @@ struct engine {
     void *self; /* passed to each function */
     const char *version;
     /* Starts an operation, and may call `done` before it returns. `value` is the new value for SET
-     * and SET_NX, and the decimal increment for INCR_BY. The slices are valid during the call. */
+     * and SET_NX, the decimal increment for INCR_BY, and an encoded struct change for CHANGE. The
+     * slices are valid during the call. */
     enum admission (*execute)(void *self, struct submission *submission, struct slice key,
                               struct slice value, struct time_limits limits);
     void (*cancel)(void *self, struct henge_ticket *ticket); /* `done` is called later */
@@ -161,15 +174,32 @@ struct engine {
 };
 
 /* --- replies.c: the replies to one connection, in the order of its commands --- */
-enum reply_kind { VALUE, STATUS, NUMBER, STATUS_IF_SET, NUMBER_IF_SET, INTEGER };
+enum reply_kind {
+    VALUE,
+    VALUES, /* an array with one for each key */
+    STATUS,
+    NUMBER, /* of the keys that existed */
+    STATUS_IF_APPLIED,
+    NUMBER_IF_APPLIED,
+    INTEGER, /* the result's value, which is a decimal number */
+    LENGTH,
+    TYPE_NAME,
+    TTL_S,
+    TTL_MS,
+    EXPIRY_S,
+    EXPIRY_MS,
+    PAGE /* the result's value, which is a whole reply */
+};
 
 enum { OUTPUT_MAX = 1024 * 1024 }; /* no command runs while this much is unsent */
 
-/* A command has one part per key. With several, it replies with a count of keys or an error. */
+/* A command has one part per key. If any of them fails, its reply is an error. */
 struct part {
     struct submission submission; /* must be first */
     struct reply *reply;
     uint64_t key_hash;
+    uint32_t charge; /* its share of reply->charge */
+    uint32_t offset; /* VALUES: of its element in reply->text, until all have arrived */
 };
 
 struct reply {
@@ -181,7 +211,7 @@ struct reply {
     size_t size, counted; /* of this allocation; its share of queue->held */
     size_t charge;        /* its share of queue->in_flight */
     size_t keys;
-    size_t open, sum; /* parts that have not completed; keys found */
+    size_t open, sum; /* parts that have not completed; keys found or set */
     struct slice key; /* a copy; without bytes if the key is long or there are several */
     /* A read is executed again if a result does not fit: see operations.c. */
     enum { WANTED = 0, STALE /* in flight, but its result will be dropped */, DROPPED } state;
@@ -189,7 +219,7 @@ struct reply {
     uint64_t deadline_ms; /* of its wait for memory */
     enum reply_kind kind;
     enum outcome outcome; /* the last error */
-    bool deletes, is_in_doubt;
+    bool writes, is_in_doubt;
     bool is_resp3; /* when the command was received: a later HELLO does not affect this reply */
     struct part parts[];
 };
@@ -214,8 +244,9 @@ struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t 
                           struct slice key);
 /* Undoes the last replies_add. `previous` was `last` before it. */
 void replies_retract(struct replies *replies, struct reply *previous);
-void replies_recount(struct reply *reply);                  /* after its text has changed */
-bool reply_reserve(struct reply *reply, size_t value_size); /* false: there is no memory */
+void replies_recount(struct reply *reply);                          /* after its text has changed */
+bool reply_reserve(struct reply *reply, size_t value_size);         /* false: there is no memory */
+void reply_element(struct part *part, const struct result *result); /* VALUES: before reply_part */
 void reply_part(struct reply *reply, const struct result *result);
 void replies_flush(struct replies *replies); /* moves leading complete replies to `out` */
 void replies_free(struct replies *replies);  /* incomplete replies are freed by their last part */
@@ -231,6 +262,7 @@ struct clients {
     /* With delay_ms_max, pipelined commands are rejected under overload instead of waiting. */
     struct time_limits limits;
     struct routing *routing; /* NULL without a cluster port */
+    struct slice *arguments; /* of the command that is running */
     struct client *by_fd[DESCRIPTORS_MAX];
     size_t count;
     size_t last_id;
@@ -267,7 +299,7 @@ struct session {
     size_t id;
     struct buffer name;
     struct command_job job;
-    char digits[24];            /* the job's value, for INCR_BY */
+    struct buffer argument;     /* the job's value, if that is not in the input */
     size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
     uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
     size_t dropped;             /* replies that are STALE or DROPPED */
@@ -283,6 +315,8 @@ struct session {
     bool is_ending;         /* accept no more commands; close after the last reply */
 };
 
+void session_reply(struct session *session, const char *text); /* a status or an error */
+void session_reject_option(struct session *session, struct slice name);
 void session_hello(struct session *session, const struct command *command);
 void session_client(struct session *session, const struct command *command);
 void session_select(struct session *session, const struct command *command);
@@ -290,7 +324,8 @@ void session_auth(struct session *session, const struct command *command);
 
 /* --- operations.c: starts one client's operations, within its budget --- */
 void operations_open(struct session *session);
-/* Starts a command on keys, or leaves the rest of it in session->job. */
+/* Starts a command on keys, or leaves the rest of it in session->job. SET ignores `value`, and
+ * takes the slice that follows each key. */
 void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
                       const struct slice *keys, size_t count, struct slice value);
 /* Continues the job and repeats dropped reads. Returns false if a new command has to wait. */
@@ -304,6 +339,8 @@ void operations_close(struct session *session);  /* those in flight continue */
 
 /* --- commands.c: the command table --- */
 void command_run(struct session *session, const struct command *command);
+#define NOT_AN_INTEGER_ERROR "-ERR value is not an integer or out of range"
+#define MISSING_ARGUMENT_ERROR "-ERR syntax error: the last option lacks its argument"
 #define OUT_OF_MEMORY "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed"
 
 /* --- client.c: the sockets --- */

@@ -8,7 +8,8 @@
  * Commands on one key must still take effect in order. A repeated GET may see a newer value, so the
  * reads that follow it are repeated too, and no new command starts before they have. A GET is
  * *pinned* if its key is used by a later command that cannot be repeated, such as a write. Its
- * result then has to be kept, and may exceed the budget of its client. */
+ * result then has to be kept, and may exceed the budget of its client. The same goes for the values
+ * that MGET, SCAN and writes such as GETDEL return. */
 #include "examples/frontend/frontend.h"
 
 #include <henge/henge.h>
@@ -19,7 +20,9 @@ enum {
     PENDING_MAX = 256, /* commands */
     /* With delay_ms_max, the engine's admission limits the queue, so it has to see the load. */
     SHEDDING_PENDING_MAX = 4096,
-    PINNED_MAX = 8, /* the GETs of unknown size that a command may pin on one key */
+    PINNED_MAX = 8,  /* the GETs of unknown size that a command may pin on one key */
+    FEW_KEYS = 1024, /* a command with more of them has to fit its client's share of the memory */
+    ARRAY_BYTES_MAX = HELD_BYTES_MAX,
     SMALL_RESULT_BYTES = WINDOW_BYTES / PENDING_MAX,
     FIRST_RESULT_BYTES = WINDOW_BYTES / 16 /* expected from a new client */
 };
@@ -47,8 +50,8 @@ bool operations_have_capacity(const struct session *session) {
 
 /* --- Results that do not fit --- */
 static bool is_repeatable(const struct reply *reply) {
-    return reply->key.bytes != NULL && reply->parts[0].submission.done != NULL &&
-           is_read(reply->parts[0].submission.kind);
+    return reply->key.bytes != NULL && reply->kind != VALUES && reply->kind != PAGE &&
+           reply->parts[0].submission.done != NULL && is_read(reply->parts[0].submission.kind);
 }
 
 static bool may_use_key(const struct reply *reply, uint64_t key_hash) {
@@ -93,15 +96,19 @@ static void drop_from(struct session *session, struct reply *first) {
     }
 }
 
+static void expect_results_like(struct session *session, size_t size) {
+    const size_t decayed = session->expected_bytes - session->expected_bytes / 4;
+    session->expected_bytes = size > decayed ? size : decayed;
+}
+
 static void read_completed(struct session *session, struct reply *get,
                            const struct result *result) {
     const struct part *part = &get->parts[0];
-    const size_t size = part->submission.kind == GET ? result->value.size : 0;
-    const size_t decayed = session->expected_bytes - session->expected_bytes / 4;
+    const size_t size = get->kind == VALUE ? result->value.size : 0;
     bool fits = result->outcome != NO_MEMORY;
-    if (part->submission.kind == GET) {
+    if (get->kind == VALUE) {
         session->gets[part->key_hash % GET_BUCKETS]--;
-        session->expected_bytes = size > decayed ? size : decayed;
+        expect_results_like(session, size);
     }
     if (get->state == WANTED && (!fits || (size > get->text.room && !is_affordable(get, size)))) {
         if (is_pinned(get)) {
@@ -121,16 +128,54 @@ static void read_completed(struct session *session, struct reply *get,
     }
 }
 
+/* An MGET only reads, so it fails rather than take the last of the memory. */
+static void element_completed(struct session *session, struct part *part,
+                              const struct result *result) {
+    struct reply *reply = part->reply;
+    const size_t total = buffer_size(&reply->text) + result->value.size;
+    expect_results_like(session, result->value.size);
+    if (result->outcome == SUCCEEDED && reply->outcome == SUCCEEDED) {
+        if (total > clamp(buffers_share(), REPLIES_MIN, ARRAY_BYTES_MAX) ||
+            !reply_reserve(reply, result->value.size)) {
+            reply_part(reply, &(struct result){.outcome = NO_MEMORY});
+            return;
+        }
+        reply_element(part, result);
+    }
+    reply_part(reply, result);
+}
+
+/* For a page, or a write that returns the old value. */
+static void keep_result(struct reply *reply, const struct result *result) {
+    const size_t size = result->value.size;
+    if ((size <= REPLIES_MIN || size <= buffers_unused()) && reply_reserve(reply, size)) {
+        reply_part(reply, result);
+    } else {
+        reply_part(reply,
+                   &(struct result){.outcome = reply->writes ? NO_MEMORY_IN_DOUBT : NO_MEMORY});
+    }
+}
+
 static void part_completed(struct submission *submission, const struct result *result) {
-    struct reply *reply = ((struct part *)submission)->reply;
+    struct part *part = (struct part *)submission;
+    struct reply *reply = part->reply;
     struct session *session = (struct session *)reply->queue;
     reply->clients->has_completed = true;
-    if (session != NULL) {
-        session->replies.in_flight -= reply->charge;
-        reply->charge = 0;
+    if (session == NULL) {
+        reply_part(reply, result);
+        return;
     }
-    if (session != NULL && is_read(submission->kind) && reply->keys == 1) {
+    session->replies.in_flight -= part->charge;
+    reply->charge -= part->charge;
+    if (reply->kind == VALUES) {
+        element_completed(session, part, result);
+    } else if (reply->kind == PAGE) {
+        keep_result(reply, result);
+    } else if (is_read(submission->kind) && reply->keys == 1) {
         read_completed(session, reply, result);
+    } else if (reply->kind == VALUE) {
+        expect_results_like(session, result->value.size);
+        keep_result(reply, result);
     } else {
         reply_part(reply, result);
     }
@@ -145,16 +190,20 @@ static enum admission execute(struct reply *reply, size_t index, enum operation_
     struct session *session = (struct session *)reply->queue;
     struct part *part = &reply->parts[index];
     uint32_t *gets = &session->gets[part->key_hash % GET_BUCKETS];
-    *part = (struct part){{.kind = operation, .done = part_completed}, reply, part->key_hash};
+    const bool is_get = operation == GET && reply->kind == VALUE;
+    *part = (struct part){.submission = {.kind = operation, .done = part_completed},
+                          .reply = reply,
+                          .key_hash = part->key_hash,
+                          .charge = (uint32_t)charge};
     reply->charge += charge;
     session->replies.in_flight += charge;
-    *gets += operation == GET;
+    *gets += is_get;
     const enum admission admission =
         engine->execute(engine->self, &part->submission, key, value, limits);
     if (admission != STARTED) {
         reply->charge -= charge;
         session->replies.in_flight -= charge;
-        *gets -= operation == GET;
+        *gets -= is_get;
     }
     return admission;
 }
@@ -219,24 +268,29 @@ static bool has_unknown_results(const struct session *session, uint64_t key_hash
     }
     for (const struct reply *reply = session->replies.first;
          reply != NULL && count <= limit && !is_known; reply = reply->next) {
-        if (reply->open > 0 && may_use_key(reply, key_hash)) {
+        if (reply->open > 0 && reply->keys == 1 && reply->parts[0].key_hash == key_hash) {
             const enum operation_kind operation = reply->parts[0].submission.kind;
-            count += operation == GET;
-            is_known = limit > 0 && !is_read(operation) && reply->charge <= SMALL_RESULT_BYTES;
+            count += operation == GET && reply->kind == VALUE;
+            is_known = limit > 0 && !is_read(operation) && operation != CHANGE &&
+                       reply->charge <= SMALL_RESULT_BYTES;
         }
     }
     return count > limit;
+}
+
+static size_t key_step(const struct command_job *job) {
+    return job->operation == SET ? 2 : 1;
 }
 
 /* A command waits for the GETs that it would pin if they are many, or recent results were large. */
 static bool would_pin(const struct session *session) {
     const struct command_job *job = &session->job;
     const size_t limit = session->expected_bytes <= SMALL_RESULT_BYTES ? PINNED_MAX : 0;
-    if (is_read(job->operation) && job->count == 1) {
+    if (is_read(job->operation) && job->count == 1 && job->kind != VALUES) {
         return false;
     }
     for (size_t i = 0; i < job->count; i++) {
-        const struct slice key = job->keys[i];
+        const struct slice key = job->keys[i * key_step(job)];
         if (has_unknown_results(session, henge_ring_hash(key.bytes, key.size), limit)) {
             return true;
         }
@@ -244,13 +298,23 @@ static bool would_pin(const struct session *session) {
     return false;
 }
 
+/* A scan has to see the client's earlier writes. Waiting also limits it to one page at a time. */
+static bool would_overtake(const struct session *session) {
+    const struct reply *reply = session->job.operation == SCAN ? session->replies.first : NULL;
+    while (reply != NULL && reply->open == 0) {
+        reply = reply->next;
+    }
+    return reply != NULL;
+}
+
 static void add_reply(struct session *session) {
     struct command_job *job = &session->job;
     job->reply = replies_add(&session->replies, job->kind, job->count, job->keys[0]);
     job->reply->clients = session->clients;
-    job->reply->deletes = job->operation == DELETE;
+    job->reply->writes = !is_read(job->operation);
     for (size_t i = 0; i < job->count; i++) {
-        job->reply->parts[i].key_hash = henge_ring_hash(job->keys[i].bytes, job->keys[i].size);
+        const struct slice key = job->keys[i * key_step(job)];
+        job->reply->parts[i].key_hash = henge_ring_hash(key.bytes, key.size);
     }
 }
 
@@ -274,7 +338,9 @@ static enum admission start_part(struct session *session) {
     struct command_job *job = &session->job;
     struct reply *previous = session->replies.last;
     const bool is_first = job->started == 0;
-    const struct slice key = job->keys[job->started];
+    const struct slice *arguments = &job->keys[job->started * key_step(job)];
+    const struct slice key = arguments[0],
+                       value = job->operation == SET ? arguments[1] : job->value;
     /* A command is rejected as a whole or not at all. */
     const struct time_limits limits = {(uint32_t)(job->deadline_ms - session->clients->now_ms),
                                        is_first ? job->delay_ms_max : 0};
@@ -282,11 +348,12 @@ static enum admission start_part(struct session *session) {
         add_reply(session);
     }
     /* A GET whose key is too long to be copied cannot be repeated, so it is charged the maximum. */
-    const size_t expected =
-        job->reply->key.bytes != NULL ? session->expected_bytes : RESP_VALUE_MAX;
-    const enum admission admission =
-        execute(job->reply, job->started, job->operation, key, job->value, limits,
-                key.size + (job->operation == GET ? expected : job->value.size));
+    const size_t expected = job->kind != VALUE && job->kind != VALUES ? 0
+                            : job->reply->key.bytes == NULL && job->count == 1
+                                ? RESP_VALUE_MAX
+                                : session->expected_bytes;
+    const enum admission admission = execute(job->reply, job->started, job->operation, key, value,
+                                             limits, key.size + value.size + expected);
     if (admission != STARTED && is_first) {
         replies_retract(&session->replies, previous);
     }
@@ -301,7 +368,7 @@ static void continue_job(struct session *session) {
         reject_job(session);
         return;
     }
-    if (job->started == 0 && would_pin(session)) {
+    if (job->started == 0 && (would_overtake(session) || would_pin(session))) {
         return;
     }
     if (job->deadline_ms == 0) {
@@ -334,7 +401,8 @@ void operations_start(struct session *session, enum operation_kind operation, en
     if (session->is_gone && is_read(operation)) {
         return;
     }
-    if (session->clients->is_out_of_memory && !is_read(operation) && operation != DELETE) {
+    if ((session->clients->is_out_of_memory && !is_read(operation) && operation != DELETE) ||
+        (count > FEW_KEYS && count * sizeof(struct part) > buffers_share())) {
         resp_write_text(replies_now(&session->replies), OUT_OF_MEMORY);
         return;
     }
@@ -347,12 +415,10 @@ void operations_start(struct session *session, enum operation_kind operation, en
                                 .value = value,
                                 .delay_ms_max = limits->delay_ms_max > 0 ? limits->delay_ms_max
                                                 : is_alone ? (limits->timeout_ms + 1) / 2
-                                                           : 0,
-                                .saved_keys = job->saved_keys};
+                                                           : 0};
     continue_job(session);
     if (operations_have_job(session)) {
-        buffer_take(&job->saved_keys, buffer_size(&job->saved_keys));
-        buffer_append(&job->saved_keys, keys, count * sizeof(*keys));
+        buffer_append(&job->saved_keys, keys, count * key_step(job) * sizeof(*keys));
         job->keys = (const struct slice *)buffer_bytes(&job->saved_keys);
     }
 }
@@ -364,7 +430,14 @@ bool operations_resume(struct session *session) {
     if (operations_have_job(session) && session->wait.cause == FOR_NOTHING) {
         continue_job(session);
     }
-    return !operations_have_job(session);
+    if (operations_have_job(session)) {
+        return false;
+    }
+    if (session->argument.room + session->job.saved_keys.room > 0) {
+        buffer_free(&session->argument);
+        buffer_free(&session->job.saved_keys);
+    }
+    return true;
 }
 
 /* --- The connection --- */
@@ -390,6 +463,7 @@ void operations_close(struct session *session) {
     if (operations_have_job(session)) {
         fail_job(session);
     }
+    buffer_free(&session->argument);
     buffer_free(&session->job.saved_keys);
     replies_free(&session->replies);
 }

@@ -1,109 +1,157 @@
 /* replicated.c - translates between the front end and henge/replica.h. */
 #include "examples/frontend/replicated.h"
 
+#include "examples/frontend/updates.h"
+
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { DIGITS_BYTES = 24 };
 
-/* The codes of an update. They are sent between members, and so is its command, which is the
- * operation's kind minus SET_NX. */
-enum { CODE_OK = 0, CODE_NOT_AN_INTEGER, CODE_WOULD_OVERFLOW, CODE_UNKNOWN_COMMAND };
-
-/* --- The update function, which runs on the key's primary --- */
-static uint32_t increment(struct henge_update *update, int64_t amount) {
-    char digits[DIGITS_BYTES];
-    int64_t number = 0;
-    if (update->value != NULL &&
-        !resp_parse_integer((struct slice){update->value, update->value_bytes}, &number)) {
-        return CODE_NOT_AN_INTEGER;
-    }
-    if (__builtin_add_overflow(number, amount, &number)) {
-        return CODE_WOULD_OVERFLOW;
-    }
-    const size_t size = (size_t)snprintf(digits, sizeof(digits), "%" PRId64, number);
-    henge_update_set(update, digits, size);
-    henge_update_reply(update, digits, size);
-    return CODE_OK;
-}
-
-uint32_t replicated_update(void *context, struct henge_update *update) {
-    const struct slice argument = {update->argument, update->argument_bytes};
-    int64_t amount;
-    (void)context;
-    switch (update->command) {
-    case 0: /* SET_NX */
-        if (update->value == NULL) {
-            henge_update_set(update, argument.bytes, argument.size);
-        }
-        return CODE_OK;
-    case INCR - SET_NX:
-        return increment(update, 1);
-    case INCR_BY - SET_NX:
-        return resp_parse_integer(argument, &amount) ? increment(update, amount)
-                                                     : CODE_NOT_AN_INTEGER;
+/* --- Results --- */
+static enum outcome outcome_of_update(enum operation_kind kind, const struct henge_result *result) {
+    switch (result->code) {
+    case CODE_OK: /* a primary that predates INCR_BY skips it, and reports this without a value */
+        return kind == INCR_BY && result->value == NULL ? NEEDS_UPGRADE : SUCCEEDED;
+    case CODE_SKIPPED:
+        return SUCCEEDED;
+    case CODE_NOT_AN_INTEGER:
+        return NOT_AN_INTEGER;
+    case CODE_WOULD_OVERFLOW:
+        return WOULD_OVERFLOW;
+    case CODE_TOO_LARGE:
+        return TOO_LARGE;
+    case CODE_NO_MEMORY:
+        return FULL;
     default:
-        return CODE_UNKNOWN_COMMAND;
+        return NEEDS_UPGRADE;
     }
 }
 
-/* --- Submitting --- */
-static enum outcome outcome_of(enum operation_kind kind, const struct henge_result *result) {
+static enum outcome outcome_of_failure(enum henge_status status) {
+    return status == HENGE_FULL ? FULL : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE : UNAVAILABLE;
+}
+
+static struct result result_of(enum operation_kind kind, const struct henge_result *result) {
     if (result->outcome == HENGE_IN_DOUBT) {
-        return result->status == HENGE_FULL ? FULL_IN_DOUBT : IN_DOUBT;
+        return (struct result){.outcome = result->status == HENGE_FULL ? FULL_IN_DOUBT : IN_DOUBT};
     }
     if (result->outcome == HENGE_NOT_EXECUTED) {
-        return result->status == HENGE_FULL ? FULL : UNAVAILABLE;
+        return (struct result){.outcome = outcome_of_failure(result->status)};
     }
-    if (result->code == CODE_NOT_AN_INTEGER || result->code == CODE_WOULD_OVERFLOW) {
-        return result->code == CODE_NOT_AN_INTEGER ? NOT_AN_INTEGER : WOULD_OVERFLOW;
-    }
-    /* A primary that predates INCR_BY skips it, and reports success without a value. */
-    return result->code != CODE_OK || (kind == INCR_BY && result->value == NULL) ? NEEDS_UPGRADE
-                                                                                 : SUCCEEDED;
+    return (struct result){.outcome = kind >= SET_NX ? outcome_of_update(kind, result) : SUCCEEDED,
+                           .existed = result->existed,
+                           .is_applied =
+                               kind == SET_NX ? !result->existed : result->code == CODE_OK,
+                           .value = {result->value, result->value_bytes}};
 }
 
 static _Thread_local size_t in_flight; /* on this thread's shard */
 
-static void completed(void *context, const struct henge_result *result) {
-    struct submission *submission = context;
+static void finish(struct submission *submission, const struct result *result) {
     submission->ticket = NULL;
     in_flight--;
-    submission->done(submission, &(struct result){.outcome = outcome_of(submission->kind, result),
-                                                  .existed = result->existed,
-                                                  .value = {result->value, result->value_bytes}});
+    submission->done(submission, result);
+}
+
+static void completed(void *context, const struct henge_result *result) {
+    struct submission *submission = context;
+    const struct result own = result_of(submission->kind, result);
+    finish(submission, &own);
+}
+
+/* --- Expiry --- */
+struct expiry_read {
+    struct submission *submission;
+    struct henge_key_info info;
+};
+
+static void expiry_read_completed(void *context, const struct henge_result *result) {
+    struct expiry_read *read = context;
+    struct result own = result_of(GET_EXPIRY, result);
+    own.expires_ms = read->info.expires_ms;
+    own.now_ms = read->info.now_ms;
+    finish(read->submission, &own);
+    free(read);
+}
+
+static enum henge_status read_expiry(struct henge_shard *shard, struct henge_operation *operation) {
+    struct expiry_read *read = allocate(sizeof(*read));
+    const struct henge_terms terms = {.size_bytes = sizeof(terms), .info_out = &read->info};
+    read->submission = operation->context;
+    operation->done = expiry_read_completed;
+    operation->context = read;
+    const enum henge_status status = henge_shard_submit_with(shard, operation, &terms);
+    if (status != HENGE_OK) {
+        free(read);
+    }
+    return status;
+}
+
+/* An older primary rejects an operation that has terms, even empty ones, so its update function
+ * never sees a change. */
+static enum henge_status submit_change(struct henge_shard *shard,
+                                       struct henge_operation *operation) {
+    struct henge_terms terms = {.size_bytes = sizeof(terms)};
+    struct change change;
+    /* A put is faster than an update, because it need not read the key first. */
+    if (change_decode((struct slice){operation->value, operation->value_bytes}, &change) &&
+        change.action == SET_VALUE && change.conditions == 0 && !change.returns_value &&
+        change.expiry != KEEP_EXPIRY) {
+        operation->kind = HENGE_OP_PUT;
+        operation->command = 0;
+        operation->value = change.value.bytes;
+        operation->value_bytes = change.value.size;
+        terms.ttl_ms = change.expiry == EXPIRE_IN ? (uint64_t)change.time_ms : 0;
+        terms.expires_ms = change.expiry == EXPIRE_AT ? (uint64_t)change.time_ms : 0;
+    }
+    return henge_shard_submit_with(shard, operation, &terms);
+}
+
+/* --- Submitting --- */
+static enum henge_status submit(struct henge_shard *shard, enum operation_kind kind,
+                                struct henge_operation *operation) {
+    switch (kind) {
+    case GET_EXPIRY:
+        return read_expiry(shard, operation);
+    case CHANGE:
+        return submit_change(shard, operation);
+    default:
+        return henge_shard_submit(shard, operation);
+    }
 }
 
 enum admission replicated_execute(struct henge_shard *shard, struct submission *submission,
                                   struct slice key, struct slice value, struct time_limits limits) {
     static const enum henge_operation_kind kinds[] = {[GET] = HENGE_OP_GET,
                                                       [EXISTS] = HENGE_OP_EXISTS,
+                                                      [GET_EXPIRY] = HENGE_OP_EXISTS,
                                                       [SET] = HENGE_OP_PUT,
                                                       [DELETE] = HENGE_OP_DELETE};
     const bool is_update = submission->kind >= SET_NX;
-    const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                              .kind = is_update ? HENGE_OP_UPDATE
-                                                                : kinds[submission->kind],
-                                              .command = is_update ? submission->kind - SET_NX : 0,
-                                              .key = key.bytes,
-                                              .key_bytes = key.size,
-                                              .value = value.bytes,
-                                              .value_bytes = value.size,
-                                              .timeout_ms = limits.timeout_ms,
-                                              .done = completed,
-                                              .context = submission,
-                                              .delay_ms_max = limits.delay_ms_max,
-                                              .ticket_out = &submission->ticket};
-    const enum henge_status status = henge_shard_submit(shard, &operation);
+    struct henge_operation operation = {.size_bytes = sizeof(operation),
+                                        .kind =
+                                            is_update ? HENGE_OP_UPDATE : kinds[submission->kind],
+                                        .command = is_update ? submission->kind - SET_NX : 0,
+                                        .key = key.bytes,
+                                        .key_bytes = key.size,
+                                        .value = value.bytes,
+                                        .value_bytes = value.size,
+                                        .timeout_ms = limits.timeout_ms,
+                                        .done = completed,
+                                        .context = submission,
+                                        .delay_ms_max = limits.delay_ms_max,
+                                        .ticket_out = &submission->ticket};
+    const enum henge_status status = submit(shard, submission->kind, &operation);
     /* With nothing in flight, HENGE_FULL means that an allocation has failed. */
     if ((status == HENGE_FULL && in_flight > 0) || status == HENGE_BUSY) {
         return status == HENGE_FULL ? MUST_WAIT : OVERLOADED;
     }
     in_flight++;
     if (status != HENGE_OK) {
-        completed(submission,
-                  &(struct henge_result){.outcome = HENGE_NOT_EXECUTED, .status = status});
+        finish(submission, &(struct result){.outcome = outcome_of_failure(status)});
     }
     return STARTED;
 }
@@ -125,7 +173,8 @@ static void append_number(struct buffer *text, uint64_t number) {
 }
 
 void replicated_describe(const struct henge_replica *replica, struct buffer *text) {
-    static const char title[] = "# Replication\r\n";
+    /* Some clients connect only to a master. Every member accepts writes. */
+    static const char title[] = "# Replication\r\nrole:master\r\n";
     const struct henge_replica_stats stats = stats_of(replica);
     const struct {
         const char *name;

@@ -20,13 +20,15 @@ static const char *const errors[] = {
     [IN_DOUBT] = "-INDOUBT too few owners answered; the change may have happened",
     [FULL] = "-OOM an owner of this key is full; nothing was changed",
     [FULL_IN_DOUBT] = "-OOM an owner of this key is full; the change may have happened",
-    [NOT_AN_INTEGER] = "-ERR value is not an integer or out of range",
+    [NOT_AN_INTEGER] = NOT_AN_INTEGER_ERROR,
     [WOULD_OVERFLOW] = "-ERR increment or decrement would overflow",
     [NEEDS_TOPOLOGY] =
-        "-ERR SET NX and INCR need a managed topology (see `henge topology init`); nothing was changed",
+        "-ERR conditional writes, increments, expiry and scans need a managed topology (see `henge topology init`); nothing was changed",
     [NEEDS_UPGRADE] =
-        "-ERR the primary of this key runs an older version of kv, which can only increment by 1; upgrade it; nothing was changed",
-    [NO_MEMORY] = OUT_OF_MEMORY};
+        "-ERR the primary of this key runs an older version of kv, or another member does; finish the upgrade to use this command; nothing was changed",
+    [TOO_LARGE] = "-ERR string exceeds maximum allowed size (16 MiB); nothing was changed",
+    [NO_MEMORY] = OUT_OF_MEMORY,
+    [NO_MEMORY_IN_DOUBT] = "-OOM no memory for the reply; the change may have happened"};
 
 /* The last reply that was retracted. Reusing it saves an allocation for each rejected command. */
 static _Thread_local struct reply *spare;
@@ -96,9 +98,9 @@ void replies_reject(struct replies *replies) {
 }
 
 bool reply_reserve(struct reply *reply, size_t value_size) {
-    const size_t size = value_size + RESP_FRAME_MAX;
-    const bool has_memory =
-        size <= COPY_MAX || size <= reply->text.room || buffer_resize(&reply->text, size);
+    const size_t used = buffer_size(&reply->text), size = used + value_size + RESP_FRAME_MAX;
+    const bool has_memory = size <= COPY_MAX || size <= reply->text.room ||
+                            buffer_resize(&reply->text, size + used / 2);
     replies_recount(reply);
     return has_memory;
 }
@@ -110,34 +112,115 @@ static bool fits_output(const struct replies *replies, size_t size) {
            (size <= COPY_MAX && total <= OUTPUT_MAX && total <= buffers_share());
 }
 
-static void reply_write(const struct reply *reply, const struct result *last, struct buffer *text) {
-    /* A multi-key DEL that fails has changed something if any of its other parts has. */
-    const bool is_in_doubt = reply->is_in_doubt || (reply->deletes && reply->sum > 0);
+static void write_error(const struct reply *reply, struct buffer *text) {
+    /* A DEL or MSET that fails has changed something if any of its other parts has. */
+    const bool is_in_doubt = reply->is_in_doubt || (reply->writes && reply->sum > 0);
     if (reply->outcome == UNAVAILABLE && !is_in_doubt && reply->queue->is_cluster_port) {
         /* After this error, a cluster client refreshes its table and retries. */
         resp_write_text(text, "-CLUSTERDOWN too few owners answered; nothing was changed");
     } else if (reply->outcome == UNAVAILABLE || reply->outcome == FULL) {
         const enum outcome doubt = reply->outcome == FULL ? FULL_IN_DOUBT : IN_DOUBT;
         resp_write_text(text, errors[is_in_doubt ? doubt : reply->outcome]);
-    } else if (reply->outcome != SUCCEEDED) {
+    } else {
         resp_write_text(text, errors[reply->outcome]);
-    } else if (reply->kind == STATUS || (reply->kind == STATUS_IF_SET && !last->existed)) {
-        resp_write_text(text, "+OK");
-    } else if (reply->kind == NUMBER || reply->kind == NUMBER_IF_SET) {
-        resp_write_number(text, ':', reply->kind == NUMBER ? reply->sum : !last->existed);
-    } else if (reply->kind == INTEGER) {
-        buffer_append(text, ":", 1);
-        buffer_append(text, last->value.bytes, last->value.size);
-        buffer_append(text, "\r\n", 2);
-    } else if (reply->kind == VALUE && last->existed) {
-        resp_write_value(text, last->value.bytes, last->value.size);
+    }
+}
+
+static void write_value(const struct reply *reply, const struct result *result,
+                        struct buffer *text) {
+    if (result->existed) {
+        resp_write_value(text, result->value.bytes, result->value.size);
     } else {
         resp_write_null(text, reply->is_resp3);
     }
 }
 
+static void write_expiry(enum reply_kind kind, const struct result *result, struct buffer *text) {
+    if (!result->existed || result->expires_ms == 0) {
+        resp_write_text(text, result->existed ? ":-1" : ":-2");
+        return;
+    }
+    const uint64_t base_ms = kind == TTL_S || kind == TTL_MS ? result->now_ms : 0;
+    const uint64_t ms = result->expires_ms > base_ms ? result->expires_ms - base_ms : 0;
+    resp_write_number(text, ':', kind == TTL_S || kind == EXPIRY_S ? (ms + 500) / 1000 : ms);
+}
+
+static void write_success(const struct reply *reply, const struct result *last,
+                          struct buffer *text) {
+    switch (reply->kind) {
+    case VALUE:
+        write_value(reply, last, text);
+        break;
+    case VALUES: /* see sort_elements */
+        break;
+    case STATUS:
+    case STATUS_IF_APPLIED:
+        if (reply->kind == STATUS || last->is_applied) {
+            resp_write_text(text, "+OK");
+        } else {
+            resp_write_null(text, reply->is_resp3);
+        }
+        break;
+    case NUMBER:
+    case NUMBER_IF_APPLIED:
+        resp_write_number(text, ':', reply->kind == NUMBER ? reply->sum : last->is_applied);
+        break;
+    case INTEGER:
+        buffer_append(text, ":", 1);
+        buffer_append(text, last->value.bytes, last->value.size);
+        buffer_append(text, "\r\n", 2);
+        break;
+    case PAGE:
+        buffer_append(text, last->value.bytes, last->value.size);
+        break;
+    case LENGTH:
+        resp_write_number(text, ':', last->existed ? last->value.size : 0);
+        break;
+    case TYPE_NAME:
+        resp_write_text(text, last->existed ? "+string" : "+none");
+        break;
+    case TTL_S:
+    case TTL_MS:
+    case EXPIRY_S:
+    case EXPIRY_MS:
+        write_expiry(reply->kind, last, text);
+        break;
+    }
+}
+
+/* The elements of an array arrive in any order. Each is appended to the text behind its size. */
+void reply_element(struct part *part, const struct result *result) {
+    struct buffer *text = &part->reply->text;
+    uint32_t size = 0;
+    part->offset = (uint32_t)text->end;
+    buffer_append(text, &size, sizeof(size));
+    write_value(part->reply, result, text);
+    size = (uint32_t)(text->end - part->offset - sizeof(size));
+    memcpy(text->memory + part->offset, &size, sizeof(size));
+    replies_recount(part->reply);
+}
+
+/* Replaces the elements with the array, or with nothing if the command has failed. */
+static void sort_elements(struct reply *reply) {
+    struct buffer elements = reply->text;
+    reply->text = (struct buffer){0};
+    if (reply->outcome == SUCCEEDED && !reply_reserve(reply, buffer_size(&elements))) {
+        reply->outcome = NO_MEMORY;
+    }
+    if (reply->outcome == SUCCEEDED) {
+        resp_write_number(&reply->text, '*', reply->keys);
+        for (size_t i = 0; i < reply->keys; i++) {
+            const char *element = elements.memory + reply->parts[i].offset;
+            uint32_t size;
+            memcpy(&size, element, sizeof(size));
+            buffer_append(&reply->text, element + sizeof(size), size);
+        }
+    }
+    buffer_free(&elements);
+}
+
 void reply_part(struct reply *reply, const struct result *result) {
-    reply->sum += result->outcome == SUCCEEDED && result->existed;
+    reply->sum += result->outcome == SUCCEEDED && (result->existed || reply->kind == STATUS);
     reply->outcome = result->outcome != SUCCEEDED ? result->outcome : reply->outcome;
     reply->is_in_doubt |= result->outcome == IN_DOUBT || result->outcome == FULL_IN_DOUBT;
     if (--reply->open > 0) {
@@ -148,10 +231,18 @@ void reply_part(struct reply *reply, const struct result *result) {
         reply_free(reply);
         return;
     }
+    if (reply->kind == VALUES) {
+        sort_elements(reply);
+    }
     const bool is_first = reply == replies->first;
     const bool is_direct = is_first && replies->rejections == 0 && reply->text.room == 0 &&
                            fits_output(replies, result->value.size);
-    reply_write(reply, result, is_direct ? &replies->out : &reply->text);
+    struct buffer *text = is_direct ? &replies->out : &reply->text;
+    if (reply->outcome == SUCCEEDED) {
+        write_success(reply, result, text);
+    } else {
+        write_error(reply, text);
+    }
     replies_recount(reply);
     if (is_first) { /* nothing can be sent before it */
         replies_flush(replies);

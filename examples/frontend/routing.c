@@ -71,6 +71,29 @@ uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *
                                                                        : henge_view_self(view);
 }
 
+static bool are_all_up(const struct henge_view *view) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (!henge_view_is_up(view, member.slot)) {
+            return false;
+        }
+    }
+    return henge_members_count(view) >= henge_ring_members_count(ring);
+}
+
+bool routing_stands_in(const struct routing *routing) {
+    const struct henge_view *view;
+    bool stands_in = false;
+    henge_reader_begin(routing->reader, &view);
+    for (uint32_t slot = are_all_up(view) ? SLOTS : 0; slot < SLOTS && !stands_in; slot++) {
+        const uint32_t primary = henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), NULL);
+        stands_in = primary == HENGE_NO_SLOT || !henge_view_is_up(view, primary);
+    }
+    henge_reader_end(routing->reader);
+    return stands_in;
+}
+
 void routing_turn(struct routing *routing) {
     const struct henge_view *view;
     struct timespec time;
@@ -92,7 +115,8 @@ void routing_turn(struct routing *routing) {
     }
 }
 
-bool routing_redirect(struct session *session, const struct slice *keys, size_t count) {
+bool routing_redirect(struct session *session, const struct slice *keys, size_t count,
+                      size_t step) {
     struct routing *routing = session->clients->routing;
     const uint32_t slot = slot_of(keys[0]);
     const struct henge_view *view;
@@ -102,7 +126,7 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
     const uint32_t member = routing_member(view, slot, &since_epoch);
     bool is_local = member == henge_view_self(view);
     bool is_one_slot = true;
-    for (size_t i = 1; i < count; i++) {
+    for (size_t i = step; i < count; i += step) {
         const uint32_t other = slot_of(keys[i]);
         is_one_slot &= other == slot;
         is_local &= routing_member(view, other, NULL) == member;

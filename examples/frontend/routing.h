@@ -45,10 +45,12 @@ void routing_set_hash(struct henge_replica_options *options);
 bool routing_endpoint(const struct henge_view *view, uint32_t member, struct endpoint *out);
 /* Returns the slot's primary, or this member if that is not alive. */
 uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out);
+/* Whether routing_member returns this member for a slot of which it is not the primary. */
+bool routing_stands_in(const struct routing *routing);
 void routing_turn(struct routing *routing); /* call it before each batch of commands */
 /* Replies with MOVED and returns true if the client should send a command on these keys
- * elsewhere. */
-bool routing_redirect(struct session *session, const struct slice *keys, size_t count);
+ * elsewhere. Of `count` arguments, every `step`th is a key. */
+bool routing_redirect(struct session *session, const struct slice *keys, size_t count, size_t step);
 void routing_describe(struct buffer *text); /* appends a section of INFO */
 
 /* --- layout.c: the CLUSTER command --- */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,6 +117,16 @@ static bool enable(int fd, int option) {
     return setsockopt(fd, SOL_SOCKET, option, &yes, sizeof(yes)) == 0;
 }
 
+/* Closes the connection of a client whose machine has gone, after ten minutes as in Valkey.
+ * Accepted sockets inherit these options. */
+static bool enable_keepalive(int fd) {
+    const int idle_s = 300, interval_s = 100, probes = 3;
+    return enable(fd, SO_KEEPALIVE) &&
+           setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s)) == 0 &&
+           setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s)) == 0 &&
+           setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes)) == 0;
+}
+
 static int listen_on(const struct henge_config *config, uint16_t *port, enum listener_kind kind) {
     struct henge_address address;
     struct sockaddr_storage name;
@@ -125,7 +136,8 @@ static int listen_on(const struct henge_config *config, uint16_t *port, enum lis
     socklen_t size = henge_address_to_sockaddr(&address, &name);
     const int fd = socket(name.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     /* The first listener binds without SO_REUSEPORT, or it could join another process's port. */
-    if (!enable(fd, SO_REUSEADDR) || (kind == FURTHER_LISTENER && !enable(fd, SO_REUSEPORT)) ||
+    if (!enable(fd, SO_REUSEADDR) || !enable_keepalive(fd) ||
+        (kind == FURTHER_LISTENER && !enable(fd, SO_REUSEPORT)) ||
         bind(fd, (struct sockaddr *)&name, size) != 0 ||
         (kind == FIRST_LISTENER && !enable(fd, SO_REUSEPORT)) || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, (struct sockaddr *)&name, &size) != 0 ||

@@ -1,13 +1,28 @@
-/* session.c - the commands that client libraries send to set up a connection. */
+/* session.c - immediate replies, and the commands that clients send to set up a connection. */
 #include "examples/frontend/frontend.h"
+
+#include <ctype.h>
+#include <stdio.h>
 
 enum { NAME_BYTES_MAX = 1024 };
 
 static const char bad_name[] =
     "-ERR a client name has at most 1024 printable characters, without spaces";
 
-static void reply(struct session *session, const char *text) {
+void session_reply(struct session *session, const char *text) {
     resp_write_text(replies_now(&session->replies), text);
+}
+
+void session_reject_option(struct session *session, struct slice name) {
+    enum { SHOWN_MAX = 32 };
+    char text[SHOWN_MAX + 64];
+    int shown = 0;
+    while (shown < SHOWN_MAX && (size_t)shown < name.size &&
+           isprint((unsigned char)name.bytes[shown])) {
+        shown++;
+    }
+    snprintf(text, sizeof(text), "-ERR syntax error: unsupported option '%.*s'", shown, name.bytes);
+    session_reply(session, text);
 }
 
 static bool set_name(struct session *session, struct slice name) {
@@ -51,15 +66,15 @@ void session_hello(struct session *session, const struct command *command) {
     int64_t version = session->replies.is_resp3 ? 3 : 2;
     if (command->count > 1 &&
         (!resp_parse_integer(arguments[1], &version) || version < 2 || version > 3)) {
-        reply(session, "-NOPROTO unsupported protocol version");
+        session_reply(session, "-NOPROTO unsupported protocol version");
     } else if (command->count > 2 && (resp_is_word(arguments[2], "auth") ||
                                       (command->count > 4 && resp_is_word(arguments[4], "auth")))) {
         session_auth(session, command);
     } else if (command->count > 2 &&
                (command->count != 4 || !resp_is_word(arguments[2], "setname"))) {
-        reply(session, "-ERR syntax error");
+        session_reply(session, "-ERR syntax error");
     } else if (command->count > 2 && !set_name(session, arguments[3])) {
-        reply(session, bad_name);
+        session_reply(session, bad_name);
     } else {
         session->replies.is_resp3 = version == 3;
         write_properties(session);
@@ -71,13 +86,13 @@ void session_client(struct session *session, const struct command *command) {
     const struct slice subcommand = command->arguments[1];
     struct replies *replies = &session->replies;
     if (command->count == 4 && resp_is_word(subcommand, "setinfo")) {
-        reply(session, "+OK"); /* only CLIENT LIST would show it */
+        session_reply(session, "+OK"); /* only CLIENT LIST would show it */
     } else if (command->count == 3 && resp_is_word(subcommand, "setname")) {
-        reply(session, set_name(session, command->arguments[2]) ? "+OK" : bad_name);
+        session_reply(session, set_name(session, command->arguments[2]) ? "+OK" : bad_name);
     } else if (command->count == 2 && resp_is_word(subcommand, "id")) {
         resp_write_number(replies_now(replies), ':', session->id);
     } else if (command->count != 2 || !resp_is_word(subcommand, "getname")) {
-        reply(
+        session_reply(
             session,
             "-ERR unknown subcommand or wrong number of arguments; kv supports CLIENT ID, GETNAME, SETNAME and SETINFO");
     } else if (buffer_size(&session->name) == 0) {
@@ -90,12 +105,14 @@ void session_client(struct session *session, const struct command *command) {
 
 void session_select(struct session *session, const struct command *command) {
     const bool exists = resp_is_word(command->arguments[1], "0");
-    reply(session, exists ? "+OK" : "-ERR DB index is out of range; kv has only database 0");
+    session_reply(session,
+                  exists ? "+OK" : "-ERR DB index is out of range; kv has only database 0");
 }
 
 /* Accepting a password would suggest that it protects the data. */
 void session_auth(struct session *session, const struct command *command) {
     (void)command;
-    reply(session,
-          "-ERR AUTH called without any password configured; kv does not authenticate clients");
+    session_reply(
+        session,
+        "-ERR AUTH called without any password configured; kv does not authenticate clients");
 }

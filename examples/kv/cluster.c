@@ -80,7 +80,7 @@ enum admission cluster_execute(struct cluster *cluster, struct submission *submi
                    ? replicated_execute(cluster->shard, submission, key, value, limits)
                    : MUST_WAIT;
     }
-    if (submission->kind == SET_NX || is_increment(submission->kind)) {
+    if (submission->kind >= SET_NX || submission->kind == GET_EXPIRY || submission->kind == SCAN) {
         submission->done(submission, &(struct result){.outcome = NEEDS_TOPOLOGY});
     } else {
         quorum_begin(cluster, submission, key, value, limits.timeout_ms);

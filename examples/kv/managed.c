@@ -29,7 +29,7 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .context = cluster,
                                             .update = replicated_update,
                                             .key_bytes_max = RESP_VALUE_MAX,
-                                            .value_bytes_max = RESP_VALUE_MAX,
+                                            .value_bytes_max = UPDATE_ARGUMENT_MAX,
                                             .stream_bytes_per_s = cluster->stream_bytes_per_s,
                                             .messenger = cluster->messenger,
                                             .measure_space = measure_space};

@@ -122,7 +122,8 @@ static void succeed(struct operation *last, bool existed, const struct record *r
         struct operation *done = member;
         next = next_of_key(member);
         if (member->kind == SET) {
-            result = (struct result){SUCCEEDED, true, record_value(record_in(&member->message))};
+            result = (struct result){.existed = true,
+                                     .value = record_value(record_in(&member->message))};
             done = writer;
             writer = member;
         }

@@ -115,7 +115,7 @@ static bool open_replica(struct member *member, const struct henge_config *confi
                                             .update = replicated_update,
                                             .measure_space = measure_space,
                                             .key_bytes_max = RESP_VALUE_MAX,
-                                            .value_bytes_max = RESP_VALUE_MAX,
+                                            .value_bytes_max = UPDATE_ARGUMENT_MAX,
                                             .stream_bytes_per_s = server_stream_rate()};
     if (member->ports.has_cluster) {
         routing_set_hash(&options);

@@ -258,7 +258,7 @@ Test(kv, bad_input_has_an_error_and_ends_only_its_connection) {
     FILE *link = dial(ports[0]);
     cr_expect_str_eq(ask(link, "nonsense"), "-ERR unknown command");
     cr_expect_str_eq(ask(link, "get"), "-ERR wrong number of arguments");
-    cr_expect_str_eq(ask(link, "set a b c"), "-ERR wrong number of arguments");
+    cr_expect_str_eq(ask(link, "set a b c"), "-ERR syntax error: unsupported option 'c'");
     cr_expect_str_eq(ask(link, "ping"), "+PONG");
     fclose(link);
 }

@@ -85,8 +85,8 @@ static void complete(struct henge_ticket *ticket) {
     struct value *value = &mock.values[ticket->key];
     struct result result = {.outcome = UNAVAILABLE};
     if (!ticket->is_cancelled) {
-        result = (struct result){
-            SUCCEEDED, value->size > 0, {bytes, submission->kind == GET ? value->size : 0}};
+        result = (struct result){.existed = value->size > 0,
+                                 .value = {bytes, submission->kind == GET ? value->size : 0}};
         snprintf(bytes, TAG_BYTES, "%07u", value->tag % 10000000);
         *value = is_read(submission->kind) ? *value : ticket->value;
         mock.executed++;

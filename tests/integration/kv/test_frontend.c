@@ -82,6 +82,21 @@ Test(frontend, results_that_do_not_fit_are_read_again) {
     cr_assert_lt(mock.peak_bytes, (size_t)100 * MIB);
 }
 
+/* Their results cannot be dropped, so those that do not fit fail, and leave memory for others. */
+Test(frontend, unread_arrays_stay_within_the_budget) {
+    struct peer *peer = warm_peer();
+    mock.values[1] = largest;
+    for (int i = 0; i < 50; i++) {
+        peer_send(peer, "", "mget 1 0");
+    }
+    surprise(peer, 50);
+    peer->is_paused = true;
+    cr_assert_lt(mock.peak_bytes, (size_t)SHARED_BYTES);
+    struct peer *other = peer_open();
+    peer_get(other, 0, small);
+    RIG_UNTIL(peer_is_answered(other));
+}
+
 Test(frontend, a_result_is_kept_if_a_write_has_followed_its_get) {
     struct peer *peer = warm_peer();
     mock.values[1] = largest;
