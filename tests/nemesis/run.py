@@ -22,8 +22,11 @@ from harness.namespaces import enter_bridged_network  # noqa: E402
 from harness.process import logs_on_failure  # noqa: E402
 from harness.waiting import until  # noqa: E402
 import faults  # noqa: E402
+import locks  # noqa: E402
 import upgrade  # noqa: E402
 from clients import HOT_KEYS, ClientThread, Workload  # noqa: E402
+
+LOCK_FAULTS = [faults.kill, faults.pause, faults.partition, faults.firewall]
 
 
 def parse_arguments():
@@ -46,6 +49,9 @@ def parse_arguments():
                         help="turn on read leases of this duration (100)")
     parser.add_argument("--partitions", action="store_true",
                         help="initialize the topology with partitions instead of a ring")
+    parser.add_argument("--locks", action="store_true",
+                        help="instead, let clients contend for a lock under kills, pauses and "
+                             "partitions, and check that no two hold it at once")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
@@ -59,6 +65,9 @@ def parse_arguments():
     options.tools = options.tools or os.path.join(os.path.dirname(first_program), "..", "tools")
     if options.upgrade_from and options.fault not in (None, *(f.__name__ for f in upgrade.FAULTS)):
         parser.error(f"--upgrade-from cannot be combined with the fault {options.fault}")
+    if options.locks and (options.upgrade_from or options.fault not in (None, *(
+            fault.__name__ for fault in LOCK_FAULTS))):
+        parser.error("--locks cannot be combined with --upgrade-from or that fault")
     return options
 
 
@@ -122,7 +131,7 @@ def read_everything(cluster, workload):
               and f"{key} cannot be read")
 
 
-def run(options, workload):
+def start_cluster(options):
     cluster = BridgedCluster(options.engines, options.members, options.tools, options.preset)
     if options.hangs:
         cluster.variables["LD_PRELOAD"] = options.hangs
@@ -136,6 +145,24 @@ def run(options, workload):
     for member in cluster.members:
         print(f"{member.name}: {os.path.basename(member.program)}, "
               f"shards: {member.info().get('shards', 1)}", flush=True)
+    return cluster
+
+
+def check_locks(options):
+    cluster = start_cluster(options)
+    nemesis, lock = Nemesis(cluster, Workload(), options), locks.Locks(cluster, options.seed)
+    with lock.clients():
+        nemesis.inject(LOCK_FAULTS, options.seconds)
+    reports = lock.violations()
+    print(*reports[:3], json.dumps({"seed": options.seed, **lock.summary(),
+                                    "violations": len(reports), "faults": nemesis.counts}),
+          sep="\n")
+    assert len(lock.holds) >= 10, "the lock was taken too rarely to show anything"
+    return 0 if bool(reports) == options.expect_violation else 1
+
+
+def run(options, workload):
+    cluster = start_cluster(options)
     nemesis = Nemesis(cluster, workload, options)
     if options.upgrade_from:
         upgrade.run(nemesis)
@@ -159,6 +186,9 @@ def save(directory, history):
 def main():
     options = parse_arguments()
     enter_bridged_network()
+    if options.locks:
+        with logs_on_failure():
+            return check_locks(options)
     workload = Workload()
     try:
         with logs_on_failure():
