@@ -47,7 +47,7 @@ enum henge_status henge_replica_submit(struct henge_replica *replica,
     struct henge_shard *shard = replica->shards[lane_index(hash, replica->options.shards)];
     const size_t bytes = submission_bytes(&operation);
     const enum henge_status status =
-        counter_get(&replica->stop_timeout_ms) != 0 ? HENGE_STOPPED : reserve(shard, bytes);
+        replica_is_stopping(replica) ? HENGE_STOPPED : reserve(shard, bytes);
     if (status != HENGE_OK) {
         return status;
     }
@@ -82,7 +82,7 @@ static enum henge_status start(struct henge_shard *shard, struct submission *sub
         return HENGE_TIMEOUT;
     }
     operation->timeout_ms = timeout_ms - (uint32_t)waited_ms;
-    const enum henge_status status = henge_shard_submit(shard, operation);
+    const enum henge_status status = operation_start(shard, operation, NULL);
     return status == HENGE_FULL ? HENGE_BUSY : status; /* in a result, FULL means disk space */
 }
 

@@ -77,24 +77,31 @@ bool operation_read(const struct henge_replica *replica, const struct henge_oper
     return is_ok;
 }
 
-static enum henge_status check_and_submit(struct henge_shard *shard,
-                                          const struct henge_operation *given,
-                                          const struct henge_terms *terms) {
-    const struct henge_replica *replica = shard->replica;
-    struct henge_operation operation;
-    if (!operation_read(replica, given, &operation) ||
-        (terms != NULL && terms_have_expiry(terms) && operation.kind != HENGE_OP_PUT)) {
-        return HENGE_INVALID;
+bool terms_read(const struct henge_operation *operation, const struct henge_terms *given,
+                struct henge_terms *terms_out) {
+    const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_terms, info_out);
+    *terms_out = (struct henge_terms){.size_bytes = sizeof(*terms_out)};
+    /* To ignore a term of a later release would execute another operation. */
+    if (given == NULL || !caller_struct_has_size(given, first_bytes) ||
+        !caller_struct_is_known(given, first_bytes, sizeof(*terms_out))) {
+        return false;
     }
-    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
+    caller_struct_read(terms_out, sizeof(*terms_out), first_bytes, given);
+    return !terms_have_expiry(terms_out) || operation->kind == HENGE_OP_PUT;
+}
+
+enum henge_status operation_start(struct henge_shard *shard,
+                                  const struct henge_operation *operation,
+                                  const struct henge_terms *terms) {
+    if (shard->is_stopping) {
         return HENGE_STOPPED;
     }
     /* One reading of the clock serves all operations until the next poll. */
     if (shard->submitted_ns == 0) {
-        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
+        shard->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
     }
     const pthread_t outer = blocks_enter(&shard->blocks);
-    const enum henge_status status = submit(shard, &operation, terms);
+    const enum henge_status status = submit(shard, operation, terms);
     blocks_leave(&shard->blocks, outer);
     COUNT(shard, operations_rejected, status != HENGE_OK);
     return status;
@@ -102,21 +109,25 @@ static enum henge_status check_and_submit(struct henge_shard *shard,
 
 enum henge_status henge_shard_submit(struct henge_shard *shard,
                                      const struct henge_operation *given) {
-    return check_and_submit(shard, given, NULL);
+    struct henge_operation operation;
+    if (!operation_read(shard->replica, given, &operation)) {
+        return HENGE_INVALID;
+    }
+    return replica_is_stopping(shard->replica) ? HENGE_STOPPED
+                                               : operation_start(shard, &operation, NULL);
 }
 
 enum henge_status henge_shard_submit_with(struct henge_shard *shard,
-                                          const struct henge_operation *operation,
-                                          const struct henge_terms *given) {
-    const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_terms, info_out);
-    struct henge_terms terms = {.size_bytes = sizeof(terms)};
-    /* To ignore a term of a later release would execute another operation. */
-    if (given == NULL || !caller_struct_has_size(given, first_bytes) ||
-        !caller_struct_is_known(given, first_bytes, sizeof(terms))) {
+                                          const struct henge_operation *given,
+                                          const struct henge_terms *given_terms) {
+    struct henge_operation operation;
+    struct henge_terms terms;
+    if (!operation_read(shard->replica, given, &operation) ||
+        !terms_read(&operation, given_terms, &terms)) {
         return HENGE_INVALID;
     }
-    caller_struct_read(&terms, sizeof(terms), first_bytes, given);
-    return check_and_submit(shard, operation, &terms);
+    return replica_is_stopping(shard->replica) ? HENGE_STOPPED
+                                               : operation_start(shard, &operation, &terms);
 }
 
 /* A write that is in flight keeps its deadline, so that its outcome stays exact. */

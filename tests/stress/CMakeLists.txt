@@ -1,4 +1,5 @@
 henge_stress_test(stress_queue SOURCES stress_queue.c LINK base)
+henge_stress_test(stress_mailbox SOURCES stress_mailbox.c LINK base)
 henge_stress_test(stress_epoch SOURCES stress_epoch.c LINK base)
 
 add_test(NAME stress_epoch_fenced COMMAND stress_epoch --fenced)

@@ -3,10 +3,11 @@
  * Any worker may poll a shard, under its mutex, and any worker may execute and complete a storage
  * call. So the worker that polled last completes calls while another one polls. ThreadSanitizer
  * reports any memory that they share without synchronization, and the results must be linearizable.
- * Each shard and engine has its own lock and log, because a common one would hide races. */
+ * Each shard and engine has its own lock and log, because a common one would hide races.
+ * Other threads use henge_replica_submit meanwhile, and keep doing so while the replicas stop. */
 #include "base/clock.h"
 #include "base/random.h"
-#include "henge/replica.h"
+#include "services/replica/plumbing/state.h"
 #include "services/simulation/array.h"
 #include "services/simulation/linearizability.h"
 #include "services/simulation/store.h"
@@ -19,6 +20,7 @@
 
 enum { MEMBERS = 3, SHARDS = 2, SLOTS = MEMBERS * SHARDS, WORKERS = 3, CLIENTS = 4, KEYS = 8 };
 enum { OPERATIONS = 500, HANDOFFS = 40 }; /* at least, on each shard */
+enum { OUTSIDERS = 2, OUTSIDER_WINDOW = 8 };
 enum { LIMIT_S = 240, JOBS_MAX = 1024 };
 
 static void require(bool holds, const char *what) {
@@ -172,7 +174,7 @@ static struct slot {
 } slots[SLOTS];
 
 static uint64_t end_ns;
-static _Atomic uint32_t slots_finished;
+static _Atomic uint32_t slots_finished, outsiders_served;
 
 static void log_append(struct log *log, struct register_operation operation) {
     log->operations = array_grow(log->operations, log->count, sizeof(operation));
@@ -252,7 +254,7 @@ static void poll_shard(struct slot *slot, const void *worker) {
 
 static void *work(void *worker) {
     struct random random = random_of_seed(*(const uint64_t *)worker);
-    while (atomic_load(&slots_finished) < SLOTS) {
+    while (atomic_load(&slots_finished) < SLOTS || atomic_load(&outsiders_served) < OUTSIDERS) {
         struct slot *slot = &slots[random_below(&random, SLOTS)];
         bool is_serving = true;
         if (pthread_mutex_trylock(&slot->lock) == 0) {
@@ -268,6 +270,69 @@ static void *work(void *worker) {
         }
     }
     return NULL;
+}
+
+/* --- Threads without a shard --- */
+
+struct outsider {
+    struct henge_replica *replica;
+    uint8_t key;
+    uint32_t last_seen; /* only the key's shard touches this */
+    _Atomic uint32_t completed;
+    uint32_t accepted;
+};
+
+/* Leaves the key unchanged, so it does not matter to the clients' histories. */
+static uint32_t echo(void *context, struct henge_update *update) {
+    uint32_t number;
+    (void)context;
+    memcpy(&number, update->argument, sizeof(number));
+    return number;
+}
+
+static void echoed(void *context, const struct henge_result *result) {
+    struct outsider *outsider = context;
+    if (result->outcome == HENGE_DONE) {
+        require(result->code > outsider->last_seen, "one thread's operations keep their order");
+        atomic_fetch_add(&outsiders_served, outsider->last_seen == 0);
+        outsider->last_seen = result->code;
+    }
+    atomic_fetch_add_explicit(&outsider->completed, 1, memory_order_relaxed);
+}
+
+static void *submit_until_stopped(void *context) {
+    struct outsider *outsider = context;
+    for (;;) {
+        const uint32_t number = outsider->accepted + 1;
+        const struct henge_operation operation = {.size_bytes = sizeof(operation),
+                                                  .kind = HENGE_OP_UPDATE,
+                                                  .key = &outsider->key,
+                                                  .key_bytes = 1,
+                                                  .value = &number,
+                                                  .value_bytes = sizeof(number),
+                                                  .done = echoed,
+                                                  .context = outsider};
+        const enum henge_status status = henge_replica_submit(outsider->replica, &operation);
+        if (status != HENGE_OK) {
+            require(status == HENGE_STOPPED, "a submission from outside");
+            return NULL;
+        }
+        outsider->accepted++;
+        while (number - atomic_load_explicit(&outsider->completed, memory_order_relaxed) >=
+               OUTSIDER_WINDOW) {
+            nodes_sleep_ms(1);
+        }
+    }
+}
+
+/* Ends the replicas as a stopped node would, so that submissions race with the closing shards. */
+static void end_replicas(struct henge_replica *const *replicas) {
+    uint64_t next_ns;
+    for (size_t i = 0; i < SLOTS; i++) {
+        replica_end(replicas[i / SHARDS], HENGE_STOPPED);
+        require(henge_shard_poll(slots[i].shard, clock_monotonic_ns(), &next_ns) == HENGE_STOPPED,
+                "the shard stops");
+    }
 }
 
 /* --- The run --- */
@@ -298,9 +363,13 @@ static struct henge_replica *open_member(struct henge_node *node, size_t index) 
     const struct henge_replica_options options = {.size_bytes = sizeof(options),
                                                   .storages = storages,
                                                   .shards = SHARDS,
-                                                  .topology = &topology};
+                                                  .topology = &topology,
+                                                  .update = echo};
     require(henge_replica_create(node, &options, &replica, reason, sizeof(reason)) == HENGE_OK,
             reason);
+    if (index > 0) { /* it forwards as in a large cluster */
+        replica->direct_members_max = 0;
+    }
     for (uint32_t i = 0; i < SHARDS; i++) {
         own[i].shard = henge_replica_shard(replica, i);
     }
@@ -329,16 +398,27 @@ static uint32_t check_key(uint8_t key) {
     return all.count;
 }
 
-static void run_workers(void) {
-    pthread_t workers[WORKERS];
+static void run_threads(struct henge_replica *const *replicas) {
+    struct outsider outsiders[OUTSIDERS];
+    pthread_t workers[WORKERS], submitters[OUTSIDERS];
     uint64_t seeds[WORKERS];
     end_ns = clock_monotonic_ns() + LIMIT_S * NS_PER_S;
     for (size_t i = 0; i < WORKERS; i++) {
         seeds[i] = SLOTS + i;
         require(pthread_create(&workers[i], NULL, work, &seeds[i]) == 0, "a worker");
     }
+    for (size_t i = 0; i < OUTSIDERS; i++) {
+        outsiders[i] = (struct outsider){.replica = replicas[1], .key = (uint8_t)i};
+        require(pthread_create(&submitters[i], NULL, submit_until_stopped, &outsiders[i]) == 0,
+                "a submitter");
+    }
     for (size_t i = 0; i < WORKERS; i++) {
         pthread_join(workers[i], NULL);
+    }
+    end_replicas(replicas);
+    for (size_t i = 0; i < OUTSIDERS; i++) {
+        pthread_join(submitters[i], NULL);
+        require(outsiders[i].completed == outsiders[i].accepted, "each submission completes once");
     }
 }
 
@@ -359,7 +439,7 @@ int main(void) {
         nodes[i] = nodes_start(runtime, &config, names[i], i > 0 ? nodes[0] : NULL);
         replicas[i] = open_member(nodes[i], i);
     }
-    run_workers();
+    run_threads(replicas);
     for (uint32_t i = 0; i < MEMBERS; i++) {
         henge_replica_destroy(replicas[i]);
         henge_node_destroy(nodes[i]);

@@ -8,9 +8,26 @@
 /* --- The origin --- */
 
 struct route route_to(struct henge_shard *shard, uint32_t slot, uint64_t hash) {
-    const uint32_t index = lane_index(hash, peer_at(shard, slot)->shards);
-    return (struct route){
-        .slot = slot, .gateway = shard->index, .entrance = index, .user = link_id(slot, index)};
+    const struct henge_replica *replica = shard->replica;
+    const struct peer *peer = peer_at(shard, slot);
+    const uint32_t own_shards = replica->options.shards;
+    const uint32_t index = lane_index(hash, peer->shards);
+    const uint32_t others = shard->view->topology->record.members_count - 1;
+    struct route route = {.slot = slot,
+                          .gateway = lane_index(hash, own_shards),
+                          .entrance = index,
+                          .user = link_id(slot, index)};
+    if (others > replica->direct_members_max && slot != shard->self && peer->shards > 0 &&
+        peer->protocol == PROTOCOL_HANDOFF) {
+        /* One connection, unless that would leave some shards without a share of the work. Slots
+         * are dense and stable, so they spread the members evenly and keep their gateways. */
+        const uint32_t width =
+            ((own_shards > peer->shards ? own_shards : peer->shards) + others - 1) / others;
+        const uint32_t position = replica->first_gateway + slot * width + lane_index(hash, width);
+        route.gateway = position % own_shards;
+        route.entrance = position % peer->shards;
+    }
+    return route;
 }
 
 struct call *route_send(struct henge_shard *shard, const struct route *route,

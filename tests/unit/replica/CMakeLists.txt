@@ -5,6 +5,7 @@ henge_unit_test(test_replica
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_expiry.c test_last_copy.c test_recovery.c test_settling.c test_throttle.c
+        test_handoff.c
     LINK replica)
 # test_streaming.c makes some keys collide.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_ring_hash)

@@ -10,6 +10,7 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/inspect.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/recovery.h"
@@ -114,6 +115,9 @@ static bool open_replica(struct member *member) {
         return false;
     }
     require(status, "henge_replica_create");
+    if (shape.shares_connections && !member->is_older) {
+        inspect_share_connections(process->replica);
+    }
     host_of(member)->topology = henge_replica_topology(process->replica);
     host_of(member)->has_lost_data = false;
     epochs_started(member);

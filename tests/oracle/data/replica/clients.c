@@ -202,6 +202,8 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
     const struct key_bytes key_bytes = {world.seed, key};
     const bool is_put = action == ACTION_PUT;
     const uint32_t value = is_put ? values_make(operation, 0) : 0;
+    const bool is_posted = shape.submits_to_replica && !member->is_older &&
+                           shard == henge_shard_of(world.keys[key].hash, process_shards(member));
     const struct henge_operation given = {
         .size_bytes = sizeof(given),
         .kind = action < ACTION_APPEND ? (enum henge_operation_kind)action : HENGE_OP_UPDATE,
@@ -214,7 +216,7 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
         .done = done,
         .context = operation,
         .delay_ms_max = limits.delay_ms_max,
-        .ticket_out = member->is_older ? NULL : &operation->ticket};
+        .ticket_out = member->is_older || is_posted ? NULL : &operation->ticket};
     operation->member = member->index;
     operation->shard = shard;
     operation->must_succeed = clients_expect_success && timeout_ms == 0;
@@ -223,7 +225,10 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
     operation->deadline_ns =
         world_now_ns() +
         (lead_ms + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS)) * UINT64_C(1000000);
-    const enum henge_status status = henge_shard_submit(process_enter(member, shard), &given);
+    struct henge_shard *entered = process_enter(member, shard);
+    const enum henge_status status = is_posted
+                                         ? henge_replica_submit(process_of(member)->replica, &given)
+                                         : henge_shard_submit(entered, &given);
     if (status == HENGE_STOPPED || is_backpressure(operation, limits, status)) {
         operations_end(operation, HENGE_NOT_EXECUTED, SEEN_ANYTHING);
         return status != HENGE_STOPPED ? operation : NULL;

@@ -18,6 +18,10 @@ void inspect_hold_reviews(struct henge_shard *shard, bool holds) {
     shard->settling.running = shard->settling.running % ALL_TURNS + (holds ? ALL_TURNS : 0);
 }
 
+void inspect_share_connections(struct henge_replica *replica) {
+    replica->direct_members_max = 0;
+}
+
 void inspect_delay_rescan(struct henge_shard *shard, uint64_t until_ns) {
     shard->rescan.due_ns = until_ns;
 }

@@ -14,6 +14,8 @@ struct list_summary inspect_list(const struct henge_shard *shard);
 void inspect_limit_list(struct henge_shard *shard, uint32_t entries);
 /* Makes the shard too busy to review its list, so that it neither reports nor checks an entry. */
 void inspect_hold_reviews(struct henge_shard *shard, bool holds);
+/* Makes the member forward as it would in a large cluster. */
+void inspect_share_connections(struct henge_replica *replica);
 /* Delays the next step of its rescan. */
 void inspect_delay_rescan(struct henge_shard *shard, uint64_t until_ns);
 /* Whether the key's entry says that the record's version may be unsettled. */

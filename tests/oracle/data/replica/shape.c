@@ -114,6 +114,8 @@ void shape_choose(bool is_smallest, enum shape_load load) {
     if (!is_smallest) {
         choose_data(chance(25) || load == SHAPE_OVERLOADED);
         choose_recovery();
+        shape.shares_connections = world.seed % 2 == 1;
+        shape.submits_to_replica = world.seed % 3 == 1;
         shape.hot_percent = chance(70) ? 50 : draw(DICE_SCHEDULE, 91);
         if (chance(6)) {
             tally("shapes", "many shards");

@@ -14,8 +14,10 @@ enum { TIMEOUT_CHOICES = 4, VALUE_BYTES_MAX = 256 << 10 };
 enum shape_load { SHAPE_LIGHT, SHAPE_LOADED, SHAPE_OVERLOADED };
 
 struct shape {
-    uint32_t hot_percent; /* of the operations go to a few keys; model.keys counts all of them */
-    uint32_t value_bytes; /* of most values, roughly */
+    bool shares_connections; /* members forward as in a large cluster */
+    bool submits_to_replica; /* instead of to the shard that stores the key */
+    uint32_t hot_percent;    /* of the operations go to a few keys; model.keys counts all of them */
+    uint32_t value_bytes;    /* of most values, roughly */
     uint32_t large_value_bytes, large_value_period; /* of every so many values */
     uint32_t timeouts_ms[TIMEOUT_CHOICES];          /* each operation takes one; 0: the default */
     uint32_t cancel_percent, patience_ms; /* so many are cancelled after about this long */
