@@ -82,6 +82,58 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
     henge_storage_done(call, HENGE_OK);
 }
 
+static enum visit copy_record(void *copies, uint64_t hash, const struct record *record) {
+    (void)hash;
+    buffer_append(copies, record, record_size(record));
+    return KEEP;
+}
+
+static int compare_keys(const void *one, const void *other) {
+    const struct henge_record *left = one, *right = other;
+    return henge_key_compare(left->key, left->key_bytes, right->key, right->key_bytes);
+}
+
+/* kv's keys share a hash only by accident, so the store keeps a group in no order, and this sorts
+ * it for each call. An engine with large groups needs an index by hash and key, as in rocks. */
+static void yield_sorted(struct henge_storage_call *call, const struct henge_group_range *range,
+                         struct buffer *copies) {
+    struct henge_record *records =
+        allocate((buffer_size(copies) / sizeof(struct record) + 1) * sizeof(*records));
+    size_t count = 0;
+    for (size_t at = 0; at < buffer_size(copies);) {
+        const struct record *record =
+            record_read(buffer_bytes(copies) + at, buffer_size(copies) - at);
+        records[count] = header_of(range->hash, record);
+        if (range->needs_values) {
+            records[count].value = record_value(record).bytes;
+            records[count].value_bytes = record_value(record).size;
+        }
+        count += henge_group_range_has(range, record->bytes, record->key_size);
+        at += record_size(record);
+    }
+    qsort(records, count, sizeof(*records), compare_keys);
+    for (size_t i = 0; i < count; i++) {
+        if (!henge_storage_yield(call, &records[range->is_reverse ? count - 1 - i : i])) {
+            break;
+        }
+    }
+    free(records);
+}
+
+static void scan_group(void *context, struct henge_storage_call *call,
+                       const struct henge_group_range *range) {
+    struct storage *storage = context;
+    struct buffer copies = {0};
+    if (begin_access(storage)) {
+        store_scan(storage->store, range->hash - 1, range->hash, copy_record, &copies);
+    }
+    if (!end_access(storage, call)) {
+        yield_sorted(call, range, &copies);
+    }
+    buffer_free(&copies);
+    henge_storage_done(call, HENGE_OK);
+}
+
 /* --- Writes --- */
 static void write_begin(struct storage *storage) {
     /* A rollback matters only if it may have discarded one of henge's writes. */
@@ -314,5 +366,6 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
                                   .save = save,
                                   .sync = begin_sync,
                                   .discard = discard,
+                                  .scan_group = scan_group,
                                   .allows_expiry = true};
 }

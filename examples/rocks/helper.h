@@ -15,12 +15,13 @@ struct job {
     /* Returns the status of the call, or HANDED_OVER if something else completes it. */
     enum henge_status (*run)(const struct job *job);
     void *context;
-    struct henge_storage_call *call; /* may be NULL */
-    uint64_t first, last;            /* the hashes that it is about */
-    uint64_t table;                  /* in which a read has failed */
-    char space;                      /* of that read: RECORD or INDEX */
-    const struct henge_record *key;  /* of a get */
-    struct job *next;                /* in the queue */
+    struct henge_storage_call *call;       /* may be NULL */
+    uint64_t first, last;                  /* the hashes that it is about */
+    uint64_t table;                        /* in which a read has failed */
+    char space;                            /* of that read: RECORD or INDEX */
+    const struct henge_record *key;        /* of a get */
+    const struct henge_group_range *range; /* of a scan of a group */
+    struct job *next;                      /* in the queue */
 };
 
 struct helper {

@@ -180,9 +180,33 @@ rocksdb_iterator_t *index_open(rocksdb_t *db, uint64_t first, uint64_t last, str
     return iterator;
 }
 
+/* RocksDB keeps pointers to the bounds, so the caller frees them after the iterator. */
+static rocksdb_iterator_t *group_open(rocksdb_t *db, const struct job *job, char *bounds_out[2],
+                                      struct prefix *buffer, rocksdb_readoptions_t **options_out) {
+    const struct henge_group_range *range = job->range;
+    const struct henge_record from = {range->hash, .key = range->from,
+                                      .key_bytes = range->from_bytes};
+    const struct henge_record until = {range->hash, .key = range->until,
+                                       .key_bytes = range->until_bytes};
+    bounds_out[0] = key_create(job->space, &from);
+    bounds_out[1] = key_create(job->space, &until);
+    const struct slice end = until.key_bytes > 0
+                                 ? (struct slice){bounds_out[1], PREFIX_BYTES + until.key_bytes}
+                                 : prefix_after(job->space, range->hash, buffer);
+    rocksdb_readoptions_t *options = *options_out = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_iterate_lower_bound(options, bounds_out[0],
+                                                PREFIX_BYTES + from.key_bytes);
+    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
+    (range->is_reverse ? rocksdb_iter_seek_to_last : rocksdb_iter_seek_to_first)(iterator);
+    return iterator;
+}
+
 /* Advances job->first as it goes. */
 static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct job *job) {
-    for (; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
+    const bool is_reverse = job->range != NULL && job->range->is_reverse;
+    for (; rocksdb_iter_valid(iterator);
+         (is_reverse ? rocksdb_iter_prev : rocksdb_iter_next)(iterator)) {
         struct slice key, entry;
         struct henge_record record;
         key.bytes = rocksdb_iter_key(iterator, &key.size);
@@ -202,17 +226,22 @@ static enum henge_status run_scan(const struct job *job) {
     struct reads *reads = job->context;
     struct job rest = *job;
     struct prefix buffer;
+    char *bounds[2] = {NULL, NULL};
     if (!database_acquire(reads->database)) {
         return HENGE_SYSTEM;
     }
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *iterator =
-        index_open(reads->database->db, job->first, job->last, &buffer, &options);
+        job->range != NULL
+            ? group_open(reads->database->db, job, bounds, &buffer, &options)
+            : index_open(reads->database->db, job->first, job->last, &buffer, &options);
     const enum henge_status status = yield_all(iterator, &rest);
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(options);
+    free(bounds[0]);
+    free(bounds[1]);
     database_release(reads->database);
     if (error == NULL) {
         return status;
@@ -224,6 +253,14 @@ void reads_scan(struct reads *reads, struct henge_storage_call *call, uint64_t f
                 uint64_t last) {
     helper_submit(&reads->scanner,
                   (struct job){run_scan, reads, call, first, last, .space = INDEX});
+}
+
+/* A client may be waiting for it, so it does not queue behind the scans of background work. */
+void reads_scan_group(struct reads *reads, struct henge_storage_call *call,
+                      const struct henge_group_range *range) {
+    helper_submit(&reads->readers,
+                  (struct job){run_scan, reads, call, range->hash, range->hash,
+                               .space = range->needs_values ? RECORD : INDEX, .range = range});
 }
 
 /* --- Starting --- */

@@ -33,6 +33,8 @@ void reads_get(struct reads *reads, struct henge_storage_call *call,
                const struct henge_record *wanted);
 void reads_scan(struct reads *reads, struct henge_storage_call *call, uint64_t first,
                 uint64_t last);
+void reads_scan_group(struct reads *reads, struct henge_storage_call *call,
+                      const struct henge_group_range *range);
 void reads_note_write(struct reads *reads, uint64_t hash, size_t bytes);
 
 /* Returns an iterator at the start of a range of the index. It refers to `buffer` and to the

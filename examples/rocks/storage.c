@@ -60,6 +60,12 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
     reads_scan(&storage->reads, call, first, last);
 }
 
+static void scan_group(void *context, struct henge_storage_call *call,
+                       const struct henge_group_range *range) {
+    struct storage *storage = context;
+    reads_scan_group(&storage->reads, call, range);
+}
+
 /* Leaves `out` unchanged if the key is absent. */
 static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
     char *error = NULL;
@@ -438,6 +444,7 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
                                           .save = save,
                                           .sync = begin_sync,
                                           .discard = discard,
+                                          .scan_group = scan_group,
                                           .allows_expiry = true};
     if (!database_open(&storage->database, directory, sizing) ||
         !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||

@@ -177,7 +177,8 @@ struct henge_replica_options {
 
     /* Optional. Replaces henge_ring_hash, for example to give related keys the same owners. The top
      * bits select the partition and the low 32 bits the shard, so both must be spread evenly, and
-     * few keys may share a whole hash. Called on every shard's thread.
+     * few keys may share a whole hash unless the storage has scan_group. Called on every shard's
+     * thread.
      *
      * A topology that is initialized by such members has partitions, and records `hash_id`. From
      * then on, a member with another ID, or without one, fails with HENGE_CONFLICT. */

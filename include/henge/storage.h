@@ -50,6 +50,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -93,6 +94,35 @@ struct henge_storage_state {
     uint64_t unused[2];
 };
 
+/* The order of the keys in a group: that of memcmp, with a prefix before the keys that extend
+ * it. */
+static inline int henge_key_compare(const void *key, size_t key_bytes, const void *other,
+                                    size_t other_bytes) {
+    const size_t shared = key_bytes < other_bytes ? key_bytes : other_bytes;
+    const int order = shared > 0 ? memcmp(key, other, shared) : 0;
+    return order != 0 ? order : (key_bytes > other_bytes) - (key_bytes < other_bytes);
+}
+
+/* The keys of one hash with from <= key < until. An empty bound is no bound, and neither pointer is
+ * NULL. The bounds need not be stored keys, and `from` is below an `until` that is not empty. */
+struct henge_group_range {
+    size_t size_bytes;
+    uint64_t hash;
+    const void *from;
+    size_t from_bytes;
+    const void *until;
+    size_t until_bytes;
+    bool is_reverse;   /* begin with the highest key */
+    bool needs_values; /* otherwise they may be left empty */
+};
+
+static inline bool henge_group_range_has(const struct henge_group_range *range, const void *key,
+                                         size_t key_bytes) {
+    return henge_key_compare(key, key_bytes, range->from, range->from_bytes) >= 0 &&
+           (range->until_bytes == 0 ||
+            henge_key_compare(key, key_bytes, range->until, range->until_bytes) < 0);
+}
+
 struct henge_storage_call; /* opaque */
 
 struct henge_storage {
@@ -130,6 +160,13 @@ struct henge_storage {
      * set on all members, and then it must stay set. henge appends 8 bytes to the value of such a
      * key, also beyond value_bytes_max, and deletes it in the ordinary way. */
     bool allows_expiry;
+
+    /* Optional. Yields every record in the range, in the order of henge_key_compare or its reverse,
+     * until henge_storage_yield returns false. It counts as a scan in the rules above. With it,
+     * applications can list a group (henge/scan.h), and any number of keys may share a hash,
+     * because henge copies and repairs such a group a page at a time. */
+    void (*scan_group)(void *context, struct henge_storage_call *call,
+                       const struct henge_group_range *range);
 };
 
 /* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should

@@ -1,7 +1,7 @@
 # Replication on top of the managed topology: henge/replica.h and henge/storage.h.
 henge_room(replica
     SOURCES
-        intake.c replica.c shard.c submit.c
+        intake.c replica.c scan.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
         background/rescan.c background/restore.c background/scrub.c background/source.c
         background/settle.c background/tombstones.c background/expiry_sweep.c
@@ -18,5 +18,7 @@ henge_room(replica
         requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
         requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
         requests/round.c requests/serve.c requests/turns.c requests/waiting.c requests/terms.c
+        plumbing/listing.c recovery/watch.c requests/candidates.c requests/gather.c requests/part.c
+        requests/survey.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

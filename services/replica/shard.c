@@ -4,6 +4,8 @@
 #include "services/replica/intake.h"
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/recovery/list_file.h"
+#include "services/replica/requests/gather.h"
+#include "services/replica/requests/survey.h"
 #include "services/replica/requests/handoff.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
@@ -17,14 +19,31 @@ enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 /* --- Creation --- */
 
 static void lists_init(struct henge_shard *shard) {
-    struct list_link *lists[] = {
-        &shard->tasks,          &shard->peers.calls,     &shard->peers.unsent,
-        &shard->relaying.calls, &shard->storage.running, &shard->storage.completed,
-        &shard->commit.queued,  &shard->commit.applied,  &shard->commit.syncing,
-        &shard->commit.spare,   &shard->reads,           &shard->rounds,
-        &shard->ended_rounds,   &shard->barrier_links,   &shard->handover.questions,
-        &shard->origins,        &shard->servings,        &shard->pulls,
-        &shard->jobs,           &shard->peers.unblocked, &shard->storage.parked};
+    struct list_link *lists[] = {&shard->tasks,
+                                 &shard->peers.calls,
+                                 &shard->peers.unsent,
+                                 &shard->relaying.calls,
+                                 &shard->storage.running,
+                                 &shard->storage.completed,
+                                 &shard->commit.queued,
+                                 &shard->commit.applied,
+                                 &shard->commit.syncing,
+                                 &shard->commit.spare,
+                                 &shard->reads,
+                                 &shard->rounds,
+                                 &shard->ended_rounds,
+                                 &shard->barrier_links,
+                                 &shard->handover.questions,
+                                 &shard->origins,
+                                 &shard->servings,
+                                 &shard->pulls,
+                                 &shard->jobs,
+                                 &shard->peers.unblocked,
+                                 &shard->storage.parked,
+                                 &shard->scans.requested,
+                                 &shard->scans.parts,
+                                 &shard->scans.surveyed,
+                                 &shard->scans.watches};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         list_init(lists[i]);
     }
@@ -43,6 +62,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->index = index;
     shard->fd = -1;
     shard->storage.engine = *storage;
+    shard->storage.listed_records_max = UINT32_MAX;
     /* The storage may still have unsynced writes of an earlier process. */
     shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
     shard->page_bytes = PAGE_BYTES_MAX / 8;
@@ -94,6 +114,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
 static void shard_close(struct henge_shard *shard, enum henge_status status) {
     shard->is_stopping = shard->is_closed = true;
     dispatch_end_all(shard, status);
+    gathers_end_all(shard, status);
     intake_close(shard, status);
     fence_close(shard);
     henge_watchdog_destroy(shard->watchdog);
@@ -107,10 +128,13 @@ void shard_destroy(struct henge_shard *shard) {
     }
     jobs_free(shard);
     copy_destroy(shard, shard->restore.copy);
+    rescan_free(shard);
     scrub_free(shard);
     sweep_free(shard);
     expiry_sweep_free(shard);
     source_free(shard);
+    parts_free(shard);
+    surveyed_free(shard);
     forward_free(shard);
     relay_free(shard);
     handover_free(shard);
@@ -173,6 +197,7 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
             (struct respondent){.id = event->id, .deadline_ns = deadline_of(shard, &request)});
         break;
     case REQUEST_COMPARE:
+    case REQUEST_COMPARE_SLICE:
     case REQUEST_COPY:
         source_receive(shard, event->slot, &request, event->id);
         break;
@@ -202,6 +227,9 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_SETTLED:
     case REQUEST_REPORT:
         notices_receive(shard, &request, event->id);
+        break;
+    case REQUEST_SURVEY:
+        survey_receive(shard, event->slot, &request, event->id);
         break;
     case REQUEST_LIST:
         collect_receive(shard, event->slot, &request, event->id);

@@ -405,7 +405,8 @@ enum henge_status replicas_open(struct replica_member *member, uint32_t shards) 
     options.shards = shards;
     options.topology = &topology;
     for (uint32_t i = 0; i < member->shards; i++) {
-        member->storages[i].state = ((struct table *)member->storages[i].context)->state;
+        /* A test may substitute another engine, whose context also begins with its state. */
+        member->storages[i].state = *(struct henge_storage_state *)member->storages[i].context;
     }
     return henge_replica_create(member->node, &options, &member->replica, member->reason,
                                 sizeof(member->reason));
@@ -526,7 +527,10 @@ uint32_t replicas_primary(const void *key, size_t key_bytes) {
     }
     replicas_require(henge_reader_create(observer->node, "test", &reader) == HENGE_OK, "a reader");
     henge_reader_begin(reader, &view);
-    const uint32_t slot = henge_view_primary(view, henge_ring_hash(key, key_bytes), NULL);
+    const uint32_t slot = henge_view_primary(
+        view,
+        (replicas.options.hash != NULL ? replicas.options.hash : henge_ring_hash)(key, key_bytes),
+        NULL);
     replicas_require(slot != HENGE_NO_SLOT, "the key has a primary");
     const char *name = henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), slot);
     const uint32_t index = (uint32_t)strtoul(name + 1, NULL, 10);

@@ -15,11 +15,6 @@ enum {
 
 #define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
 
-/* A request can wait for a whole page, so pages shrink while the throttle is mostly closed. */
-static inline uint32_t page_scaled(const struct henge_shard *shard, uint32_t size) {
-    return (uint32_t)time_earlier((uint64_t)(4 * throttle_share(shard) * size), size);
-}
-
 /* Returns the size of a page of values at the present rate. */
 static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_t bytes_max) {
     const uint64_t bytes = time_earlier(pacer_rate(shard) / 16, page_scaled(shard, PAGE_BYTES_MAX));
@@ -28,7 +23,7 @@ static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_
 
 /* --- source.c --- */
 
-/* Handles a COMPARE or COPY. */
+/* Handles a COMPARE, COMPARE_SLICE or COPY. */
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
 void source_free(struct henge_shard *shard);
@@ -65,7 +60,9 @@ void copy_destroy(struct henge_shard *shard, struct copy *copy);
 /* Removes the versions in a range whose epoch is below `drop_before`. Embedded in its owner. */
 struct purge {
     struct task task;
-    uint64_t cursor, last, drop_before, covered;
+    struct cursor cursor, next; /* the start of the page, and of the one after it */
+    bool has_next;
+    uint64_t last, drop_before;
     uint64_t removed;
     uint64_t failures; /* the storage's failure count when the page started */
     uint64_t began_ns; /* of the page; TIME_NEVER: it is empty */
@@ -77,7 +74,7 @@ struct purge {
 /* The caller sets cursor, last, drop_before and `ended`, and zeroes the rest. The purge retries
  * until it is done, and `ended` is called by a later poll. */
 void purge_begin(struct henge_shard *shard, struct purge *purge);
-void purge_cancel(struct purge *purge);
+void purge_cancel(struct henge_shard *shard, struct purge *purge);
 
 /* --- jobs.c --- */
 
@@ -114,6 +111,7 @@ void jobs_free(struct henge_shard *shard);
 /* --- rescan.c --- */
 
 void rescan_step(struct henge_shard *shard);
+void rescan_free(struct henge_shard *shard);
 
 /* --- restore.c --- */
 

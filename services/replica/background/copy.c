@@ -10,7 +10,10 @@
  *
  * The bytes sent are thus proportional to the difference between the two copies, and no digests are
  * stored. A member that is catching up compares only until its list has the keys that it has missed
- * (catch_up.c), and then pulls those. */
+ * (catch_up.c), and then pulls those.
+ *
+ * Either side may end a page within a large group (listing.h). The rest of that group is then
+ * compared in slices. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
@@ -28,7 +31,7 @@ struct copy {
 
     /* Progress, which survives a failure. */
     uint32_t source_shards, source_shard;
-    uint64_t cursor;
+    struct cursor cursor;
     bool has_damaged_source, has_compared;
     /* The page is a range whose listed keys are pulled, a part of the list's table at a time. */
     bool is_listed;
@@ -38,7 +41,10 @@ struct copy {
 
     /* The current page. */
     struct page page;
+    bool splits_groups;         /* this engine and the source's release can */
+    struct byte_buffer until;   /* if it is not empty, the page ends before this key of its hash */
     struct byte_buffer local;   /* a listing */
+    bool is_ordered;            /* that listing is a slice */
     struct byte_buffer lacking; /* records without values, of which `pulled` bytes are done */
     size_t pulled, pull_keys_bytes;
     uint64_t sent_ns;
@@ -55,6 +61,7 @@ static void page_end(struct henge_shard *shard, struct copy *copy) {
     storage_abandon(&copy->scan);
     call_abandon(&copy->call);
     list_remove(&copy->window.link);
+    byte_buffer_free(&shard->blocks, &copy->until);
     byte_buffer_free(&shard->blocks, &copy->local);
     byte_buffer_free(&shard->blocks, &copy->lacking);
     pacer_release(&shard->receiving, &copy->task);
@@ -83,16 +90,17 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
     copy->options.is_catch_up &= !copy->has_skipped;
     const bool is_void =
         copy->is_listed && (copy->evictions != shard->floor.evictions || copy->has_skipped);
+    byte_buffer_move(&shard->blocks, &copy->cursor.key, &copy->until);
     page_end(shard, copy);
     copy->bucket = copy->next_bucket;
     copy->is_listed &= copy->bucket != 0 && !is_void;
-    if (copy->is_listed || is_void) {
-        copy->cursor = copy->page.first; /* the range continues, or starts over */
+    if (copy->is_listed || is_void || copy->cursor.key.size > 0) {
+        copy->cursor.hash = copy->page.first; /* the range or the group continues, or starts over */
     } else if (last != copy->options.last) {
-        copy->cursor = last + 1;
+        copy->cursor.hash = last + 1;
     } else if (copy->source_shard < lane_index(own_lane(shard).last, copy->source_shards)) {
         copy->source_shard++;
-        copy->cursor = copy->options.first;
+        copy->cursor.hash = copy->options.first;
     } else {
         copy->source_shards = 0; /* another run starts over */
         end(shard, copy, !copy->has_skipped);
@@ -274,13 +282,18 @@ static void pull(struct henge_shard *shard, struct task *task) {
 
 /* --- Comparing --- */
 
-/* Moves the listing up to the record's hash, and looks for its version or a newer one there. */
-static bool has_version(struct bytes_reader *listing, const struct henge_record *wanted) {
+/* Moves the listing up to the record's hash, or in a slice up to its key, and looks for its version
+ * or a newer one there. If the source's keys are in no order, some are pulled in vain. */
+static bool has_version(struct bytes_reader *listing, bool is_ordered,
+                        const struct henge_record *wanted) {
     struct henge_record own;
     struct bytes_reader ahead = *listing;
     while (listing_next(&ahead, &own) && own.hash <= wanted->hash) {
-        if (own.hash < wanted->hash) {
+        const int order = is_ordered ? key_compare(key_of_record(&own), key_of_record(wanted)) : 0;
+        if (own.hash < wanted->hash || order < 0) {
             *listing = ahead;
+        } else if (order > 0) {
+            break;
         } else if (record_has_key(&own, wanted->key, wanted->key_bytes)) {
             return !henge_record_version_is_newer(wanted->version, own.version);
         }
@@ -289,6 +302,18 @@ static bool has_version(struct bytes_reader *listing, const struct henge_record 
 }
 
 static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe);
+
+/* Ends the page where the source's listing has ended, if that is within a group. */
+static bool take_rest(struct henge_shard *shard, struct copy *copy, struct bytes_reader *answer) {
+    const struct key rest = copy->splits_groups ? wire_get_key(answer) : (struct key){0};
+    if (rest.size == 0 || MUTANT(COPY_SKIPS_REST)) {
+        return !answer->failed;
+    }
+    copy->until.size = 0;
+    return copy->page.last == copy->page.first &&
+           key_compare(rest, key_in(&copy->cursor.key)) > 0 &&
+           byte_buffer_append(&shard->blocks, &copy->until, rest.bytes, rest.size);
+}
 
 static void compared(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct copy *copy = owner;
@@ -302,10 +327,11 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
     }
     bool is_ok = has_page && answer->next >= copy->page.first && answer->next <= copy->page.last;
     copy->page.last = answer->next;
+    is_ok = is_ok && take_rest(shard, copy, &reader);
     copy->has_compared |= is_ok;
     while (is_ok && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
-        if (is_in_page(copy, record.hash) && !has_version(&local, &record) &&
+        if (is_in_page(copy, record.hash) && !has_version(&local, copy->is_ordered, &record) &&
             has_space(shard, copy, &record) &&
             !(record.is_deleted && MUTANT(TOMBSTONES_NOT_COPIED))) {
             is_ok = wire_put_record(&shard->blocks, &copy->lacking, &record);
@@ -345,8 +371,13 @@ static bool put_segments(struct henge_shard *shard, const struct copy *copy,
 static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe) {
     struct byte_buffer body = {0};
     copy->page.is_probe = is_probe;
-    const bool is_built = put_page(shard, copy, &body) && put_segments(shard, copy, &body);
-    ask(shard, copy, REQUEST_COMPARE, &body, is_built, compared);
+    const bool is_built =
+        put_page(shard, copy, &body) &&
+        (!copy->splits_groups || (wire_put_key(&shard->blocks, &body, key_in(&copy->cursor.key)) &&
+                                  wire_put_key(&shard->blocks, &body, key_in(&copy->until)))) &&
+        put_segments(shard, copy, &body);
+    ask(shard, copy, copy->splits_groups ? REQUEST_COMPARE_SLICE : REQUEST_COMPARE, &body, is_built,
+        compared);
 }
 
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -357,11 +388,13 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         return;
     }
     if (copy->options.is_repair) {
-        pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+        pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     }
-    copy->page.last = call->covered;
+    copy->page.last = call->listing->covered;
+    copy->is_ordered = call->listing->scan.is_slice;
+    byte_buffer_move(&shard->blocks, &copy->until, &call->listing->rest);
     byte_buffer_move(&shard->blocks, &copy->local, &call->output);
-    compare(shard, copy, call->examined > SEGMENT_RECORDS);
+    compare(shard, copy, call->listing->examined > SEGMENT_RECORDS);
 }
 
 /* --- Beginning a page --- */
@@ -386,10 +419,28 @@ static void pull_listed(struct henge_shard *shard, struct copy *copy) {
     }
 }
 
+static void scan_page(struct henge_shard *shard, struct copy *copy) {
+    const uint32_t shards = copy->source_shards, own_shards = shard->replica->options.shards;
+    const uint32_t records = page_scaled(shard, PAGE_RECORDS);
+    copy->splits_groups = shard->storage.engine.scan_group != NULL &&
+                          peer_understands(shard, copy->options.source, REQUEST_COMPARE_SLICE);
+    if (!copy->splits_groups) { /* the source has been downgraded, if the cursor has a key */
+        cursor_set(&shard->blocks, &copy->cursor, copy->cursor.hash);
+    }
+    /* A source with fewer shards has to examine more records for the same page. */
+    struct scan scan = cursor_scan(&copy->cursor, copy->page.last,
+                                   shards < own_shards ? records * shards / own_shards : records);
+    scan.lane = copy->page.lane;
+    scan.splits_groups = copy->splits_groups;
+    copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
+    if (copy->scan == NULL) {
+        end(shard, copy, false);
+    }
+}
+
 static void page_begin(struct henge_shard *shard, struct task *task) {
     struct copy *copy = (struct copy *)task;
     const uint32_t shards = peer_at(shard, copy->options.source)->shards;
-    const uint32_t own_shards = shard->replica->options.shards;
     const struct lane own = own_lane(shard);
     if (shards == 0 || has_lost_range(shard, copy)) {
         end(shard, copy, false);
@@ -398,7 +449,7 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
     if (shards != copy->source_shards) {
         copy->source_shards = shards;
         copy->source_shard = lane_index(own.first, shards);
-        copy->cursor = copy->options.first;
+        cursor_set(&shard->blocks, &copy->cursor, copy->options.first);
         copy->is_listed = false;
     }
     if (copy->is_listed) {
@@ -406,13 +457,13 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
         return;
     }
     const struct lane other = lane_of(copy->source_shard, shards);
-    copy->page = (struct page){.first = copy->cursor,
+    copy->page = (struct page){.first = copy->cursor.hash,
                                .last = copy->options.last,
                                .lane = {own.first > other.first ? own.first : other.first,
                                         own.last < other.last ? own.last : other.last},
                                .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
     const bool is_covered =
-        copy->options.is_catch_up && catch_up_covers(shard, copy->cursor, &copy->page.last);
+        copy->options.is_catch_up && catch_up_covers(shard, copy->cursor.hash, &copy->page.last);
     if (is_covered && copy->has_compared) {
         if (shard->floor.comparison == COMPARISON_IF_SKIPPED) {
             shard->floor.comparison = COMPARISON_DUE;
@@ -424,15 +475,8 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
         return;
     }
     /* A source answers a comparison only if it reaches this member, so one is needed anyway. */
-    copy->page.last = is_covered ? copy->cursor : copy->page.last;
-    /* A source with fewer shards has to examine more records for the same page. */
-    const uint32_t records = page_scaled(shard, PAGE_RECORDS);
-    const struct scan scan = {copy->cursor, copy->page.last, copy->page.lane,
-                              shards < own_shards ? records * shards / own_shards : records};
-    copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
-    if (copy->scan == NULL) {
-        end(shard, copy, false);
-    }
+    copy->page.last = is_covered ? copy->cursor.hash : copy->page.last;
+    scan_page(shard, copy);
 }
 
 /* --- The object --- */
@@ -466,6 +510,7 @@ bool copy_had_intact_source(const struct copy *copy) {
 void copy_destroy(struct henge_shard *shard, struct copy *copy) {
     if (copy != NULL) {
         page_end(shard, copy);
+        cursor_set(&shard->blocks, &copy->cursor, 0);
         blocks_release(&shard->blocks, copy, sizeof(*copy));
     }
 }

@@ -27,7 +27,7 @@ static void schedule_page(struct henge_shard *shard) {
     if (!list_is_empty(&sweep->turns)) {
         return;
     }
-    sweep->is_sweeping = sweep->cursor != 0;
+    sweep->is_sweeping = !cursor_is_at_start(&sweep->cursor);
     if (sweep->is_sweeping) {
         task_schedule_paced(shard, &sweep->task, sweep->rested_ns, &shard->receiving, 0);
     } else {
@@ -89,18 +89,17 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     while (listing_next(&listing, &record)) {
         paid += version_has_expiry(record.version) && examine(shard, &record) ? DUE_WEIGHT : 0;
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     sweep->rested_ns =
-        shard->now_ns + (call->examined - time_earlier(paid, call->examined)) * REST_NS_PER_RECORD;
-    sweep->cursor = call->covered + 1;
+        shard->now_ns + (call->listing->examined - time_earlier(paid, call->listing->examined)) *
+                            REST_NS_PER_RECORD;
+    (void)cursor_pass(&shard->blocks, &sweep->cursor, call->listing);
     schedule_page(shard);
 }
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
-    const struct scan scan = {.first = shard->expiry.cursor,
-                              .last = UINT64_MAX,
-                              .lane = LANE_ALL,
-                              .records_max = page_scaled(shard, PAGE_RECORDS)};
+    const struct scan scan =
+        cursor_scan(&shard->expiry.cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
     if (fence_ready_epoch(shard) == 0 || shard->is_stopping ||
         storage_scan(shard, &scan, 0, scanned, &shard->expiry) == NULL) {
         task_schedule(shard, task, shard->now_ns + PASS_PAUSE_NS);
@@ -131,6 +130,7 @@ void expiry_sweep_step(struct henge_shard *shard) {
 }
 
 void expiry_sweep_free(struct henge_shard *shard) {
+    cursor_set(&shard->blocks, &shard->expiry.cursor, 0);
     LIST_FOR_EACH(link, &shard->expiry.turns) {
         turn_free(shard, LIST_ITEM(link, struct expiry_turn, link));
     }

@@ -45,7 +45,7 @@ static void job_reset(struct henge_shard *shard, struct job *job) {
     task_cancel(&job->task);
     call_abandon(&job->call);
     storage_abandon(&job->scan);
-    purge_cancel(&job->purge);
+    purge_cancel(shard, &job->purge);
     for (uint32_t i = 0; i < HENGE_ROUTE_OWNERS_MAX; i++) {
         copy_destroy(shard, job->copies[i]);
         job->copies[i] = NULL;
@@ -220,12 +220,12 @@ static void digest_scanned(struct henge_shard *shard, struct henge_storage_call 
     }
     byte_buffer_move(&shard->blocks, &job->page.listing, &call->output);
     job->page.unread = bytes_reader_of(job->page.listing.bytes, job->page.listing.size);
-    job->page.covered = call->covered;
+    job->page.covered = call->listing->covered;
     digest_continue(shard, job);
 }
 
 static void digest_page(struct henge_shard *shard, struct job *job) {
-    const struct scan scan = {job->first, job->last, LANE_ALL, PAGE_RECORDS};
+    const struct scan scan = {job->first, job->last, LANE_ALL, .records_max = PAGE_RECORDS};
     job->scan = storage_scan(shard, &scan, 0, digest_scanned, job);
     if (job->scan == NULL) {
         start_over(shard, job);
@@ -256,7 +256,7 @@ static void inspected(struct henge_shard *shard, struct henge_storage_call *call
         start_over(shard, job);
         return;
     }
-    if (call->examined > 0) {
+    if (call->listing->examined > 0) {
         atomic_store_explicit(&job->order->has_records, true, memory_order_relaxed);
     }
     job_finish(shard, job);
@@ -271,8 +271,8 @@ static void begin_flushed(struct henge_shard *shard, void *owner, const struct a
      * space. */
     (void)answer;
     if (order->kind == ORDER_INSPECT) {
-        job->scan =
-            storage_scan(shard, &(struct scan){0, UINT64_MAX, LANE_ALL, 1}, 0, inspected, job);
+        job->scan = storage_scan(shard, &(struct scan){0, UINT64_MAX, LANE_ALL, .records_max = 1},
+                                 0, inspected, job);
         if (job->scan == NULL) {
             start_over(shard, job);
         }
@@ -280,7 +280,7 @@ static void begin_flushed(struct henge_shard *shard, void *owner, const struct a
                (order->kind == ORDER_FETCH && MUTANT(LEFTOVERS_KEPT))) {
         dropped(shard, job);
     } else {
-        job->purge = (struct purge){.cursor = job->first,
+        job->purge = (struct purge){.cursor.hash = job->first,
                                     .last = job->last,
                                     .drop_before = order->event.drop_before,
                                     .ended = purge_ended};

@@ -15,10 +15,10 @@ static void retry(struct henge_shard *shard, struct purge *purge) {
 
 static void next_page(struct henge_shard *shard, struct purge *purge) {
     counter_add(&shard->pages_done, 1);
-    if (purge->covered == purge->last) {
+    cursor_move(&shard->blocks, &purge->cursor, &purge->next);
+    if (!purge->has_next) {
         purge->ended(shard, purge);
     } else {
-        purge->cursor = purge->covered + 1;
         task_schedule(shard, &purge->task, shard->purge_ns);
     }
 }
@@ -45,8 +45,8 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     struct batch *batch = NULL;
     bool is_ok = call->status == HENGE_OK;
     purge->scan = NULL;
-    purge->covered = call->covered;
-    purge->began_ns = call->examined > 0 ? purge->began_ns : TIME_NEVER;
+    purge->has_next = cursor_pass(&shard->blocks, &purge->next, call->listing);
+    purge->began_ns = call->listing->examined > 0 ? purge->began_ns : TIME_NEVER;
     while (is_ok && listing_next(&listing, &record)) {
         if (version_epoch(record.version) < purge->drop_before || MUTANT(DROP_IGNORES_BOUND)) {
             batch = batch != NULL ? batch : commit_open(shard, BATCH_REMOVE, 0);
@@ -68,8 +68,8 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct purge *purge = (struct purge *)task;
-    const struct scan scan = {purge->cursor, purge->last, LANE_ALL,
-                              page_scaled(shard, PAGE_RECORDS)};
+    const struct scan scan =
+        cursor_scan(&purge->cursor, purge->last, page_scaled(shard, PAGE_RECORDS));
     purge->failures = shard->commit.failures;
     purge->began_ns = slice_begin(shard);
     purge->scan = storage_scan(shard, &scan, 0, scanned, purge);
@@ -83,10 +83,12 @@ void purge_begin(struct henge_shard *shard, struct purge *purge) {
     task_schedule(shard, &purge->task, shard->purge_ns);
 }
 
-void purge_cancel(struct purge *purge) {
+void purge_cancel(struct henge_shard *shard, struct purge *purge) {
     if (purge->task.run != NULL) {
         task_cancel(&purge->task);
     }
     storage_abandon(&purge->scan);
     call_abandon(&purge->commit);
+    cursor_set(&shard->blocks, &purge->cursor, 0);
+    cursor_set(&shard->blocks, &purge->next, 0);
 }

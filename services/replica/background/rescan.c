@@ -31,8 +31,8 @@ static void confirmed(struct henge_shard *shard, void *owner, const struct answe
         pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
         return;
     }
-    rescan->cursor = rescan->covered + 1;
-    if (rescan->covered == UINT64_MAX && rescan->evictions == shard->floor.evictions) {
+    cursor_move(&shard->blocks, &rescan->cursor, &rescan->next);
+    if (!rescan->has_next && rescan->evictions == shard->floor.evictions) {
         close_gap(shard);
     }
     pause_until(shard, 0);
@@ -44,22 +44,37 @@ static bool is_owned(const struct henge_shard *shard, uint64_t hash) {
            ring_has_owner(shard->view, HENGE_RING_NEXT, hash, shard->self);
 }
 
+/* Once the list is out of capacity, the page ends as soon as a cursor can: before the next key of a
+ * slice, and otherwise before the next hash. Returns false if out of memory. */
+static bool list_page(struct henge_shard *shard, struct rescan *rescan,
+                      struct henge_storage_call *call) {
+    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+    const bool is_slice = call->listing->scan.is_slice;
+    struct henge_record record;
+    bool is_full = false;
+    rescan->has_next = cursor_pass(&shard->blocks, &rescan->next, call->listing);
+    for (uint64_t hash = 0; listing_next(&listing, &record); hash = record.hash) {
+        if (is_full && (is_slice || record.hash != hash)) {
+            rescan->has_next = true;
+            cursor_set(&shard->blocks, &rescan->next, record.hash);
+            return !is_slice || byte_buffer_append(&shard->blocks, &rescan->next.key, record.key,
+                                                   record.key_bytes);
+        }
+        if (gap_has(shard, record.version) && is_owned(shard, record.hash)) {
+            (void)unsettled_add(shard, &record, LINE_DUE);
+            is_full = !unsettled_has_capacity(shard);
+        }
+    }
+    return true;
+}
+
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
     struct rescan *rescan = call->owner;
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
-    struct henge_record record;
-    if (call->status != HENGE_OK) {
+    if (call->status != HENGE_OK || !list_page(shard, rescan, call)) {
         pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
         return;
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
-    rescan->covered = call->covered;
-    while (listing_next(&listing, &record) && record.hash <= rescan->covered) {
-        if (gap_has(shard, record.version) && is_owned(shard, record.hash)) {
-            (void)unsettled_add(shard, &record, LINE_DUE);
-            rescan->covered = unsettled_has_capacity(shard) ? rescan->covered : record.hash;
-        }
-    }
+    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     if (MUTANT(RESCAN_SKIPS_LAST_FLUSH)) {
         confirmed(shard, rescan, &(struct answer){.status = ANSWER_DONE});
     } else if (commit_call(shard, commit_unsynced(shard), confirmed, rescan) == NULL) {
@@ -79,15 +94,15 @@ static void run(struct henge_shard *shard, struct task *task) {
     bool is_begun;
     if (!rescan->is_flushed || rescan->evictions != shard->floor.evictions) {
         rescan->evictions = shard->floor.evictions;
-        rescan->cursor = 0;
+        cursor_set(&shard->blocks, &rescan->cursor, 0);
         rescan->is_flushed = false;
         is_begun = commit_call(shard,
                                MUTANT(RESCAN_SKIPS_FIRST_FLUSH) ? commit_unsynced(shard)
                                                                 : commit_open(shard, BATCH_WAIT, 0),
                                flushed, rescan) != NULL;
     } else {
-        const struct scan scan = {rescan->cursor, UINT64_MAX, LANE_ALL,
-                                  page_scaled(shard, PAGE_RECORDS)};
+        const struct scan scan =
+            cursor_scan(&rescan->cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
         rescan->failures = shard->commit.failures;
         is_begun = storage_scan(shard, &scan, 0, scanned, rescan) != NULL;
     }
@@ -137,4 +152,9 @@ void rescan_step(struct henge_shard *shard) {
         task_init(&rescan->task, run);
         task_schedule_paced(shard, &rescan->task, rescan->due_ns, &shard->receiving, 0);
     }
+}
+
+void rescan_free(struct henge_shard *shard) {
+    cursor_set(&shard->blocks, &shard->rescan.cursor, 0);
+    cursor_set(&shard->blocks, &shard->rescan.next, 0);
 }

@@ -6,6 +6,8 @@
  *     compare   copy what this shard lacks from each other owner
  *     verify    read each value, so that the engine checks it; storage.c handles its reports
  *
+ * A large group is one piece, whose values are verified a slice at a time.
+ *
  * A requested pass runs to its end. A periodic one also pauses for repair_interval_s after each
  * minute of work, so its share of the time does not grow with the data. Work is measured from the
  * start of a step to its completion. That includes the time that the engine and the other owner
@@ -127,6 +129,7 @@ static struct walk *due_walk(struct henge_shard *shard) {
 
 static void piece_drop(struct henge_shard *shard) {
     byte_buffer_free(&shard->blocks, &shard->scrub.piece.listing);
+    byte_buffer_free(&shard->blocks, &shard->scrub.piece.rest);
     shard->scrub.piece = (struct piece){.walk = NULL};
 }
 
@@ -168,17 +171,27 @@ static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
     /* An engine without `discard` cannot report damage. */
     const bool verifies = piece->walk == &shard->scrub.pass &&
                           shard->storage.engine.discard != NULL && !MUTANT(VALUES_NOT_VERIFIED);
+    byte_buffer_free(&shard->blocks, &piece->rest);
     if (call->status != HENGE_OK) {
         piece_fail(shard);
         piece->owner = piece->route.owners_count;
     } else {
-        piece->last = call->covered;
+        piece->last = call->listing->covered;
     }
     if (call->status == HENGE_OK && verifies) {
+        byte_buffer_move(&shard->blocks, &piece->rest, &call->listing->rest);
         byte_buffer_move(&shard->blocks, &piece->listing, &call->output);
         piece->unread = bytes_reader_of(piece->listing.bytes, piece->listing.size);
     }
     step_end(shard, 1);
+}
+
+/* Returns false if out of memory. */
+static bool list_piece(struct henge_shard *shard) {
+    struct piece *piece = &shard->scrub.piece;
+    const struct cursor cursor = {piece->walk->now.first, piece->rest};
+    const struct scan scan = cursor_scan(&cursor, piece->last, page_scaled(shard, PAGE_RECORDS));
+    return storage_scan(shard, &scan, 0, listed, piece) != NULL;
 }
 
 /* Skips the ranges of other members. Returns false if it has begun no scan. */
@@ -193,9 +206,7 @@ static bool list_next(struct henge_shard *shard) {
                                 .route = current_owners(shard->view, first),
                                 .rings_epoch = rings_epoch(shard)};
         if (henge_route_has(&piece->route, shard->self)) {
-            const struct scan scan = {first, piece->last, LANE_ALL,
-                                      page_scaled(shard, PAGE_RECORDS)};
-            if (storage_scan(shard, &scan, 0, listed, piece) != NULL) {
+            if (list_piece(shard)) {
                 return true;
             }
             piece_drop(shard);
@@ -254,6 +265,14 @@ static void verified(struct henge_shard *shard, struct henge_storage_call *call)
     piece->last = has_worked_enough(shard) ? call->key.hash : piece->last;
 }
 
+static bool list_next_slice(struct henge_shard *shard) {
+    const bool has_rest = shard->scrub.piece.rest.size > 0;
+    if (has_rest && !list_piece(shard)) {
+        task_schedule(shard, &shard->scrub.task, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+    return has_rest;
+}
+
 static bool verify_next(struct henge_shard *shard) {
     struct piece *piece = &shard->scrub.piece;
     struct bytes_reader ahead = piece->unread;
@@ -290,7 +309,7 @@ static void step(struct henge_shard *shard, struct task *task) {
         piece_drop(shard);
     }
     if (scrub->piece.walk != NULL) {
-        if (compare_next(shard) || verify_next(shard)) {
+        if (compare_next(shard) || verify_next(shard) || list_next_slice(shard)) {
             return;
         }
         piece_end(shard);

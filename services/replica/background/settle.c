@@ -235,7 +235,8 @@ static void review(struct henge_shard *shard, struct entry *entry) {
     unsettled_move(shard, entry, LINE_WAITING);
     entry->attempts = entry->epoch == (uint8_t)shard->epoch ? entry->attempts : 0;
     entry->epoch = (uint8_t)shard->epoch;
-    const bool is_in_flight = entry->uncommitted != 0 && queue_exists(shard, entry->hash);
+    const struct henge_record key = entry_record(entry);
+    const bool is_in_flight = entry->uncommitted != 0 && queue_exists(shard, &key);
     /* Attempts that will time out must leave turns for the others. */
     if (entry->has_turn || is_in_flight || outlook.is_any_suspected ||
         (outlook.is_any_failing && shard->settling.running >= turns_max(shard) / 2)) {

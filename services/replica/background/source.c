@@ -12,16 +12,17 @@ struct serving {
     struct list_link link;
     struct respondent respondent;
     uint64_t epoch;
-    bool wants_values, wants_floor, is_restore;
+    bool wants_values, wants_floor, is_restore, splits_groups;
     bool is_incomplete; /* some of its reads were */
     uint32_t sender;    /* its slot */
     struct page page;
+    struct key from, until;   /* within the page's first hash; they point into `rest` */
     uint64_t floor, failures; /* the lowest while it has read values, and the count before that */
     struct henge_record_version newest; /* of those values */
     uint64_t taken;                     /* the bytes of requested keys that the answer covers */
     uint64_t missed_since;              /* older versions are left out */
     struct byte_buffer rest;            /* the rest of the request: segments or keys */
-    struct bytes_reader unread;         /* the keys that remain */
+    struct bytes_reader unread;         /* the segments, or the keys that remain */
     struct byte_buffer body;            /* the body of the answer */
 };
 
@@ -109,11 +110,16 @@ static bool list_segment(struct henge_shard *shard, struct serving *serving,
 /* Lists the segments whose digests differ. Beyond the last segment, everything is listed. */
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
     struct serving *serving = call->owner;
-    struct bytes_reader segments = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    struct bytes_reader segments = serving->unread;
     struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
     enum answer_status status = answer_of(call->status);
-    uint64_t covered = call->covered;
+    uint64_t covered = call->listing->covered;
     serving->is_incomplete = call->is_incomplete;
+    if (serving->splits_groups &&
+        !wire_put_key(&shard->blocks, &serving->body, key_in(&call->listing->rest))) {
+        status = ANSWER_REJECTED;
+    }
+    serving->page.bytes_max += (uint32_t)serving->body.size;
     for (bool is_last = false; status == ANSWER_DONE && !is_last;) {
         const struct bytes_reader start = listing;
         uint64_t last = bytes_get_u64(&segments);
@@ -223,11 +229,16 @@ static void run(struct henge_shard *shard, struct task *task) {
     struct serving *serving = (struct serving *)task;
     const struct page *page = &serving->page;
     /* The sender's records limit the page, unless it has next to none. */
-    const bool is_unlimited = !page->is_probe && serving->rest.size <= SEGMENT_BYTES;
-    const struct scan scan = {page->first, page->last, page->lane,
-                              is_unlimited && throttle_share(shard) < 1
-                                  ? page_scaled(shard, PAGE_RECORDS)
-                                  : SOURCE_RECORDS};
+    const bool is_unlimited = !page->is_probe && bytes_left(&serving->unread) <= SEGMENT_BYTES;
+    const struct scan scan = {.first = page->first,
+                              .last = page->last,
+                              .lane = page->lane,
+                              .records_max = is_unlimited && throttle_share(shard) < 1
+                                                 ? page_scaled(shard, PAGE_RECORDS)
+                                                 : SOURCE_RECORDS,
+                              .splits_groups = serving->splits_groups,
+                              .from = serving->from,
+                              .until = serving->until};
     task_cancel(&serving->expiry);
     throttle_note_page(shard, page->first, serving->is_restore);
     const bool is_wanted = is_awaited(shard, serving);
@@ -261,9 +272,28 @@ static void expire(struct henge_shard *shard, struct task *task) {
     finish(shard, LIST_ITEM(task, struct serving, expiry), ANSWER_REJECTED, 0);
 }
 
+/* Returns false if the request is malformed, or if out of memory. */
+static bool read_body(struct henge_shard *shard, struct serving *serving,
+                      const struct request *request) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    const struct page *page = &serving->page;
+    serving->page = wire_get_page(&reader);
+    if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
+        page->bytes_max > WIRE_PAGE_ANSWER_BYTES_MAX ||
+        !byte_buffer_append(&shard->blocks, &serving->rest, reader.at, bytes_left(&reader))) {
+        return false;
+    }
+    shard->servings_bytes += serving->rest.size;
+    serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    if (serving->splits_groups) {
+        serving->from = wire_get_key(&serving->unread);
+        serving->until = wire_get_key(&serving->unread);
+    }
+    return !serving->unread.failed;
+}
+
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id) {
-    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     const bool fits = shard->servings_bytes == 0 ||
                       shard->servings_bytes + request->body_bytes <= background_bytes_max(shard);
     struct serving *serving = fits ? blocks_alloc(&shard->blocks, sizeof(*serving)) : NULL;
@@ -277,6 +307,7 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
                          .epoch = request->token,
                          .is_restore = (request->flags & REQUEST_RESTORES) != 0,
                          .wants_values = request->kind == REQUEST_COPY,
+                         .splits_groups = request->kind == REQUEST_COMPARE_SLICE,
                          .wants_floor = (request->flags & REQUEST_WANTS_FLOOR) != 0,
                          .missed_since = request->missed_since};
     const bool flushes =
@@ -285,16 +316,11 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
     task_init(&serving->expiry, expire);
     list_insert_last(&shard->servings, &serving->link);
     shard->servings_bytes += sizeof(*serving);
-    serving->page = wire_get_page(&reader);
     struct page *page = &serving->page;
-    if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
-        page->bytes_max > WIRE_PAGE_ANSWER_BYTES_MAX ||
-        !byte_buffer_append(&shard->blocks, &serving->rest, reader.at, bytes_left(&reader))) {
+    if (!read_body(shard, serving, request)) {
         finish(shard, serving, ANSWER_REJECTED, 0);
         return;
     }
-    serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
-    shard->servings_bytes += serving->rest.size;
     if (request->is_unpaced) {
         task_schedule(shard, &serving->task, 0);
         return;

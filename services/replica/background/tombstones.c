@@ -71,13 +71,15 @@ static void forgotten(struct henge_shard *shard, void *owner, struct round_resul
 }
 
 /* An operation in flight may have read an older version, which only the tombstone supersedes. */
-static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
-    return queue_exists(shard, hash);
+static bool is_in_use(struct henge_shard *shard, const struct expiry *expiry) {
+    struct henge_record key = record_in(&expiry->record);
+    key.hash = expiry->hash;
+    return queue_exists(shard, &key);
 }
 
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
     const struct expiry *expiry = owner;
-    if (result->status != HENGE_OK || is_in_use(shard, expiry->hash) ||
+    if (result->status != HENGE_OK || is_in_use(shard, expiry) ||
         !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
         expiry_end(shard, owner);
     }
@@ -193,26 +195,26 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
             examine(shard, &record);
         }
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     shard->commit.may_have_tombstones |= !is_ok;
-    sweep->is_running = is_ok && call->covered != UINT64_MAX;
-    sweep->cursor = is_ok ? call->covered + 1 : sweep->cursor;
+    sweep->is_running = is_ok && cursor_pass(&shard->blocks, &sweep->cursor, call->listing);
     schedule_next(shard);
 }
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct sweep *sweep = &shard->sweep;
-    const struct scan scan = {sweep->cursor, UINT64_MAX, LANE_ALL,
-                              page_scaled(shard, PAGE_RECORDS)};
+    const struct scan scan =
+        cursor_scan(&sweep->cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
     (void)task;
-    const bool is_needed = sweep->cursor != 0 || shard->commit.may_have_tombstones;
+    const bool is_first = cursor_is_at_start(&sweep->cursor);
+    const bool is_needed = !is_first || shard->commit.may_have_tombstones;
     sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
                         shard->view->topology != NULL &&
                         shard->view->topology->record.change_epoch == 0 &&
                         storage_scan(shard, &scan, 0, scanned, sweep) != NULL;
     if (!sweep->is_running) {
         schedule_next(shard);
-    } else if (sweep->cursor == 0) {
+    } else if (is_first) {
         shard->commit.may_have_tombstones = false;
     }
 }
@@ -233,6 +235,7 @@ void sweep_hurry(struct henge_shard *shard) {
 }
 
 void sweep_free(struct henge_shard *shard) {
+    cursor_set(&shard->blocks, &shard->sweep.cursor, 0);
     LIST_FOR_EACH(link, &shard->sweep.expiries) {
         expiry_free(shard, LIST_ITEM(link, struct expiry, link));
     }

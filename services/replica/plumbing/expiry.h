@@ -16,6 +16,7 @@
 #define SERVICES_REPLICA_PLUMBING_EXPIRY_H
 
 #include "base/clock.h"
+#include "services/replica/plumbing/listing.h"
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
 
@@ -91,7 +92,7 @@ struct expiry_state {
     struct task task; /* must be first */
     bool is_enabled;  /* the sweep has seen an epoch that enables expiry */
     bool is_sweeping;
-    uint64_t cursor;
+    struct cursor cursor;
     uint64_t due_ns; /* no record that was examined or merged since the pass began is due earlier */
     uint64_t rested_ns;     /* when the next page may be scanned */
     struct list_link turns; /* of the current page */

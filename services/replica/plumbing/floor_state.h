@@ -10,6 +10,7 @@
 #define SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 
 #include "base/clock.h"
+#include "services/replica/plumbing/listing.h"
 #include "services/replica/plumbing/expiry.h"
 
 enum { WORD_FLOOR = 0, WORD_SERIAL };
@@ -87,8 +88,12 @@ struct rescan {
     struct task task; /* must be first */
     bool has_begun, is_busy, is_flushed;
     uint64_t evictions; /* when it began */
-    uint64_t cursor, due_ns;
-    uint64_t covered, failures; /* of the current page */
+    struct cursor cursor;
+    uint64_t due_ns;
+    /* Of the current page. */
+    struct cursor next;
+    bool has_next;
+    uint64_t failures;
 };
 
 /* A walk over the ring that requests the primaries' lists. */

@@ -47,10 +47,11 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_0_3:
         return kind <= REQUEST_FORWARD_EXTENDED;
     case PROTOCOL_LISTS:
+        return kind <= REQUEST_SERIAL;
     case PROTOCOL_HANDOFF:
         break;
     }
-    return kind <= REQUEST_SERIAL;
+    return kind <= REQUEST_SURVEY;
 }
 
 /* --- Copying a range --- */

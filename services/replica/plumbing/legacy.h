@@ -15,7 +15,7 @@ enum shard_protocol {
     PROTOCOL_0_2 = 0,
     PROTOCOL_0_3,
     PROTOCOL_LISTS,   /* adds CHECK, SETTLED, REPORT and LIST, and sends no MISSED */
-    PROTOCOL_HANDOFF, /* any shard accepts a FORWARD for any key */
+    PROTOCOL_HANDOFF, /* any shard accepts a FORWARD for any key; adds scans */
     PROTOCOL_KV       /* a kv from before the replica layer */
 };
 

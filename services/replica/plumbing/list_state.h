@@ -22,7 +22,7 @@ struct entry {
     /* The sequence of the first version that this shard has sent since it last committed the key,
      * or 0. */
     uint64_t uncommitted;
-    uint64_t id; /* tells it from other entries with this hash */
+    uint64_t id; /* see entry_id */
     uint64_t due_ns;
     uint32_t key_bytes;
     uint8_t epoch, attempts; /* the low bits of an epoch, and the attempts to settle it in that */
@@ -36,7 +36,7 @@ struct unsettled {
     struct entry **buckets; /* 1 << bits of them, or NULL */
     uint32_t bits, count;
     uint64_t bytes, bytes_max; /* of the entries; tests may lower the limit at any time */
-    uint64_t last_id;
+    uint32_t last_id;
     struct list_link lines[LINES_COUNT];
     /* The newest evicted version that may be an uncommitted write of this shard. */
     struct henge_record_version doubt;

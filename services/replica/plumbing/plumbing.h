@@ -4,6 +4,7 @@
 #define SERVICES_REPLICA_PLUMBING_PLUMBING_H
 
 #include "services/replica/plumbing/legacy.h"
+#include "services/replica/plumbing/listing.h"
 #include "services/replica/plumbing/state.h"
 
 /* --- throttle.c --- */
@@ -14,6 +15,11 @@ void throttle_note(struct henge_shard *shard, bool is_read, uint64_t latency_ns)
 void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore);
 /* Returns the part of its budgets that background work may use, which is above 0 and at most 1. */
 double throttle_share(const struct henge_shard *shard);
+
+/* A request can wait for a whole page, so pages shrink while the throttle is mostly closed. */
+static inline uint32_t page_scaled(const struct henge_shard *shard, uint32_t size) {
+    return (uint32_t)time_earlier((uint64_t)(4 * throttle_share(shard) * size), size);
+}
 
 /* --- tasks.c --- */
 
@@ -244,12 +250,6 @@ enum storage_kind {
 
 typedef void storage_ended(struct henge_shard *shard, struct henge_storage_call *call);
 
-struct scan {
-    uint64_t first, last;
-    struct lane lane;     /* other records are examined, but not listed */
-    uint32_t records_max; /* to examine; exceeded only to finish the last hash */
-};
-
 struct get {
     size_t reserved_bytes; /* for the result, which may be larger if there is memory to spare */
     bool wants_newer_only; /* the value is left out unless it is newer than the key's version */
@@ -272,9 +272,7 @@ struct henge_storage_call {
     /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
     struct byte_buffer output;
     size_t needed_bytes; /* to reserve, if a get has failed with HENGE_NO_MEMORY */
-    uint32_t examined;
-    uint64_t covered;   /* the scan has seen all hashes up to this one */
-    bool is_incomplete; /* the read overlaps a damaged range, so it may lack records */
+    bool is_incomplete;  /* the read overlaps a damaged range, so it may lack records */
 
     bool has_damage, is_repeated;
     struct hash_range damaged;
@@ -283,10 +281,9 @@ struct henge_storage_call {
     size_t count;
     struct get get;
     size_t unreserved_bytes; /* its part of storage.unreserved_bytes */
-    struct scan scan;
-    bool is_stopped;
-    struct henge_record key;
-    uint8_t key_bytes[];
+    struct listing *listing; /* of a scan */
+    struct henge_record key; /* of a get; key_bytes is the size of `bytes` in any call */
+    _Alignas(struct listing) uint8_t bytes[]; /* the key, or the listing and its bounds */
 };
 
 /* These return NULL if out of memory. Otherwise `ended` is called by a later storage_complete.
@@ -321,16 +318,6 @@ bool storage_has_completions(const struct henge_shard *shard);
 /* Call this at the end of each poll. */
 void storage_watch(struct henge_shard *shard);
 void storage_free(struct henge_shard *shard);
-
-/* Reads the next record of a listing, with its hash but without its value. */
-static inline bool listing_next(struct bytes_reader *listing, struct henge_record *record_out) {
-    const uint64_t hash = bytes_get_u64(listing);
-    const bool has_record = wire_get_record(listing, record_out);
-    record_out->hash = hash;
-    return has_record;
-}
-/* A segment's digest is the sum of these over its records. */
-uint64_t listing_digest(const struct henge_record *record, uint64_t seed);
 
 static inline enum answer_status answer_of(enum henge_status status) {
     return status == HENGE_OK          ? ANSWER_DONE

@@ -22,7 +22,8 @@ struct piece {
     uint64_t rings_epoch;       /* of the route */
     struct byte_buffer listing; /* the keys whose values are to be read */
     struct bytes_reader unread;
-    uint32_t owner; /* the next one to compare with */
+    struct byte_buffer rest; /* if the listing is a slice, where the next one begins */
+    uint32_t owner;          /* the next one to compare with */
     bool has_failed;
 };
 

@@ -15,12 +15,14 @@
  *                 answers.c     the answers to their requests
  *                 routes.c      which connection a forwarded request uses
  *                 damage.c      the ranges in which records may have been lost
+ *                 listing.c     bounds the results of scans
  *                 storage.c     calls to the engine
  *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
  *   recovery/     entries.c     finds the entries of the list
  *                 trust.c       when a primary may rely on its own copy
+ *                 watch.c       which keys are listed during a scan
  *                 unsettled.c   the list of keys that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
  *                 list_file.c   keeps it across a graceful stop
@@ -39,6 +41,10 @@
  *                 turns.c       lets background work use a key's queue
  *                 apply.c       applies operations to a value
  *                 primary.c     executes them: the linearizability protocol
+ *                 candidates.c  the keys that a page of a scan may return
+ *                 survey.c      asks the other owners for theirs
+ *                 part.c        reads them on their primary
+ *                 gather.c      assembles a page from such parts
  *                 forward.c     sends them to another primary
  *                 dispatch.c    chooses between the two, and enforces deadlines
  *                 handoff.c     handles the parcels that arrive
@@ -61,7 +67,7 @@
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
  *                 member.c      drives the topology
- *   Public        submit.c, intake.c, shard.c, replica.c
+ *   Public        scan.c, submit.c, intake.c, shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */
 #ifndef SERVICES_REPLICA_PLUMBING_STATE_H
@@ -69,6 +75,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/log_pace.h"
@@ -90,6 +97,8 @@
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/newest.h"
 #include "services/replica/plumbing/list_state.h"
+#include "services/replica/plumbing/listing.h"
+#include "services/replica/plumbing/scan_state.h"
 #include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
 #include "services/replica/plumbing/sync_limit.h"
@@ -134,6 +143,7 @@ struct storage {
     _Atomic uint64_t unreserved_bytes; /* relaxed: results of gets that no budget covers yet */
     uint64_t calls_begun, watched_call;
     uint64_t gets_running;
+    uint32_t listed_records_max;        /* by one scan; only tests lower it */
     uint64_t load_period, gets_done[2]; /* in this period, and in the one before it */
     struct henge_watchdog *watchdog;    /* times the oldest call other than a sync */
     struct log_pace error_log, damage_log;
@@ -233,7 +243,7 @@ struct restore {
 struct sweep {
     struct task task;
     struct list_link expiries;
-    uint64_t cursor;
+    struct cursor cursor;
     bool is_running;
 };
 
@@ -279,6 +289,7 @@ struct henge_shard {
     struct lag lag;
     struct handover handover;
     struct leases leases;
+    struct scans scans;
     struct list_link origins; /* forward.c */
     uint64_t forwarded_ns;    /* when the last FORWARD arrived */
     uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
@@ -433,6 +444,14 @@ static inline uint64_t key_hash(const struct henge_shard *shard,
     return shard->replica->options.hash(record->key, record->key_bytes);
 }
 
+/* Tables are indexed by this, because any number of keys may share the hash of a group. */
+static inline uint64_t key_spread(const struct henge_shard *shard, uint64_t hash, const void *key,
+                                  size_t key_bytes) {
+    return shard->replica->options.hash_id != 0 && shard->storage.engine.scan_group != NULL
+               ? hash ^ hash64(key, key_bytes)
+               : hash;
+}
+
 static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {
     return lane_index(hash, shard->replica->options.shards) == shard->index;
 }
@@ -458,6 +477,18 @@ static inline uint64_t ring_range_last(const struct henge_ring *ring, uint64_t h
                    range.until >= hash
                ? range.until
                : UINT64_MAX;
+}
+
+/* The same for the owners in both rings, and for the token. The view must have a topology. */
+static inline uint64_t view_piece_last(const struct henge_view *view, uint64_t hash) {
+    const struct topology_record *record = &view->topology->record;
+    const uint32_t fence = record->fences_count > 0 ? topology_record_fence_of(record, hash) : 0;
+    const uint64_t last =
+        time_earlier(ring_range_last(henge_view_ring(view, HENGE_RING_CURRENT), hash),
+                     ring_range_last(henge_view_ring(view, HENGE_RING_NEXT), hash));
+    return fence < record->fences_count && record->fences[fence].until >= hash
+               ? time_earlier(last, record->fences[fence].until)
+               : last;
 }
 
 /* The view must have a topology. */

@@ -5,14 +5,12 @@
  *
  * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
  * discarded. So its caller sees no error, only that a read is incomplete. */
-#include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing/offloading.h"
 #include "services/replica/plumbing/call_handler.h"
 #include "services/replica/plumbing/plumbing.h"
 #include <inttypes.h>
 
-enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash */
 /* The size of a get's result is unknown in advance. One that exceeds its reservation draws on this
  * fraction of the memory until the call's owner has seen it, and otherwise fails. */
 enum { UNRESERVED_DIVISOR = 16, SMALL_RESULT_BYTES = 512 };
@@ -35,7 +33,7 @@ static struct henge_storage_call *create(struct henge_shard *shard, enum storage
         call->is_repeated = false;
         call->output = (struct byte_buffer){0};
         call->needed_bytes = call->unreserved_bytes = 0;
-        call->key = (struct henge_record){.key = call->key_bytes, .key_bytes = key_bytes};
+        call->key = (struct henge_record){.key = call->bytes, .key_bytes = key_bytes};
         list_insert_last(&shard->storage.running, &call->link);
     }
     return call;
@@ -49,7 +47,7 @@ struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage
 /* The hashes that a call reads. */
 static struct hash_range range_of(const struct henge_storage_call *call) {
     return call->kind == STORAGE_GET    ? (struct hash_range){call->key.hash, call->key.hash}
-           : call->kind == STORAGE_SCAN ? (struct hash_range){call->scan.first, call->scan.last}
+           : call->kind == STORAGE_SCAN ? listing_range(call->listing)
                                         : NO_HASHES;
 }
 
@@ -66,10 +64,7 @@ void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
         engine->get(engine->context, call, &call->key);
         break;
     case STORAGE_SCAN:
-        call->examined = 0;
-        call->covered = call->scan.first;
-        call->is_stopped = false;
-        engine->scan(engine->context, call, call->scan.first, call->scan.last);
+        listing_issue(call->listing, engine, call);
         break;
     case STORAGE_SYNC:
         engine->sync(engine->context, call);
@@ -100,7 +95,7 @@ struct henge_storage_call *storage_get_with(struct henge_shard *shard,
                                             uint64_t epoch, storage_ended *ended, void *owner) {
     struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
     if (call != NULL) {
-        memcpy(call->key_bytes, key->key, key->key_bytes);
+        memcpy(call->bytes, key->key, key->key_bytes);
         call->key.hash = key->hash;
         call->key.version = key->version;
         call->get = get;
@@ -114,9 +109,12 @@ struct henge_storage_call *storage_get_with(struct henge_shard *shard,
 
 struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
                                         uint64_t epoch, storage_ended *ended, void *owner) {
-    struct henge_storage_call *call = create(shard, STORAGE_SCAN, 0, ended, owner);
+    struct henge_storage_call *call =
+        create(shard, STORAGE_SCAN, listing_bytes(scan), ended, owner);
     if (call != NULL) {
-        call->scan = *scan;
+        call->listing = listing_init(call->bytes, scan);
+        call->listing->scan.records_max =
+            (uint32_t)time_earlier(scan->records_max, shard->storage.listed_records_max);
         call->hold = fence_hold(shard, epoch);
         storage_issue(shard, call);
     }
@@ -131,30 +129,9 @@ static bool stop_with(struct henge_storage_call *call, enum henge_status status)
 }
 
 static bool yield_to_scan(struct henge_storage_call *call, const struct henge_record *record) {
-    struct blocks *blocks = &call->shard->blocks;
-    if (call->is_stopped) {
-        return false;
-    }
-    if (record->hash < call->covered || record->hash > call->scan.last) {
-        return stop_with(call, HENGE_CORRUPT);
-    }
-    /* The next page begins at the next hash, so keys that share one must stay together. */
-    if ((call->examined >= call->scan.records_max || call->output.size >= LISTING_BYTES_MAX) &&
-        record->hash != call->covered) {
-        call->is_stopped = true;
-        return false;
-    }
-    call->examined++;
-    call->covered = record->hash;
-    if (!lane_has(call->scan.lane, record->hash)) {
-        return true;
-    }
-    const uint64_t hash = htole64(record->hash);
-    struct henge_record listed = *record;
-    listed.value_bytes = 0;
-    return (byte_buffer_append(blocks, &call->output, &hash, sizeof(hash)) &&
-            wire_put_record(blocks, &call->output, &listed)) ||
-           stop_with(call, HENGE_NO_MEMORY);
+    const enum henge_status status =
+        listing_yield(call->listing, &call->shard->blocks, &call->output, record);
+    return status == HENGE_OK || stop_with(call, status == HENGE_STOPPED ? HENGE_OK : status);
 }
 
 static bool yield_to_get(struct henge_storage_call *call, struct henge_record record) {
@@ -293,13 +270,20 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
     }
 }
 
+static void free_results(struct henge_shard *shard, struct henge_storage_call *call) {
+    byte_buffer_free(&shard->blocks, &call->output);
+    if (call->kind == STORAGE_SCAN) {
+        byte_buffer_free(&shard->blocks, &call->listing->rest);
+    }
+}
+
 static void call_free(struct henge_shard *shard, struct henge_storage_call *call) {
     list_remove(&call->link);
     if (call->unreserved_bytes > 0) {
         atomic_fetch_sub_explicit(&shard->storage.unreserved_bytes, call->unreserved_bytes,
                                   memory_order_relaxed);
     }
-    byte_buffer_free(&shard->blocks, &call->output);
+    free_results(shard, call);
     blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
 }
 
@@ -352,8 +336,8 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
             probe_begin(shard, &call->key);
         }
     }
-    if (call->kind == STORAGE_SCAN && !call->is_stopped) {
-        call->covered = call->scan.last;
+    if (call->kind == STORAGE_SCAN) {
+        listing_end(call->listing);
     }
     if (call->kind == STORAGE_GET) {
         shard->lag.reads++;
@@ -399,7 +383,7 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
 }
 
 static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
-    byte_buffer_free(&shard->blocks, &call->output);
+    free_results(shard, call);
     call->is_repeated = true;
     storage_issue(shard, call);
 }
@@ -476,6 +460,10 @@ bool storage_complete(struct henge_shard *shard) {
             end_discard(shard, call, call->status);
         } else if (call->has_damage && call->status == HENGE_OK) {
             take_report(shard, call);
+        } else if (call->kind == STORAGE_SCAN && call->status == HENGE_OK &&
+                   call->listing->needs_slice) {
+            free_results(shard, call);
+            storage_issue(shard, call);
         } else {
             finish(shard, call);
         }
@@ -518,11 +506,4 @@ void storage_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->storage.running) {
         call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
     }
-}
-
-uint64_t listing_digest(const struct henge_record *record, uint64_t seed) {
-    const uint64_t key = hash64_seeded(record->key, record->key_bytes, seed);
-    return MUTANT(DIGEST_IGNORES_VERSION)
-               ? key
-               : hash64_pair(hash64_pair(key, record->version.high), record->version.low);
 }

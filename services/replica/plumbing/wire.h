@@ -35,12 +35,14 @@ enum request_kind {
     REQUEST_SETTLED, /* records without values, whose versions are settled */
     REQUEST_REPORT,  /* the same, for entries that an owner still has in its list */
     REQUEST_LIST,    /* see collect.c */
-    REQUEST_SERIAL   /* the token is the serial, and the flags are the index of its shard */
+    REQUEST_SERIAL,  /* the token is the serial, and the flags are the index of its shard */
+    REQUEST_COMPARE_SLICE, /* a COMPARE that may begin and end within a hash */
+    REQUEST_SURVEY         /* fenced; see survey.h */
 };
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_SERIAL);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_SURVEY);
 }
 
 enum request_flag {
@@ -202,7 +204,9 @@ static inline bool lane_has(struct lane lane, uint64_t hash) {
  *
  *     u64 first, u64 last, u32 lane.first, u32 lane.last, u64 seed, u32 bytes_max, u32 is_probe
  *
- * A COMPARE continues with segments that cover the page: u64 last hash, u64 digest. */
+ * A COMPARE continues with segments that cover the page: u64 last hash, u64 digest. A
+ * COMPARE_SLICE has two keys (listing.h) before them, which bound the page within its first hash.
+ * Its answer begins with the key before which the source's listing has ended, or an empty one. */
 struct page {
     uint64_t first, last;
     struct lane lane;

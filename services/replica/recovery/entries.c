@@ -1,7 +1,8 @@
 /* entries.c - the hash table that finds the entries of the list.
  *
- * It is indexed by the top bits of a scrambled hash, so a position in it keeps its meaning when it
- * grows. Most buckets are empty, because each step along a chain is a cache miss. */
+ * It is indexed by the top bits of an entry's ID, which depend only on its key. So a position in it
+ * keeps its meaning when it grows. Most buckets are empty, because each step along a chain is a
+ * cache miss. */
 #include "services/replica/recovery/recovery.h"
 #include <limits.h>
 
@@ -18,27 +19,33 @@ static uint8_t *byte_of(const struct unsettled *list, size_t index) {
 }
 
 /* Many of a shard's keys have the same high and low bits (Knuth's multiplicative hashing). */
-static size_t index_of(const struct unsettled *list, uint64_t hash) {
-    return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - list->bits));
+uint64_t entry_id(const struct henge_shard *shard, const struct henge_record *key,
+                  uint32_t serial) {
+    const uint64_t spread = key_spread(shard, key->hash, key->key, key->key_bytes);
+    return (spread * UINT64_C(0x9e3779b97f4a7c15) & ~(uint64_t)UINT32_MAX) | serial;
 }
 
-static struct entry *first_of(const struct unsettled *list, uint64_t hash) {
+static size_t index_of(const struct unsettled *list, uint64_t id) {
+    return (size_t)(id >> (64 - list->bits));
+}
+
+static struct entry *first_of(const struct unsettled *list, uint64_t id) {
     if (list->buckets == NULL) {
         return NULL;
     }
-    const size_t index = index_of(list, hash);
+    const size_t index = index_of(list, id);
     return (*byte_of(list, index) >> index % CHAR_BIT & 1) != 0 ? list->buckets[index] : NULL;
 }
 
 void entries_insert(struct unsettled *list, struct entry *entry) {
-    const size_t index = index_of(list, entry->hash);
-    entry->next_in_bucket = first_of(list, entry->hash);
+    const size_t index = index_of(list, entry->id);
+    entry->next_in_bucket = first_of(list, entry->id);
     list->buckets[index] = entry;
     *byte_of(list, index) |= (uint8_t)(1U << index % CHAR_BIT);
 }
 
 void entries_remove(struct unsettled *list, const struct entry *entry) {
-    const size_t index = index_of(list, entry->hash);
+    const size_t index = index_of(list, entry->id);
     struct entry **link = &list->buckets[index];
     while (*link != entry) {
         link = &(*link)->next_in_bucket;
@@ -80,7 +87,7 @@ void entries_free(struct henge_shard *shard) {
 }
 
 struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key) {
-    struct entry *entry = first_of(&shard->unsettled, key->hash);
+    struct entry *entry = first_of(&shard->unsettled, entry_id(shard, key, 0));
     while (entry != NULL &&
            (entry->hash != key->hash || !record_has_key(key, entry->key, entry->key_bytes))) {
         entry = entry->next_in_bucket;
@@ -88,19 +95,19 @@ struct entry *unsettled_find(const struct henge_shard *shard, const struct henge
     return entry;
 }
 
-void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash) {
+void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t id) {
     const struct unsettled *list = &shard->unsettled;
     if (list->buckets != NULL) {
-        __builtin_prefetch(&list->buckets[index_of(list, hash)]);
+        __builtin_prefetch(&list->buckets[index_of(list, id)]);
     }
 }
 
-void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash) {
-    blocks_prefetch(first_of(&shard->unsettled, hash), sizeof(struct entry));
+void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t id) {
+    blocks_prefetch(first_of(&shard->unsettled, id), sizeof(struct entry));
 }
 
-struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id) {
-    struct entry *entry = first_of(&shard->unsettled, hash);
+struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t id) {
+    struct entry *entry = first_of(&shard->unsettled, id);
     while (entry != NULL && entry->id != id) {
         entry = entry->next_in_bucket;
     }

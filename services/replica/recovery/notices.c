@@ -85,14 +85,16 @@ static void take_notice(struct henge_shard *shard, enum request_kind kind,
 void notices_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     struct henge_record records[GROUP_RECORDS];
+    uint64_t ids[GROUP_RECORDS];
     for (size_t count = GROUP_RECORDS; count == GROUP_RECORDS;) {
         for (count = 0; count < GROUP_RECORDS && wire_get_record(&reader, &records[count]);
              count++) {
             records[count].hash = key_hash(shard, &records[count]);
-            unsettled_prefetch_bucket(shard, records[count].hash);
+            ids[count] = entry_id(shard, &records[count], 0);
+            unsettled_prefetch_bucket(shard, ids[count]);
         }
         for (size_t i = 0; i < count; i++) {
-            unsettled_prefetch_entry(shard, records[i].hash);
+            unsettled_prefetch_entry(shard, ids[i]);
         }
         for (size_t i = 0; i < count; i++) {
             take_notice(shard, request->kind, &records[i]);
@@ -120,7 +122,7 @@ static void tally_free(struct henge_shard *shard, struct tally *tally) {
 
 /* If the entry has been evicted, the owners will report theirs. */
 static void tally_update(struct henge_shard *shard, const struct tally *tally) {
-    struct entry *entry = unsettled_find_id(shard, tally->hash, tally->entry_id);
+    struct entry *entry = unsettled_find_id(shard, tally->entry_id);
     if (entry == NULL) {
         return;
     }

@@ -29,10 +29,12 @@ static inline bool owners_have(const struct owners *owners, uint32_t slot) {
 
 /* Ignores the version. Returns NULL if the key is not listed. */
 struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key);
+/* The top half of an ID locates the key's bucket, and the serial tells its entries apart. */
+uint64_t entry_id(const struct henge_shard *shard, const struct henge_record *key, uint32_t serial);
 /* Both have usually left the cache by the time that a key is settled. Call them in order. */
-void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t hash);
-void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t hash);
-struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t hash, uint64_t id);
+void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t id);
+void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t id);
+struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t id);
 /* Returns the chain of entries at the cursor, and advances it. It starts at 0, and is 0 again at
  * the end. Such a walk visits every entry that is listed throughout, however the list changes. */
 struct entry *unsettled_next_bucket(const struct henge_shard *shard, uint64_t *cursor);
@@ -120,7 +122,7 @@ void trust_forget(struct henge_shard *shard, struct henge_record_version newest)
 /* The acknowledgments of a committed write, which are counted beyond the end of its round. */
 struct tally {
     struct list_link link;
-    uint64_t hash, entry_id;
+    uint64_t entry_id;
     struct henge_record_version version;
     uint8_t count, acks, awaited; /* owners; `awaited` are those whose calls are in flight */
     bool may_settle;

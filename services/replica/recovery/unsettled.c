@@ -1,5 +1,6 @@
 /* unsettled.c - adds, settles and evicts the entries of the list, which is bounded. */
 #include "services/replica/recovery/recovery.h"
+#include "services/replica/recovery/watch.h"
 
 enum { MEMORY_DIVISOR = 16 };
 
@@ -45,6 +46,7 @@ void unsettled_unpark(struct henge_shard *shard) {
 
 static void drop(struct henge_shard *shard, struct entry *entry) {
     struct unsettled *list = &shard->unsettled;
+    watches_note_drop(shard, entry);
     entries_remove(list, entry);
     list_remove(&entry->link);
     list->count--;
@@ -87,7 +89,7 @@ static struct entry *create(struct henge_shard *shard, const struct henge_record
     const struct entry fields = {.hash = record->hash,
                                  .oldest = record->version,
                                  .newest = record->version,
-                                 .id = ++list->last_id,
+                                 .id = entry_id(shard, record, ++list->last_id),
                                  .key_bytes = (uint32_t)record->key_bytes};
     while (list->count > 0 && list->bytes + bytes > list->bytes_max) {
         evict_or_spare(shard);

@@ -34,7 +34,7 @@ static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
     if (shard->is_open && (queue->is_in_doubt || !shard->is_stopping) &&
         henge_quorum_begin(shard->view, queue->hash, &queue->quorum) == HENGE_OK &&
         has_quorum_in_sight(shard, &queue->quorum)) {
-        primary_begin(shard, queue);
+        (queue->is_part ? part_begin : primary_begin)(shard, queue);
     } else {
         queue_retry(shard, queue);
     }

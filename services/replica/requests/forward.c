@@ -117,7 +117,8 @@ static void forwarded(struct henge_shard *shard, void *owner, const struct answe
 bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
                           const struct operation *operation) {
     return !is_extended(operation) || peer_at(shard, slot)->shards == 0 ||
-           peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
+           peer_understands(shard, slot,
+                            operation->kind == OP_PART ? REQUEST_SURVEY : REQUEST_FORWARD_EXTENDED);
 }
 
 bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
@@ -339,13 +340,24 @@ static void collect_with_info(void *origin, const struct henge_result *result) {
     add_result(origin, result, true);
 }
 
+static bool is_part(const struct henge_record *record) {
+    return record->version.low >> KIND_SHIFT == (uint64_t)OP_PART + 1;
+}
+
+/* A part's key is its request, which begins with the hash. */
+static uint64_t routing_hash(const struct henge_shard *shard, const struct henge_record *record) {
+    struct bytes_reader reader = bytes_reader_of(record->key, record->key_bytes);
+    return is_part(record) ? bytes_get_u64(&reader) : key_hash(shard, record);
+}
+
 /* Returns the number of operations, or 0 if they do not all have the first one's key. */
 static uint32_t count_operations(const struct request *request, struct henge_record *first_out) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     struct henge_record record;
     uint32_t count = wire_get_record(&reader, first_out);
     for (; count > 0 && wire_get_record(&reader, &record); count++) {
-        if (!record_has_key(&record, first_out->key, first_out->key_bytes)) {
+        if (!record_has_key(&record, first_out->key, first_out->key_bytes) ||
+            is_part(&record) != is_part(first_out)) {
             return 0;
         }
     }
@@ -410,7 +422,7 @@ void forward_receive(struct henge_shard *shard, const struct request *request,
                      struct respondent respondent) {
     struct henge_record first;
     const uint32_t count = count_operations(request, &first);
-    const uint64_t hash = count > 0 ? key_hash(shard, &first) : 0;
+    const uint64_t hash = count > 0 ? routing_hash(shard, &first) : 0;
     const struct charge charge = charge_of(BUDGET_FORWARDED, sender_id(respondent.id),
                                            operations_bytes(count, request->body_bytes));
     struct origin *origin = NULL;

@@ -5,6 +5,9 @@
 
 #include "henge/replica.h"
 
+/* Reads a part of a page (part_wire.h). It is internal, and has the traits of an unknown kind. */
+#define OP_PART ((enum henge_operation_kind)64)
+
 struct operation_traits {
     bool is_known;
     bool has_argument; /* it takes `value`, which is ignored otherwise */

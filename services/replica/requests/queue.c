@@ -6,8 +6,9 @@
 #include "services/replica/requests/requests.h"
 
 /* The high and the low bits of a hash are the same for many of a shard's keys. */
-static struct queue **bucket_of(struct henge_shard *shard, uint64_t hash) {
-    return &shard->queues.buckets[(hash ^ hash >> 32) % QUEUE_BUCKETS];
+static uint16_t bucket_of(const struct henge_shard *shard, const struct henge_record *key) {
+    const uint64_t spread = key_spread(shard, key->hash, key->key, key->key_bytes);
+    return (uint16_t)((spread ^ spread >> 32) % QUEUE_BUCKETS);
 }
 
 void queues_init(struct queues *queues) {
@@ -62,23 +63,28 @@ static void review_soon(struct henge_shard *shard, struct queue *queue) {
 
 /* --- Keys --- */
 
-static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const void *key,
-                               size_t key_bytes) {
-    struct queue **bucket = bucket_of(shard, hash);
-    struct queue *queue = *bucket;
-    while (queue != NULL &&
-           (MUTANT(ROUNDS_OVERLAP) || queue->hash != hash || queue->key_bytes != key_bytes ||
-            memcmp(queue->key, key, key_bytes) != 0)) {
+static struct queue *find(struct queue *queue, const struct henge_record *key, bool is_part) {
+    while (queue != NULL && (queue->hash != key->hash || queue->is_part != is_part ||
+                             !record_has_key(key, queue->key, queue->key_bytes))) {
         queue = queue->next_in_bucket;
     }
+    return queue;
+}
+
+static struct queue *queue_for(struct henge_shard *shard, uint16_t index,
+                               const struct henge_record *key, bool is_part) {
+    struct queue **bucket = &shard->queues.buckets[index];
+    struct queue *queue = MUTANT(ROUNDS_OVERLAP) ? NULL : find(*bucket, key, is_part);
     if (queue == NULL &&
-        (queue = blocks_alloc(&shard->blocks, sizeof(*queue) + key_bytes)) != NULL) {
+        (queue = blocks_alloc(&shard->blocks, sizeof(*queue) + key->key_bytes)) != NULL) {
         *queue = (struct queue){.next_in_bucket = *bucket,
-                                .hash = hash,
+                                .hash = key->hash,
+                                .bucket = index,
+                                .is_part = is_part,
                                 .expiry_ns = TIME_NEVER,
                                 .since_ns = time_later(shard->now_ns, shard->submitted_ns),
-                                .key_bytes = key_bytes};
-        memcpy(queue->key, key, key_bytes);
+                                .key_bytes = key->key_bytes};
+        memcpy(queue->key, key->key, key->key_bytes);
         *bucket = queue;
         shard->queues.count++;
         list_init(&queue->review);
@@ -88,16 +94,12 @@ static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const v
     return queue;
 }
 
-bool queue_exists(struct henge_shard *shard, uint64_t hash) {
-    const struct queue *queue = *bucket_of(shard, hash);
-    while (queue != NULL && queue->hash != hash) {
-        queue = queue->next_in_bucket;
-    }
-    return queue != NULL;
+bool queue_exists(struct henge_shard *shard, const struct henge_record *key) {
+    return find(shard->queues.buckets[bucket_of(shard, key)], key, false) != NULL;
 }
 
 static void queue_free(struct henge_shard *shard, struct queue *queue) {
-    struct queue **link = bucket_of(shard, queue->hash);
+    struct queue **link = &shard->queues.buckets[queue->bucket];
     while (*link != queue) {
         link = &(*link)->next_in_bucket;
     }
@@ -123,10 +125,12 @@ struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
                                  const struct henge_operation *given,
                                  const struct henge_terms *terms, uint64_t cutoff_ns) {
     const size_t size = block_bytes(given->value_bytes, terms != NULL);
-    __builtin_prefetch(bucket_of(shard, hash));
+    const struct henge_record key = {hash, .key = given->key, .key_bytes = given->key_bytes};
+    const uint16_t bucket = bucket_of(shard, &key);
+    __builtin_prefetch(&shard->queues.buckets[bucket]);
     struct operation *operation = blocks_alloc(&shard->blocks, size);
     struct queue *queue =
-        operation != NULL ? queue_for(shard, hash, given->key, given->key_bytes) : NULL;
+        operation != NULL ? queue_for(shard, bucket, &key, given->kind == OP_PART) : NULL;
     if (queue == NULL) {
         blocks_release(&shard->blocks, operation, size);
         return NULL;
@@ -170,7 +174,9 @@ static void report(struct henge_shard *shard, struct operation *operation,
         *operation->terms->given.info_out =
             has_info ? operation->terms->info : (struct henge_key_info){.now_ms = 0};
     }
-    if (operation->duty != DUTY_NONE) { /* background work is no part of the load */
+    /* Background work and scans are no part of the load. */
+    if (operation->duty != DUTY_NONE || operation->kind == OP_PART) {
+        budget_release(&shard->budgets, &operation->charge);
         operation->done(operation->context, result);
         return;
     }
@@ -199,7 +205,7 @@ void operation_complete(struct henge_shard *shard, struct operation *operation,
     blocks_prefetch(operation, sizeof(*operation));
     blocks_prefetch(result->value, result->value_bytes);
     __builtin_prefetch(operation->context);
-    __builtin_prefetch(bucket_of(shard, operation->queue->hash)); /* for queue_free */
+    __builtin_prefetch(&shard->queues.buckets[operation->queue->bucket]); /* for queue_free */
     if (operation->is_superseded) {
         report(shard, operation, &doubt);
         return;
@@ -236,6 +242,10 @@ void queue_abandon(struct henge_shard *shard, struct queue *queue) {
 }
 
 void queue_release(struct henge_shard *shard, struct queue *queue) {
+    if (queue->part != NULL) {
+        queue->part->release(shard, queue->part);
+        queue->part = NULL;
+    }
     byte_buffer_free(&shard->blocks, &queue->base);
     byte_buffer_free(&shard->blocks, &queue->write);
     byte_buffer_free(&shard->blocks, &queue->question);

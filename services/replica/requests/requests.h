@@ -116,7 +116,7 @@ void handover_free(struct henge_shard *shard);
 
 /* What background work needs from its turn in a key's queue. DUTY_EXPIRE is a load, and a read if
  * the copy has expired. */
-enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE, DUTY_EXPIRE };
+enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE, DUTY_EXPIRE, DUTY_READ };
 
 struct operation {
     struct operation *next;
@@ -158,6 +158,11 @@ enum queue_state {
     QUEUE_WRITING
 };
 
+/* The start of a struct part (part.c), which the queue releases with its attempt. */
+struct part_handle {
+    void (*release)(struct henge_shard *shard, struct part_handle *handle);
+};
+
 /* The pending operations on one key. It exists only while there are any. Those up to batch_last are
  * being executed together. */
 struct queue {
@@ -169,6 +174,8 @@ struct queue {
     uint64_t expiry_ns; /* a lower bound on the cutoffs */
     uint64_t review_tick;
     enum queue_state state;
+    uint16_t bucket;
+    bool is_part; /* its operations are of kind OP_PART, and its key is their request */
 
     /* These are reset when a batch ends. */
     uint32_t wanted_bytes; /* what earlier attempts have found it to need */
@@ -189,6 +196,7 @@ struct queue {
 
     /* These fields are used on the primary. */
     struct henge_quorum quorum;
+    struct part_handle *part;
     struct byte_buffer base;     /* the record to which the batch is applied; empty: none */
     struct byte_buffer write;    /* the result */
     struct byte_buffer question; /* the key and version that a READ asks about */
@@ -248,8 +256,8 @@ static inline struct operation *queue_add(struct henge_shard *shard, uint64_t ha
                                           const struct henge_operation *given, uint64_t cutoff_ns) {
     return queue_add_with(shard, hash, given, NULL, cutoff_ns);
 }
-/* Returns whether a key with this hash has operations. */
-bool queue_exists(struct henge_shard *shard, uint64_t hash);
+/* Returns whether the key has operations. */
+bool queue_exists(struct henge_shard *shard, const struct henge_record *key);
 /* Calls `done`, unless it has already been called. */
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result);
@@ -354,6 +362,12 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
 
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct queue *queue);
+
+/* --- part.c --- */
+
+/* Like primary_begin, for a queue with is_part. */
+void part_begin(struct henge_shard *shard, struct queue *queue);
+void parts_free(struct henge_shard *shard);
 
 /* --- forward.c --- */
 

@@ -60,7 +60,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     round->is_decided = true;
     blocks_prefetch(round->owner, sizeof(struct queue));
     if (round->entry_id != 0) {
-        unsettled_prefetch_bucket(shard, round->hash);
+        unsettled_prefetch_bucket(shard, round->entry_id);
     }
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
@@ -112,7 +112,7 @@ static bool may_repeat(const struct round *round) {
 
 /* Only for a mutant. */
 static void unlist_write(struct henge_shard *shard, const struct round *round) {
-    struct entry *entry = unsettled_find_id(shard, round->hash, round->entry_id);
+    struct entry *entry = unsettled_find_id(shard, round->entry_id);
     if (entry != NULL) {
         unsettled_settle(shard, entry, round->version);
     }
@@ -471,8 +471,7 @@ bool rounds_unblock(struct henge_shard *shard) {
 
 /* Hands the calls in flight over to a tally. */
 static void tally_write(struct henge_shard *shard, struct round *round) {
-    struct tally fields = {.hash = round->hash,
-                           .entry_id = round->entry_id,
+    struct tally fields = {.entry_id = round->entry_id,
                            .version = round->version,
                            .may_settle = round->may_settle,
                            .count = (uint8_t)round->quorum.count,
@@ -496,7 +495,7 @@ static void tally_write(struct henge_shard *shard, struct round *round) {
 
 /* Rule 3: only a committed write is tallied, since an owner that has a fork acknowledges it too. */
 static void commit_write_round(struct henge_shard *shard, struct round *round) {
-    struct entry *entry = unsettled_find_id(shard, round->hash, round->entry_id);
+    struct entry *entry = unsettled_find_id(shard, round->entry_id);
     if (entry != NULL) {
         /* The resent write of a tombstone may be followed by one that is still in flight. */
         if (!henge_record_version_is_newer(entry->newest, round->version)) {
@@ -544,7 +543,7 @@ bool rounds_complete(struct henge_shard *shard) {
         struct round *round = LIST_ITEM(shard->ended_rounds.next, struct round, link);
         const struct list_link *next = round->link.next;
         if (round->entry_id != 0 && next != &shard->ended_rounds) {
-            unsettled_prefetch_entry(shard, LIST_ITEM(next, struct round, link)->hash);
+            unsettled_prefetch_entry(shard, LIST_ITEM(next, struct round, link)->entry_id);
         }
         if (round->entry_id != 0 && round->result.status == HENGE_OK) {
             commit_write_round(shard, round);

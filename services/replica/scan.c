@@ -1,0 +1,48 @@
+/* services/replica/scan.c - the public function that requests a page of a scan. */
+#include "henge/scan.h"
+#include "base/caller_struct.h"
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/plumbing/state.h"
+#include "services/replica/requests/gather.h"
+
+enum { FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_scan, context), PAGE_KEYS = 100 };
+
+static bool is_valid_bound(const struct henge_shard *shard, const void *key, size_t key_bytes) {
+    return key_bytes <= shard->replica->options.key_bytes_max && (key != NULL || key_bytes == 0);
+}
+
+static bool fits_kind(const struct henge_scan *scan) {
+    switch (scan->kind) {
+    case HENGE_SCAN_ALL:
+        return scan->until_bytes == 0 && !scan->is_reverse;
+    case HENGE_SCAN_GROUP:
+        return scan->until_hash == 0 && !scan->keeps_groups_whole && !scan->is_local;
+    }
+    return false;
+}
+
+enum henge_status henge_shard_scan(struct henge_shard *shard, const struct henge_scan *given) {
+    const struct henge_replica *replica = shard->replica;
+    struct henge_scan scan = {.size_bytes = sizeof(scan)};
+    if (!caller_struct_has_size(given, FIRST_BYTES)) {
+        return HENGE_INVALID;
+    }
+    caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given);
+    if (scan.done == NULL || !fits_kind(&scan) ||
+        !is_valid_bound(shard, scan.from, scan.from_bytes) ||
+        !is_valid_bound(shard, scan.until, scan.until_bytes)) {
+        return HENGE_INVALID;
+    }
+    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
+        return HENGE_STOPPED;
+    }
+    scan.keys_max =
+        scan.keys_max != 0 ? (uint32_t)time_earlier(scan.keys_max, HENGE_PAGE_KEYS_MAX) : PAGE_KEYS;
+    if (shard->submitted_ns == 0) {
+        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
+    }
+    const pthread_t outer = blocks_enter(&shard->blocks);
+    const bool has_begun = gather_begin(shard, &scan, shard->submitted_ns);
+    blocks_leave(&shard->blocks, outer);
+    return has_begun ? HENGE_OK : HENGE_FULL;
+}
