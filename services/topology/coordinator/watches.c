@@ -157,9 +157,9 @@ static void observe_process(struct watch *watch, const struct topology_member *m
     watch->missing_ns =
         is_recorded || is_down ? TIME_NEVER : time_earlier(watch->missing_ns, now_ns);
     /* Aborting a member's removal restarts the full delay. A member that is marked down but running
-     * has only been set aside: it still has its data, and would rejoin as soon as it was
-     * removed. */
-    const bool is_gone = is_down && !(is_recorded && peer_is_live(peer));
+     * has only been set aside, and keeps its ranges for as long as it can store them. */
+    const bool is_gone = is_down && (!is_recorded || !peer_is_live(peer) ||
+                                     (peer->faults.flags & FAULTS_BROKEN_STORAGE) != 0);
     watch->down_ns =
         is_gone && member->next_weight != 0 ? time_earlier(watch->down_ns, now_ns) : TIME_NEVER;
 }

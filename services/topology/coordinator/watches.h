@@ -12,15 +12,15 @@
 /* A time is TIME_NEVER if it does not apply. */
 struct watch {
     char name[HENGE_NAME_BYTES];
-    uint64_t alive_ns;   /* when its recorded run was last seen ALIVE */
-    uint64_t missing_ns; /* since when gossip has not listed its recorded run */
-    uint64_t status_ns;  /* since when it has had `status` */
-    uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
-    uint64_t blamed_ns;  /* since when it has had a blame */
-    uint64_t cause_ns;   /* when the wait for its current blame began, if it has one */
-    enum blame blame;    /* at the last update */
-    uint64_t lag_end_ns; /* when it stops counting as lagging for the sake of its co-owners */
-    uint64_t return_ns;  /* when it last stopped being DOWN */
+    uint64_t alive_ns;     /* when its recorded run was last seen ALIVE */
+    uint64_t missing_ns;   /* since when gossip has not listed its recorded run */
+    uint64_t status_ns;    /* since when it has had `status` */
+    uint64_t down_ns;      /* since when it has been DOWN, and gone or unable to store data */
+    uint64_t blamed_ns;    /* since when it has had a blame */
+    uint64_t cause_ns;     /* when the wait for its current blame began, if it has one */
+    enum blame blame;      /* at the last update */
+    uint64_t lag_end_ns;   /* when it stops counting as lagging for the sake of its co-owners */
+    uint64_t return_ns;    /* when it last stopped being DOWN */
     uint64_t synced_epoch; /* the latest that a recorded run has reported, or 0 */
     uint64_t run;          /* as recorded at the last update */
     /* watches.c has their policies. */

@@ -64,6 +64,25 @@ Test(gray, a_hung_member_is_set_aside_although_another_is_dead) {
     cr_expect(entry('b')->status == TOPOLOGY_DOWN && entry('a')->status == TOPOLOGY_UP);
 }
 
+Test(gray, a_member_is_taken_out_only_if_its_storage_stays_broken) {
+    static const uint32_t faults[] = {FAULT_STORAGE_ERROR, FAULT_DISK_HUNG, FAULT_STORAGE_FULL,
+                                      FAULT_STALLED};
+    world_begin_managed(5, 1);
+    for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
+        report('e', faults[i], "");
+        world_run(OUT_AFTER_MS - 1000);
+        cr_assert(entry('e')->status == TOPOLOGY_DOWN && entry('e')->next_weight != 0);
+        world_run(OUT_AFTER_MS);
+        cr_assert_eq(entry('e') == NULL || entry('e')->weight == 0, i < 2, "fault %zu", i);
+        const uint64_t epoch = latest()->epoch;
+        world_run(OUT_AFTER_MS);
+        cr_assert_eq(latest()->epoch, epoch, "it must not rejoin while it is broken");
+        report('e', 0, "");
+        world_run(2 * LONG_MS);
+        cr_assert(entry('e')->status == TOPOLOGY_UP && entry('e')->weight != 0);
+    }
+}
+
 Test(gray, a_member_that_reports_everyone_is_the_one_set_aside) {
     world_begin_managed(5, 1);
     report('a', 0, "bcde");
