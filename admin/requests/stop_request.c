@@ -91,6 +91,7 @@ static json_t *check(struct own_topology *own, const json_t *request,
     struct henge_stop_report report = {.size_bytes = sizeof(report)};
     char reason[HENGE_REASON_BYTES];
     uint64_t ticket = (uint64_t)json_number(request, "ticket", 0);
+    query.is_local = json_flag(request, "is_local");
     query.on_member = member_add;
     query.on_range = range_add;
     query.context = &findings;

@@ -1,6 +1,6 @@
 /* stop_request.h - answers the request "topology ok-to-stop" with henge/maintenance.h.
  *
- *     [members ["n1",..]], [zones ["a",..]], [batch_max], [ranges_max], [ticket]
+ *     [members ["n1",..]], [zones ["a",..]], [batch_max], [is_local], [ranges_max], [ticket]
  *
  * While the members are being asked, the reply is {"is_pending":true,"ticket"}, and the client
  * repeats the request with that ticket. The final reply is

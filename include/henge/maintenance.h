@@ -69,6 +69,9 @@ struct henge_stop_query {
     void (*on_member)(void *context, const struct henge_stop_member *member);
     void (*on_range)(void *context, const struct henge_stop_range *range);
     void *context;
+    /* Considers only the ranges of the members that would stop, and the owners of those ranges. Set
+     * it in a large cluster, where some unrelated member is always impaired. */
+    bool is_local;
 };
 
 struct henge_stop_report {

@@ -128,6 +128,12 @@ class TopologyTest(DaemonTest):
         self.assertIn("moves no ranges", self.henge("n1", "evict", "n3"))
         self.assertIn("n3", self.owners())
         self.assertIn("are down", self.fails("n1", "wait", "--settled", "--timeout", "1"))
+        self.henge("n1", "wait", "--up", "n1", "n2")
+        for words, text in [(["--up", "n2", "n3"], "n3 is down"), (["--drained", "n2"], "still owns"),
+                            (["--drained", "typo"], "not a member")]:
+            self.assertIn(text, self.fails("n1", "wait", *words, "--timeout", "1"))
+        for words in [["--up"], ["n1"], ["--up", "--drained", "n1"]]:
+            self.fails("n1", "wait", *words, code=2)
 
     def test_changes(self):
         self.form(4)
@@ -154,7 +160,8 @@ class TopologyTest(DaemonTest):
         self.henge("n1", "topology", "weight", "n2", "2")
         self.until("the new weight", lambda: self.entry("n2")["weight"] == 2)
         self.henge("n3", "drain")
-        self.until("n3 has drained", lambda: "n3" not in self.owners())
+        self.henge("n1", "wait", "--drained", "n3")
+        self.assertNotIn("n3", self.owners())
         self.henge("n3", "activate")
         self.until("n3 is back", lambda: "n3" in self.owners())
 

@@ -13,7 +13,7 @@ struct candidate {
     uint32_t zone_size; /* candidates in the same zone */
 };
 
-/* Nothing else can stop while a member with a gray failure keeps running, so those come first. */
+/* A member with a gray failure keeps others from stopping while it runs, so those come first. */
 static int compare_candidates(const void *left, const void *right) {
     const struct candidate *one = left, *other = right;
     if (one->member->has_gray_failure != other->member->has_gray_failure) {
@@ -67,6 +67,19 @@ static void index_add(struct range_index *index, const struct stop_set *set,
     index->ranges_count++;
 }
 
+/* Returns -1 if a local check would let none of the range's owners stop. */
+static int spare_votes_of(const struct stop_set *set, const struct owned_range *range,
+                          const struct range_service *service, enum henge_ring_which ring) {
+    bool is_blocked = !service->has_quorum;
+    for (int which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+        for (uint32_t i = 0; i < range->owners[which].count; i++) {
+            const struct stop_member *owner = stop_set_member(set, range->owners[which].indexes[i]);
+            is_blocked |= owner->has_gray_failure && !owner->is_stopping;
+        }
+    }
+    return set->is_local && is_blocked ? -1 : service->spare_votes[ring];
+}
+
 /* Covers the ranges of the candidates, which are still marked as stopping. */
 static void index_pass(struct range_index *index, const struct stop_set *set) {
     struct range_walk walk;
@@ -78,9 +91,9 @@ static void index_pass(struct range_index *index, const struct stop_set *set) {
         const struct owner_list *next = &range.owners[HENGE_RING_NEXT];
         const struct range_service service =
             quorum_evaluate(set->rings.record, set->before, range.owners);
-        index_add(index, set, current, service.spare_votes[HENGE_RING_CURRENT]);
+        index_add(index, set, current, spare_votes_of(set, &range, &service, HENGE_RING_CURRENT));
         if (memcmp(current, next, sizeof(*next)) != 0) {
-            index_add(index, set, next, service.spare_votes[HENGE_RING_NEXT]);
+            index_add(index, set, next, spare_votes_of(set, &range, &service, HENGE_RING_NEXT));
         }
     }
 }
@@ -114,15 +127,15 @@ static void index_release(struct range_index *index, const struct stop_set *set)
     memory_release(set->memory, index->spare, index->ranges_count, HENGE_MEMORY_CORE);
 }
 
-/* Takes one owner from each of the member's ranges, unless one of them has none to spare. */
-static bool index_take(struct range_index *index, size_t slot) {
+/* Takes this many votes from each of the member's ranges, unless one of them has too few. */
+static bool index_take(struct range_index *index, size_t slot, int votes) {
     for (size_t i = index->starts[slot]; i < index->starts[slot + 1]; i++) {
-        if (index->spare[index->ranges[i]] <= 0) {
+        if (index->spare[index->ranges[i]] < votes) {
             return false;
         }
     }
     for (size_t i = index->starts[slot]; i < index->starts[slot + 1]; i++) {
-        index->spare[index->ranges[i]]--;
+        index->spare[index->ranges[i]] = (int8_t)(index->spare[index->ranges[i]] - votes);
     }
     return true;
 }
@@ -136,9 +149,11 @@ static void choose(struct stop_set *set, struct range_index *index,
     for (uint32_t i = 0; i < count && chosen < batch_max; i++) {
         struct stop_member *member = candidates[i].member;
         const bool is_elector = member->is_elector && member->is_present;
+        const int votes = member->problem == NULL;
         if ((member->is_coordinator && margin.coordinators <= 1) ||
             (is_elector && margin.electors <= margin.needed_electors) ||
-            (member->problem == NULL && !index_take(index, (size_t)(member - set->members)))) {
+            ((votes > 0 || set->is_local) &&
+             !index_take(index, (size_t)(member - set->members), votes))) {
             continue;
         }
         member->is_stopping = true;

@@ -25,6 +25,21 @@ static void range_report(const struct stop_set *set, const struct henge_stop_que
     query->on_range(query->context, &reported);
 }
 
+/* Returns whether one of the range's owners would stop, and marks all of them if so. */
+static bool mark_affected(const struct stop_set *set, const struct owned_range *range) {
+    bool is_affected = false;
+    for (int pass = 0; pass < 2; pass++) {
+        for (int which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+            for (uint32_t i = 0; i < range->owners[which].count; i++) {
+                struct stop_member *member = stop_set_member(set, range->owners[which].indexes[i]);
+                is_affected |= member->is_stopping;
+                member->is_affected |= is_affected;
+            }
+        }
+    }
+    return is_affected;
+}
+
 static void quorums_count(const struct stop_set *set, const struct henge_stop_query *query,
                           struct henge_stop_report *report) {
     const struct topology_record *record = set->rings.record;
@@ -32,6 +47,9 @@ static void quorums_count(const struct stop_set *set, const struct henge_stop_qu
     struct owned_range range;
     stop_set_walk(set, &walk);
     while (range_walk_next(&walk, &range)) {
+        if (set->is_local && !mark_affected(set, &range)) {
+            continue;
+        }
         const struct range_service after = quorum_evaluate(record, set->after, range.owners);
         if (after.primary != HENGE_NO_SLOT && stop_set_member(set, after.primary)->is_stopping) {
             report->failing_over += range.share;
@@ -52,7 +70,8 @@ static void quorums_count(const struct stop_set *set, const struct henge_stop_qu
 
 /* --- The result --- */
 
-/* Returns a member that has a gray failure and keeps running, or NULL. */
+/* Returns a member that has a gray failure and keeps running, or NULL. Call it after
+ * quorums_count. */
 static const char *members_report(const struct stop_set *set, const struct henge_stop_query *query,
                                   struct henge_stop_report *report) {
     const char *failing = NULL;
@@ -64,7 +83,10 @@ static const char *members_report(const struct stop_set *set, const struct henge
                                                    .problem = member->problem,
                                                    .is_stopping = member->is_stopping};
         report->stopping += member->is_stopping;
-        failing = member->has_gray_failure && !member->is_stopping ? member->name : failing;
+        if (member->has_gray_failure && !member->is_stopping &&
+            (member->is_affected || !set->is_local || set->has_older_coordinator)) {
+            failing = member->name;
+        }
         if (query->on_member != NULL && (member->is_stopping || member->problem != NULL)) {
             query->on_member(query->context, &reported);
         }
@@ -147,8 +169,8 @@ enum henge_status stop_check_run(struct henge_topology *topology,
         status = HENGE_NO_MEMORY;
     }
     if (status == HENGE_OK) {
-        const char *failing = members_report(&set, query, report);
         quorums_count(&set, query, report);
+        const char *failing = members_report(&set, query, report);
         report->epoch = topology->record->epoch;
         report->result = evaluate(topology, &set, report, failing, reason);
     }

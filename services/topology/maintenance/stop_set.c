@@ -113,6 +113,20 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
     }
 }
 
+static bool has_older_coordinator(const struct henge_topology *topology,
+                                  const struct stop_set *set) {
+    const struct coordinator_cluster cluster = steering_cluster(topology);
+    struct henge_member member;
+    struct coordinator_peer peer;
+    for (size_t i = 0; henge_members_at(set->view, i, &member) == HENGE_OK; i++) {
+        cluster.peer_at(cluster.context, i, &peer);
+        if (set->members[member.slot].is_coordinator && peer.is_before_0_3) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
                      const struct roll_call_result *roll_call) {
     const uint32_t count = topology->record->members_count;
@@ -132,6 +146,7 @@ bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
     const bool has_memory = peers_survey(set, &blamed);
     roster_survey(set, topology, &blamed);
     map_deinit(&blamed);
+    set->has_older_coordinator = has_older_coordinator(topology, set);
     return has_memory;
 }
 
@@ -173,6 +188,7 @@ static bool select_zone(struct stop_set *set, const char *zone) {
 
 enum henge_status stop_set_select(struct stop_set *set, const struct henge_stop_query *query,
                                   char reason[HENGE_REASON_BYTES]) {
+    set->is_local = query->is_local;
     for (size_t i = 0; i < query->members_count; i++) {
         if (!select_member(set, query->members[i])) {
             (void)snprintf(reason, HENGE_REASON_BYTES, "there is no member named \"%.80s\"",

@@ -16,6 +16,7 @@ struct stop_member {
     bool is_coordinator; /* present, and able to record an epoch */
     bool has_gray_failure;
     bool is_stopping;
+    bool is_affected; /* it shares a range with a member that is stopping */
 };
 
 struct stop_set {
@@ -25,6 +26,9 @@ struct stop_set {
     struct record_rings rings;
     struct stop_member *members; /* by slot */
     uint32_t slots;
+    bool is_local; /* as in the query */
+    /* It judges faults across the cluster, so any stop can end the setting aside of a member. */
+    bool has_older_coordinator;
     /* By roster index: enum owner_state now, and once the chosen members have stopped. */
     uint8_t *before, *after;
 };

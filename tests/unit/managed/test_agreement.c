@@ -167,6 +167,31 @@ static void ask_stop(struct trial *trial, struct opinions *opinions) {
                      is_near(after.without_quorum, before.without_quorum, EXACT));
 }
 
+/* A local check sees all the harm that the stop would do, and a batch avoids all that it sees. */
+static void ask_stop_locally(struct trial *trial) {
+    const struct random_cluster *cluster = trial->cluster;
+    const struct topology_record *record = cluster->record;
+    const char *name = record->members[random_below(&trial->random, record->members_count)].name;
+    const bool is_batch = random_below(&trial->random, 4) == 0;
+    uint32_t stopping = 0;
+    const struct henge_stop_query query = {.members = &name,
+                                           .members_count = !is_batch,
+                                           .batch_max = is_batch ? CLUSTER_MEMBERS_MAX : 0,
+                                           .on_member = add_stopping,
+                                           .context = &stopping,
+                                           .is_local = true};
+    struct henge_stop_report report = {.size_bytes = sizeof(report)};
+    char reason[HENGE_REASON_BYTES];
+    CHECK(trial, stop_check_run(cluster->topology, &cluster->roll_call, &query, &report, reason) ==
+                     HENGE_OK);
+    const uint32_t healthy = cluster->up & cluster->processes[PROCESS_RUNNING];
+    const double harm = brute_force_outages(&trial->pieces, healthy & ~stopping, 0).without_quorum -
+                        brute_force_outages(&trial->pieces, healthy, 0).without_quorum;
+    CHECK(trial, is_near(report.without_quorum - report.already_without_quorum, harm, EXACT));
+    CHECK(trial, (report.result == HENGE_STOP_NO_QUORUM) == (report.ranges > 0));
+    CHECK(trial, report.stopping < 2 || report.ranges == 0);
+}
+
 static void ask_coordinator(struct trial *trial, struct opinions *opinions) {
     const struct random_cluster *cluster = trial->cluster;
     const struct coordinator_cluster peers = steering_cluster(cluster->topology);
@@ -233,6 +258,7 @@ static void try_cluster(uint32_t seed, struct coverage *coverage) {
         ask_status(&trial, &opinions);
         ask_advice(&trial, &opinions);
         ask_stop(&trial, &opinions);
+        ask_stop_locally(&trial);
         ask_coordinator(&trial, &opinions);
         compare(&trial, &opinions, is_recorded);
         if (trial.number % 4 == 0) {

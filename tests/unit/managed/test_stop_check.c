@@ -261,6 +261,19 @@ Test(stop_check, a_member_that_is_set_aside_must_stop_first) {
     fleet_destroy(fleet);
 }
 
+Test(stop_check, a_local_check_ignores_members_that_share_no_range) {
+    struct fleet *fleet = fleet_in_zones("abcabc");
+    const char *name = "m1";
+    struct henge_stop_query query = {.members = &name, .members_count = 1, .is_local = true};
+    cr_assert_eq(henge_node_set_health(fleet->members[4].node, HENGE_FAILING), HENGE_OK);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).down == 1);
+    fleet_run(fleet, 3000);
+    cr_expect_eq(ask(fleet, 0, query).report.result, HENGE_STOP_SAFE);
+    name = "m2";
+    cr_expect_eq(ask(fleet, 0, query).report.result, HENGE_STOP_NO_QUORUM);
+    fleet_destroy(fleet);
+}
+
 Test(stop_check, a_batch_respects_its_size_and_the_members_that_are_down) {
     struct fleet *fleet = fleet_in_zones("abcabc");
     cr_expect_eq(ask(fleet, 0, (struct henge_stop_query){.batch_max = 6}).stopping, 1 | 1 << 3);

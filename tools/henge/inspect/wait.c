@@ -14,17 +14,36 @@ enum {
     TIMEOUT_S = 60,
     TIMEOUT_MAX_S = 3600,
     POLL_MS = 100,
+    ROSTER_POLL_MS = 400, /* the roster of a large cluster is a large reply */
     STABLE_MS = 2000,
     OPTION_RING_READY = 256, /* no short forms */
     OPTION_STABLE,
-    OPTION_SETTLED
+    OPTION_SETTLED,
+    OPTION_UP,
+    OPTION_DRAINED
 };
 
 struct wait_options {
     long alive; /* 0: not asked for */
     long timeout_s;
-    bool ring_ready, stable, settled;
+    bool ring_ready, stable, settled, up, drained;
+    char **names; /* for `up` or `drained` */
+    int names_count;
 };
+
+static error_t options_check(const struct wait_options *options, struct argp_state *state) {
+    if (options->up + options->drained != (options->names_count > 0)) {
+        argp_error(state, "use either --up or --drained, with the names of members");
+        return EINVAL;
+    }
+    if (options->alive == 0 && !options->ring_ready && !options->stable && !options->settled &&
+        options->names_count == 0) {
+        argp_error(state, "missing condition: --alive N, --ring-ready, --stable, --settled, --up "
+                          "or --drained");
+        return EINVAL;
+    }
+    return 0;
+}
 
 static error_t wait_parse(int key, char *argument, struct argp_state *state) {
     struct wait_options *options = state->input;
@@ -44,12 +63,18 @@ static error_t wait_parse(int key, char *argument, struct argp_state *state) {
     case OPTION_SETTLED:
         options->settled = true;
         return 0;
-    case ARGP_KEY_END:
-        if (options->alive == 0 && !options->ring_ready && !options->stable && !options->settled) {
-            argp_error(state, "missing condition: --alive N, --ring-ready, --stable or --settled");
-            return EINVAL;
-        }
+    case OPTION_UP:
+        options->up = true;
         return 0;
+    case OPTION_DRAINED:
+        options->drained = true;
+        return 0;
+    case ARGP_KEY_ARGS:
+        options->names = state->argv + state->next;
+        options->names_count = state->argc - state->next;
+        return 0;
+    case ARGP_KEY_END:
+        return options_check(options, state);
     default:
         return ARGP_ERR_UNKNOWN;
     }
@@ -91,6 +116,82 @@ static const char *topology_unsettled(const json_t *info) {
                ? "this node's drain has not started; a coordinator's log says why"
                : NULL;
 }
+
+/* --- Named members --- */
+
+static const json_t *roster_find(const json_t *roster, const char *name) {
+    const json_t *members = json_object_get(roster, "members");
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        if (strcmp(json_text(json_array_get(members, i), "name", ""), name) == 0) {
+            return json_array_get(members, i);
+        }
+    }
+    return NULL;
+}
+
+/* Why the member is not up, or NULL if it is. */
+static const char *why_not_up(const json_t *member) {
+    const int64_t weight = json_number(member, "weight", 0);
+    const char *status = json_text(member, "status", "");
+    if (json_number(member, "next_weight", 0) > weight) {
+        return "is still joining";
+    }
+    if (weight == 0) {
+        return "owns no keys";
+    }
+    if (strcmp(status, "UP") != 0) {
+        return strcmp(status, "DOWN") == 0 ? "is down" : "is catching up";
+    }
+    return strcmp(json_text(member, "presence", ""), "recorded") != 0
+               ? "is suspected or has restarted, and no epoch records it"
+               : NULL;
+}
+
+/* A member leaves the roster once it has drained and stopped. But a name that was never there may
+ * be misspelled, and the caller would then stop a member that still has its keys. */
+static const char *why_not_drained(const json_t *member, bool was_listed) {
+    if (member == NULL) {
+        return was_listed ? NULL : "is not a member of the topology";
+    }
+    return json_number(member, "weight", 0) + json_number(member, "next_weight", 0) > 0
+               ? "still owns keys"
+               : NULL;
+}
+
+struct members_state {
+    uint64_t since_ms; /* since when all are as wanted; 0: they are not */
+    bool were_listed;  /* the roster has had all of them */
+};
+
+/* What the named members are missing; "" if nothing. Gossip takes a moment to show that a member
+ * has restarted, so their state has to last. */
+static const char *members_missing(const struct wait_options *options, const json_t *roster,
+                                   struct members_state *state, uint64_t now_ms) {
+    static char text[256];
+    bool are_listed = true;
+    if (!json_flag(roster, "is_managed")) {
+        return "the cluster has no managed topology; see 'henge topology init'";
+    }
+    text[0] = '\0';
+    for (int i = 0; i < options->names_count; i++) {
+        const json_t *member = roster_find(roster, options->names[i]);
+        const char *why =
+            options->up ? why_not_up(member) : why_not_drained(member, state->were_listed);
+        are_listed &= member != NULL;
+        if (why != NULL && text[0] == '\0') {
+            snprintf(text, sizeof(text), "%s %s", options->names[i], why);
+        }
+    }
+    state->were_listed |= are_listed;
+    if (text[0] != '\0') {
+        state->since_ms = 0;
+        return text;
+    }
+    state->since_ms = state->since_ms != 0 ? state->since_ms : now_ms;
+    return now_ms - state->since_ms < STABLE_MS ? "the members' state has not lasted for 2 s" : "";
+}
+
+/* --- The whole cluster --- */
 
 /* The cluster as it was when it last changed. */
 struct calm {
@@ -184,6 +285,37 @@ static int timed_out(const json_t *info, long timeout_s, const char *what) {
                         advice[0] != '\0' ? "; next step: " : "", advice);
 }
 
+static int wait_for(const struct wait_options *options) {
+    struct calm calm = {.since_ms = 0};
+    struct members_state members = {.since_ms = 0};
+    const bool has_names = options->names_count > 0;
+    const uint64_t begin_ms = clock_ms();
+    for (;;) {
+        json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
+        json_t *roster = info != NULL && has_names
+                             ? command_ask(command_request("topology"), COMMAND_ASK_MS)
+                             : NULL;
+        if (info == NULL || (has_names && roster == NULL)) {
+            json_decref(info);
+            return COMMAND_FAILURE;
+        }
+        const uint64_t now_ms = clock_ms();
+        calm_update(&calm, info, now_ms);
+        const char *what = has_names ? members_missing(options, roster, &members, now_ms) : "";
+        what = what[0] != '\0' ? what : missing(options, info, &calm, now_ms);
+        json_decref(roster);
+        const bool is_late = now_ms - begin_ms >= (uint64_t)options->timeout_s * 1000;
+        if (what[0] == '\0' || is_late) {
+            const int code = what[0] == '\0' ? waited(info, now_ms - begin_ms)
+                                             : timed_out(info, options->timeout_s, what);
+            json_decref(info);
+            return code;
+        }
+        json_decref(info);
+        sleep_ms(has_names ? ROSTER_POLL_MS : POLL_MS);
+    }
+}
+
 int verb_wait(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"alive", 'a', "N", 0, "At least N members are alive", 0},
@@ -195,33 +327,20 @@ int verb_wait(int argc, char **argv) {
         {"settled", OPTION_SETTLED, NULL, 0,
          "Like --stable, and all members of the managed topology are up and its store is available",
          0},
+        {"up", OPTION_UP, NULL, 0,
+         "The named members have joined and caught up, and have been up for 2 s, whatever the others do",
+         0},
+        {"drained", OPTION_DRAINED, NULL, 0,
+         "The named members own no keys, whatever the others do", 0},
         {"timeout", 't', "SECONDS", 0, "Exit with 1 after this long (default 60)", 0},
         {0}};
     static const struct argp argp = {
         .options = list,
         .parser = wait_parse,
+        .args_doc = "[NAME...]",
         .doc = "Blocks until the given conditions all hold at the same time.",
         .children = common_options_child};
     struct wait_options options = {.timeout_s = TIMEOUT_S};
-    struct calm calm = {.since_ms = 0};
     command_parse(&argp, argc, argv, &options);
-    const uint64_t begin_ms = clock_ms();
-    for (;;) {
-        json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
-        if (info == NULL) {
-            return COMMAND_FAILURE;
-        }
-        const uint64_t now_ms = clock_ms();
-        calm_update(&calm, info, now_ms);
-        const char *what = missing(&options, info, &calm, now_ms);
-        const bool is_late = now_ms - begin_ms >= (uint64_t)options.timeout_s * 1000;
-        if (what[0] == '\0' || is_late) {
-            const int code = what[0] == '\0' ? waited(info, now_ms - begin_ms)
-                                             : timed_out(info, options.timeout_s, what);
-            json_decref(info);
-            return code;
-        }
-        json_decref(info);
-        sleep_ms(POLL_MS);
-    }
+    return wait_for(&options);
 }

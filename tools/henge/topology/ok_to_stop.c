@@ -87,7 +87,7 @@ static void result_show(const json_t *document, FILE *out) {
     const double already = json_fraction(document, "already_without_quorum", 0);
     char *stopping = names_text(json_object_get(document, "stopping"), NAMES_SHOWN);
     label_print(is_safe ? "SAFE" : "NOT SAFE", out);
-    (void)wrapped_print(is_safe ? "every key keeps a quorum and can fail over"
+    (void)wrapped_print(is_safe ? "their keys keep a quorum and can fail over"
                                 : json_text(document, "reason", "?"),
                         out);
     label_print("stopping", out);
@@ -153,6 +153,9 @@ static error_t stop_parse(int key, char *argument, struct argp_state *state) {
     case 'r':
         json_put_u64(input->request, "ranges_max", CONTROL_RANGES_MAX);
         return 0;
+    case 'l':
+        json_put_bool(input->request, "is_local", true);
+        return 0;
     case 'q':
         input->is_quiet = true;
         return 0;
@@ -192,6 +195,8 @@ int verb_topology_ok_to_stop(int argc, char **argv) {
         {"zone", 'z', "ZONE", 0, "Include all members of this zone; may be repeated", 0},
         {"batch", 'b', "N", 0,
          "Choose up to N of the given members, or of all owners, that can stop together", 0},
+        {"local", 'l', NULL, 0, "Ignore the ranges that the members do not own, and their owners",
+         0},
         {"wait", 'w', "SECONDS", 0, "Check again until it is safe, for at most this long", 0},
         {"ranges", 'r', NULL, 0, "List up to 10,000 ranges that would lack a quorum, instead of 10",
          0},
