@@ -18,7 +18,7 @@ henge_room(runtime
         runtime/versions.c runtime/view_holders.c runtime/node_census.c runtime/node_hints.c
         runtime/node_topology.c runtime/evidence.c runtime/link_table.c runtime/offload.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
-        faults/suppression.c
+        faults/link_tally.c faults/suppression.c faults/zones.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c

@@ -64,6 +64,15 @@ static bool advertise(struct henge_node *node, const struct fault_report *report
            put_report(membership, text, true, now_ns);
 }
 
+void fault_detector_member_changed(struct henge_node *node, const struct member_change *change) {
+    const struct record *record = membership_member(node->gossip->membership, change->slot)->record;
+    if (change->status == HENGE_SUSPECT && change->before_status == HENGE_ALIVE &&
+        node->gossip->topology != NULL) {
+        node->faults.new_suspect = change->slot;
+    }
+    node->faults.has_reported_links |= record != NULL && fault_report_of(record).peers_count > 0;
+}
+
 void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const bool is_enabled = node->evidence.stall_ns != 0 && node->gossip->topology != NULL;
@@ -72,6 +81,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     if (is_enabled && view != NULL) {
         link_table_grow(&node->evidence.links, &node->runtime->memory, view->slots);
     }
+    zone_check_step(node, now_ns);
     const uint32_t storage = storage_faults(node);
     const bool has_report =
         (detector->report.flags | storage) != 0 || detector->report.peers_count > 0;

@@ -11,6 +11,9 @@
 /* Call it before each step of the node, which then spreads a changed report. */
 void fault_detector_step(struct henge_node *node, uint64_t now_ns);
 
+/* Takes a change of the member table. */
+void fault_detector_member_changed(struct henge_node *node, const struct member_change *change);
+
 /* Takes a REPORT_PEER_SILENT. Step the node afterwards. */
 void fault_detector_peer_silent(struct henge_node *node, const struct detector_report *report,
                                 uint64_t now_ns);

@@ -23,6 +23,7 @@ struct observed_link {
 
 /* What one pass over the link table has found. */
 struct link_scan {
+    struct link_tally *tally; /* taken on first use */
     struct fault_report failing, lagging;
     uint32_t unhealthy, lossy;
     uint32_t troubled;   /* links on which failures have lasted for a second */
@@ -57,7 +58,14 @@ static uint32_t failure_flags(const struct henge_node *node, const struct link_s
            (link_blocks_all_connects(table, status, table->failing_ns) ? FAULT_NO_CONNECTS : 0u);
 }
 
-static void scan_failures(const struct henge_node *node, const struct observed_link *link,
+static bool needs_reporter(struct henge_node *node, const struct observed_link *link,
+                           struct link_scan *scan) {
+    link_tally_take(scan->tally, node);
+    const bool is_bridged = link->status.symptoms[SYMPTOM_PARTITIONED].is_open;
+    return link_tally_reporters(scan->tally, link->id, is_bridged) < FAULT_REPORTERS_MAX;
+}
+
+static void scan_failures(struct henge_node *node, const struct observed_link *link,
                           struct link_scan *scan) {
     const uint64_t span_ns = link->status.failures.span_ns;
     const bool is_failing = link->status.state == LINK_FAILING;
@@ -76,22 +84,21 @@ static void scan_failures(const struct henge_node *node, const struct observed_l
     const bool is_for_peer = (flags & FAULT_BLACK_HOLE) != 0 &&
                              membership_slots(node->gossip->membership) <= SMALL_CLUSTER;
     const uint64_t delay_ns = suppression_ns(node, link->peer, FAULT_SAMPLE_NS);
-    if (was_reported ||
-        (span_ns >= node->evidence.links.failing_ns + delay_ns &&
-         (is_for_peer || !has_enough_reporters(node, link->peer, fault_report_names)))) {
+    if (was_reported || (span_ns >= node->evidence.links.failing_ns + delay_ns &&
+                         (is_for_peer || needs_reporter(node, link, scan)))) {
         scan->failing.peers[scan->failing.peers_count++] = link->id;
         scan->failing.flags |= flags;
         scan->has_recent_cut |= span_ns < LOSSY_SILENCE_NS;
     }
 }
 
-static void scan_lag(const struct henge_node *node, const struct observed_link *link,
+static void scan_lag(struct henge_node *node, const struct observed_link *link,
                      struct link_scan *scan) {
     const uint64_t span_ns = link->status.symptoms[SYMPTOM_LAG].span_ns;
     if (scan->lagging.peers_count < FAULT_PEERS_MAX &&
         (fault_report_names(&node->faults.lagging, link->id) ||
          (span_ns >= suppression_ns(node, link->peer, FAULT_SAMPLE_NS) &&
-          !has_enough_reporters(node, link->peer, fault_report_names)))) {
+          needs_reporter(node, link, scan)))) {
         scan->lagging.peers[scan->lagging.peers_count++] = link->id;
         /* Requests still get through, with or without a relay, so no key is unavailable. */
         scan->lagging.flags = FAULT_LAGGING | FAULT_RELAYED;
@@ -114,9 +121,9 @@ static void scan_loss(struct henge_node *node, const struct observed_link *link,
     }
 }
 
-static struct link_scan scan_links(struct henge_node *node) {
+static struct link_scan scan_links(struct henge_node *node, struct link_tally *tally) {
     struct link_table *table = &node->evidence.links;
-    struct link_scan scan = {0};
+    struct link_scan scan = {.tally = tally};
     for (uint32_t slot = 0; slot < link_table_slots(table); slot++) {
         if (!link_has_symptoms(table, slot)) {
             continue;
@@ -173,7 +180,13 @@ void link_report_sample(struct henge_node *node, struct fault_report *report, ui
     if (atomic_load_explicit(has_contact, memory_order_relaxed)) {
         detector->contact_ns = detector->cleared_ns;
     }
-    const struct link_scan scan = scan_links(node);
+    struct link_tally tally = {.is_taken = false};
+    const struct link_scan scan = scan_links(node, &tally);
+    if (detector->has_reported_links) {
+        link_tally_take(&tally, node);
+    }
+    zone_partitions_sample(node, &tally.zones);
+    link_tally_release(&tally);
     /* All threads read the flag's cache line, so it is left alone while the links are healthy. */
     if (scan.unhealthy > 0) {
         atomic_store_explicit(has_contact, false, memory_order_relaxed);

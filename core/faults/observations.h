@@ -4,6 +4,8 @@
 #ifndef CORE_FAULTS_OBSERVATIONS_H
 #define CORE_FAULTS_OBSERVATIONS_H
 
+#include "base/map.h"
+#include "core/record/zone_links.h"
 #include "core/runtime/runtime_internal.h"
 
 /* stalls.c: the node's own threads and disk. */
@@ -19,10 +21,30 @@ void link_report_sample(struct henge_node *node, struct fault_report *report, ui
 void missed_owners_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns);
 void silence_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns);
 
+/* link_tally.c: the links that all members report. Start with zeros. */
+struct link_tally {
+    bool is_taken, has_links;
+    struct map reporters;
+    struct zone_links zones;
+};
+/* O(members), but does nothing if the tally has been taken. If out of memory, it misses links. */
+void link_tally_take(struct link_tally *tally, struct henge_node *node);
+/* Returns how many other members report their links to a peer. Those across a bridged partition
+ * count separately, so that they do not suppress the reports of a fault of its own. */
+uint32_t link_tally_reporters(const struct link_tally *tally, uint32_t peer_id, bool is_bridged);
+void link_tally_release(struct link_tally *tally);
+
+/* zones.c: failures that affect a whole zone. */
+/* Probes this node's share of a zone in which several members are suspected. */
+void zone_check_step(struct henge_node *node, uint64_t now_ns);
+/* Sets SYMPTOM_PARTITIONED on exactly the links that cross a bridged partition. */
+void zone_partitions_sample(struct henge_node *node, const struct zone_links *zones);
+
 /* suppression.c: keeps a large cluster from reporting the same thing many times. */
+enum { FAULT_REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* Returns how long this node waits before it reports something about `peer`. */
 uint64_t suppression_ns(const struct henge_node *node, const struct record *peer, uint64_t step_ns);
-/* Returns whether enough other members have a report for which `names` holds. */
+/* Returns whether enough other members have a report for which `names` holds. O(members). */
 bool has_enough_reporters(const struct henge_node *node, const struct record *peer,
                           bool (*names)(const struct fault_report *, uint32_t peer_id));
 

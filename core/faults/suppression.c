@@ -6,8 +6,6 @@
 #include "base/hash.h"
 #include "core/faults/observations.h"
 
-enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
-
 uint64_t suppression_ns(const struct henge_node *node, const struct record *peer,
                         uint64_t step_ns) {
     const struct membership *membership = node->gossip->membership;
@@ -24,12 +22,13 @@ bool has_enough_reporters(const struct henge_node *node, const struct record *pe
                           bool (*names)(const struct fault_report *, uint32_t peer_id)) {
     const struct membership *membership = node->gossip->membership;
     uint32_t count = 0;
-    for (uint32_t slot = 1; slot < membership_slots(membership) && count < REPORTERS_MAX; slot++) {
+    for (uint32_t slot = 1; slot < membership_slots(membership) && count < FAULT_REPORTERS_MAX;
+         slot++) {
         const struct member *member = membership_member(membership, slot);
         if (member->record != NULL && member->status < HENGE_DEAD) {
             const struct fault_report report = fault_report_of(member->record);
             count += names(&report, fault_peer_id(peer->name_hash));
         }
     }
-    return count == REPORTERS_MAX;
+    return count == FAULT_REPORTERS_MAX;
 }

@@ -4,6 +4,7 @@
  * no change is lost. Dirty slots are also kept in a short list. Only a snapshot overflows that
  * list, and then all marks are scanned. */
 #include "core/node/gossip_node.h"
+#include "core/record/zone_links.h"
 
 /* NEW: a different process, so earlier contact says nothing about it. */
 enum { PEER_DIRTY_CHANGED = 1, PEER_DIRTY_NEW = 2, MARK_BITS = 2, MARKS_PER_BYTE = 4 };
@@ -83,6 +84,7 @@ static bool offer(struct gossip_node *node, uint32_t slot) {
         message.as.peer.slots_expected = membership_slots_expected(node->membership);
         message.as.peer.peer = (struct detector_peer){
             .address = member->record->address,
+            .zone = zone_id(record_zone(member->record)),
             .name_hash = member->record->name_hash,
             .generation = member_generation(member),
             .version = member->version,

@@ -1,6 +1,7 @@
 /* core/node/node_halves.c - see node_halves.h. */
 #include "core/node/node_halves.h"
 #include "base/hash.h"
+#include "core/record/zone_links.h"
 #include "core/node/ring_policy.h"
 #include "ring/ring.h"
 #include <string.h>
@@ -79,6 +80,7 @@ void node_settings_detector(const struct henge_config *config,
     *settings_out = (struct detector_settings){
         .profile = profile_of(config->profile),
         .name_hash = hash64_text(config->name),
+        .zone = zone_id(config->zone),
         .period_ns = config->probe_period_ms * NS_PER_MS,
         .timeout_min_ns = config->probe_timeout_min_ms * NS_PER_MS,
         .timeout_max_ns = config->probe_timeout_max_ms * NS_PER_MS,

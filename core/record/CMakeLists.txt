@@ -2,5 +2,5 @@
 henge_room(record
     SOURCES
         fault_report.c primary_table.c quorum.c range_walk.c topology_member.c topology_owners.c
-        topology_record.c topology_ring.c topology_tables.c topology_validation.c
+        topology_record.c topology_ring.c topology_tables.c topology_validation.c zone_links.c
     LINK ring base)

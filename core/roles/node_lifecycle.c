@@ -4,6 +4,7 @@
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
 #include "core/runtime/broadcasts.h"
+#include "core/faults/fault_detector.h"
 #include "core/health/condition_inputs.h"
 #include "core/roles/detector_role.h"
 #include "core/health/down_members.h"
@@ -61,6 +62,7 @@ static void on_change(void *context, const struct member_change *change) {
     }
     down_members_note(node, change);
     condition_inputs_note(node, change);
+    fault_detector_member_changed(node, change);
     store_links_member_changed(node, change);
 }
 

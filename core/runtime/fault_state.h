@@ -41,6 +41,10 @@ struct fault_detector {
     struct fault_report failing, lagging; /* the links that the last sample found worth reporting */
     uint32_t lossy_peers[FAULT_PEERS_MAX]; /* the IDs behind FAULT_LOSSY_LINKS */
     uint32_t lossy_count;
+    bool has_reported_links;    /* some member may be reporting links */
+    bool has_partitioned_links; /* some have SYMPTOM_PARTITIONED */
+    uint32_t new_suspect;       /* the slot of the last one whose zone is unchecked; 0: none */
+    uint64_t zone_check_ns;     /* when the next check of a zone may start */
     struct silent_peer silent;
     struct missed_owner missed[MISSED_OWNERS_MAX];
     struct fault_report report;

@@ -114,6 +114,8 @@ struct link_status link_read(struct link_table *table, uint32_t slot) {
     }
     if (link.failures.is_open && link.failures.span_ns >= table->failing_ns) {
         link.state = LINK_FAILING;
+    } else if (link.symptoms[SYMPTOM_PARTITIONED].is_open) {
+        link.state = LINK_PARTITIONED;
     } else if (link.symptoms[SYMPTOM_LAG].is_open) {
         link.state = LINK_LAGGING;
     } else if (link.failures.is_open) {

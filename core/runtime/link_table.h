@@ -1,6 +1,6 @@
 /* core/runtime/link_table.h - the state of this node's link to each member.
  *
- *     HEALTHY --> PROBING --> FAILING          HEALTHY --> LAGGING
+ *     HEALTHY --> PROBING --> FAILING          HEALTHY --> LAGGING          HEALTHY --> PARTITIONED
  *
  * The table is indexed by the slots of views, which can exceed those of the member table.
  * Threads record symptoms, and link_read derives the state from them (docs/failure-detection.md).
@@ -22,6 +22,8 @@ enum link_symptom {
     /* With these, requests still get answers. */
     SYMPTOM_LAG,   /* they come much later than from others (services/replica/requests/lag.c) */
     SYMPTOM_LOSSY, /* connections stall and recover; this does not affect the state */
+    /* It is presumed to fail, because its zones have lost each other (core/record/zone_links.h). */
+    SYMPTOM_PARTITIONED,
     SYMPTOMS
 };
 
@@ -30,6 +32,7 @@ enum link_state {
     LINK_HEALTHY = 0,
     LINK_PROBING, /* requests have failed, but not for long */
     LINK_LAGGING,
+    LINK_PARTITIONED,
     LINK_FAILING
 };
 

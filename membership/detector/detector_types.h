@@ -11,6 +11,7 @@
 struct detector_settings {
     const struct profile *profile; /* NULL selects profile_henge */
     uint64_t name_hash;            /* of this node */
+    uint32_t zone;                 /* as in struct detector_peer */
     uint64_t generation;
     uint64_t period_ns;
     uint64_t timeout_min_ns, timeout_max_ns;
@@ -24,6 +25,7 @@ struct detector_settings {
 
 struct detector_peer {
     struct henge_address address;
+    uint32_t zone; /* a hash of its name */
     uint64_t name_hash;
     uint64_t generation;
     uint32_t version;

@@ -116,8 +116,7 @@ static void send_ping_reqs(struct detector *detector, struct probe *probe,
                            const struct held *held) {
     const struct peers *peers = &detector->peers;
     uint32_t slots[INDIRECT_PROBERS_MAX];
-    const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
-                                              detector->settings.indirect);
+    const uint32_t count = probers_choose(detector, probe->target.slot, slots);
     struct probe_message request = ping_req_of(detector, probe, send_next_sequence(detector), held);
     for (uint32_t i = 0; i < count; i++) {
         const struct detector_peer *prober = peers_known(peers, peers_at(peers, slots[i]));
@@ -215,8 +214,7 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
     probe->sequence_stream = send_next_sequence(detector);
     struct probe_message request = ping_req_of(detector, probe, probe->sequence_stream, &held);
     uint32_t slots[INDIRECT_PROBERS_MAX];
-    const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
-                                              detector->settings.indirect);
+    const uint32_t count = probers_choose(detector, probe->target.slot, slots);
     for (uint32_t i = 0; i < count; i++) {
         const struct detector_peer *prober = peers_known(peers, peers_at(peers, slots[i]));
         (void)send_message_by_stream(detector, &prober->address, prober->generation,

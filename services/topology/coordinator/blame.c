@@ -2,6 +2,7 @@
 #include "services/topology/coordinator/blame.h"
 #include "base/hash.h"
 #include "base/map.h"
+#include "core/record/zone_links.h"
 
 /* A member that hangs fails on all links, which says nothing about the other ends. */
 static bool has_links(const struct peer *peer) {
@@ -103,15 +104,49 @@ static void blame_lag(const struct survey *survey, struct peer *from, struct pee
     }
 }
 
-/* Visits the reports whose FAULT_LAGGING is as in `lagging`. */
-static void visit_links(const struct survey *survey, const struct map *by_id, uint32_t lagging,
+/* The reported links between live members. */
+struct links {
+    struct map by_id; /* indexes into the survey */
+    struct zone_links zones;
+};
+
+/* Returns NULL unless the other end of the reporter's link is a live member. */
+static struct peer *other_end(const struct survey *survey, const struct links *links,
+                              const struct peer *from, uint32_t link) {
+    const uint32_t *index = map_find(&links->by_id, from->faults.peers[link]);
+    return index != NULL && &survey->peers[*index] != from ? &survey->peers[*index] : NULL;
+}
+
+static struct link_end end_of(const struct peer *peer) {
+    return (struct link_end){fault_peer_id(hash64_text(peer->gossip.name)),
+                             zone_id(peer->gossip.zone)};
+}
+
+/* Only replicas use relays. For other members, a failover is the only remedy. */
+static void find_partitions(const struct survey *survey, struct links *links) {
+    for (const struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
+        const bool is_counted = has_links(from) && from->gossip.has_replica &&
+                                (from->faults.flags & FAULT_LAGGING) == 0;
+        for (uint32_t i = 0; i < from->faults.peers_count && is_counted; i++) {
+            const struct peer *to = other_end(survey, links, from, i);
+            if (to != NULL) {
+                zone_links_add_failing(&links->zones, end_of(from), end_of(to));
+            }
+        }
+    }
+}
+
+/* Visits the reports whose FAULT_LAGGING is as in `lagging`. A link that crosses a bridged
+ * partition is the fault of neither end. */
+static void visit_links(const struct survey *survey, const struct links *links, uint32_t lagging,
                         void (*visit)(const struct survey *, struct peer *from, struct peer *to)) {
     for (struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
         const bool is_visited = has_links(from) && (from->faults.flags & FAULT_LAGGING) == lagging;
         for (uint32_t i = 0; i < from->faults.peers_count && is_visited; i++) {
-            const uint32_t *index = map_find(by_id, from->faults.peers[i]);
-            if (index != NULL && &survey->peers[*index] != from) {
-                visit(survey, from, &survey->peers[*index]);
+            struct peer *to = other_end(survey, links, from, i);
+            if (to != NULL && !zone_links_are_bridged(&links->zones, zone_id(from->gossip.zone),
+                                                      zone_id(to->gossip.zone))) {
+                visit(survey, from, to);
             }
         }
     }
@@ -128,21 +163,28 @@ static void count_silence_reports(const struct survey *survey, const struct map 
 }
 
 static bool blame_links(const struct survey *survey) {
-    struct map by_id = map_of(survey->memory, HENGE_MEMORY_RING);
+    struct links links = {.by_id = map_of(survey->memory, HENGE_MEMORY_RING)};
     bool has_memory = true;
     for (uint32_t i = 0; i < survey->count && has_memory; i++) {
         const struct peer *peer = &survey->peers[i];
-        has_memory =
-            !has_links(peer) || map_set(&by_id, fault_peer_id(hash64_text(peer->gossip.name)), i);
+        if (!has_links(peer)) {
+            continue;
+        }
+        const struct link_end end = end_of(peer);
+        has_memory = map_set(&links.by_id, end.id, i);
+        if (peer->gossip.weight != 0) {
+            zone_links_add_owner(&links.zones, end.zone);
+        }
     }
     if (has_memory) {
-        visit_links(survey, &by_id, 0, count_link);
-        visit_links(survey, &by_id, 0, blame_link);
-        visit_links(survey, &by_id, FAULT_LAGGING, count_lag);
-        visit_links(survey, &by_id, FAULT_LAGGING, blame_lag);
-        count_silence_reports(survey, &by_id);
+        find_partitions(survey, &links);
+        visit_links(survey, &links, 0, count_link);
+        visit_links(survey, &links, 0, blame_link);
+        visit_links(survey, &links, FAULT_LAGGING, count_lag);
+        visit_links(survey, &links, FAULT_LAGGING, blame_lag);
+        count_silence_reports(survey, &links.by_id);
     }
-    map_deinit(&by_id);
+    map_deinit(&links.by_id);
     return has_memory;
 }
 

@@ -19,7 +19,8 @@ static struct {
         char name[8];
         char report[TOPOLOGY_REPORT_BYTES];
         char faults[FAULT_REPORT_BYTES];
-        bool is_dead, is_older, is_failing, is_draining;
+        const char *zone;
+        bool is_dead, is_older, is_failing, is_draining, has_replica;
     } members[MEMBERS];
 } cluster;
 
@@ -28,6 +29,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
     *peer_out = (struct coordinator_peer){.name = member->name,
                                           .report = member->report,
                                           .faults = member->faults,
+                                          .zone = member->zone,
+                                          .has_replica = member->has_replica,
                                           .weight = 1,
                                           .is_before_0_3 = member->is_older,
                                           .status = member->is_dead ? HENGE_DEAD : HENGE_ALIVE,
@@ -236,4 +239,52 @@ Test(aside, a_wrong_mark_delays_fast_failover_only_for_co_owners) {
     cr_assert(is_marked_for_silence(members[0], &members[2]));
     cr_expect_not(is_marked_for_silence(co_owner(members[0], 0), &members[2]));
     cr_expect(is_marked_for_silence(members[1], &members[2]));
+}
+
+/* --- Zones. Member i is in zone i % 3. --- */
+
+enum { ZONES = 3, CUT_LINKS = 8 };
+
+/* Members 0 and 3 serve clients, and so have noticed more of the partition than the others. */
+static void cut_first_zones(bool has_replicas) {
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        cluster.members[i].zone = (const char *[]){"a", "b", "c"}[i % ZONES];
+        cluster.members[i].has_replica = has_replicas;
+    }
+    for (uint32_t i = 0; i < CUT_LINKS; i++) {
+        struct fault_report faults = {.peers_count = i < 2 ? FAULT_PEERS_MAX : 1};
+        for (uint32_t j = 0; j < faults.peers_count; j++) {
+            faults.peers[j] = id_of(ZONES * (i + j) + 1);
+        }
+        report(ZONES * i, faults);
+    }
+}
+
+Test(aside, no_member_is_blamed_for_a_partition_that_relays_bridge) {
+    const uint64_t epoch = cluster.record.epoch;
+    cut_first_zones(true);
+    run(10000);
+    cr_assert_eq(cluster.record.epoch, epoch);
+
+    /* A member that the third zone cannot reach either has a fault of its own. */
+    for (uint32_t i = 0; i < 2; i++) {
+        report(ZONES * i + 2, (struct fault_report){.peers_count = 1, .peers = {id_of(1)}});
+    }
+    run(10000);
+    cr_assert(is_down(1) && cluster.record.epoch == epoch + 1);
+}
+
+Test(aside, a_partition_is_not_bridged_without_relays) {
+    cut_first_zones(false);
+    run(10000);
+    cr_assert(is_down(0));
+}
+
+Test(aside, a_partition_is_not_bridged_if_the_third_zone_is_cut_too) {
+    cut_first_zones(true);
+    for (uint32_t i = CUT_LINKS; i < 2 * CUT_LINKS; i++) {
+        report(ZONES * i, (struct fault_report){.peers_count = 1, .peers = {id_of(ZONES * i + 2)}});
+    }
+    run(10000);
+    cr_assert(is_down(0));
 }

@@ -156,11 +156,13 @@ static void on_contact(void *context, uint32_t slot, uint64_t now_ns, uint32_t r
 }
 
 uint64_t world_timeout_min_ns = 50 * NS_PER_MS;
+uint32_t world_zones = 1;
 
 static void start(struct world_node *node) {
     uint32_t number = (uint32_t)(node - world.nodes);
     struct detector_settings settings = {.profile = world.profile,
                                          .name_hash = world_name(number),
+                                         .zone = number % world_zones,
                                          .generation = node->generation,
                                          .period_ns = PERIOD,
                                          .timeout_min_ns = world_timeout_min_ns,
@@ -178,6 +180,7 @@ static void start(struct world_node *node) {
 void world_know(uint32_t node, uint32_t peer, uint64_t generation, uint32_t version,
                 uint8_t status) {
     struct detector_peer known = {.address = world_address(peer),
+                                  .zone = peer % world_zones,
                                   .name_hash = world_name(peer),
                                   .generation = generation,
                                   .version = version,

@@ -92,6 +92,7 @@ struct henge_address world_address(uint32_t node);
 /* Creates `count` nodes that hold each other ALIVE. Those from `ghosts_from` on are ghosts. */
 void world_create(uint32_t count, uint32_t ghosts_from);
 extern uint64_t world_timeout_min_ns; /* of the nodes that start from now on; 50 ms by default */
+extern uint32_t world_zones;          /* node i is in zone i % world_zones; 1 by default */
 void world_create_as(const struct profile *profile, uint32_t count, uint32_t ghosts_from);
 void world_destroy(void);
 /* Tells the node's detector about `peer`, as gossip would. */
