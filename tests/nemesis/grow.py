@@ -55,8 +55,8 @@ def grow(cluster, options):
     victim = dice.choice(cluster.members)
     cluster.restart([cluster.add(f"kv-{number}", f"zone-{number % 3}")
                      for number in range(options.members, options.members + options.add)])
-    until(lambda: not any(entry["next_weight"] > entry["weight"]
-                          for entry in roster(victim).values()) and "no change has begun")
+    until(lambda: sum(entry["next_weight"] > 0 for entry in roster(victim).values())
+          <= options.members and "no change has begun")
     victim.kill()
     note(f"{options.add} members are joining, and {victim.name} has failed permanently")
     while not has_grown(cluster):

@@ -10,6 +10,7 @@ from harness.waiting import until
 
 WRITERS = 4
 OPERATIONS_PER_CONNECTION = 50
+PRELOAD_BATCH = 32
 TIMEOUT_S = 30
 
 
@@ -65,9 +66,10 @@ class Writer(threading.Thread):
     def preload(self, count):
         values = {self.new_key(): next(self.serials) for _ in range(count)}
         with self.cluster.running()[0].client() as client:
-            for key, value in values.items():
-                text = str(value).ljust(self.options.value_bytes)
-                until(lambda: (reply := client("set", key, text)) != "OK" and f"{key}: {reply}")
+            for start in range(0, count, PRELOAD_BATCH):
+                commands = [("set", key, str(values[key]).ljust(self.options.value_bytes))
+                            for key in self.keys[start:start + PRELOAD_BATCH]]
+                until(lambda: (replies := set(client.pipeline(commands))) != {"OK"} and replies)
         self.acknowledged |= values
 
     def use(self, client):
@@ -82,8 +84,8 @@ class Writer(threading.Thread):
 
     def run(self):
         while not self.stopping.wait(0.01):
-            # A member that is starting has no port yet, or still has its previous one.
-            ports = [member.port for member in self.cluster.running() if hasattr(member, "port")]
+            # A new member has no port yet, and one that is down refuses the connection.
+            ports = [member.port for member in self.cluster.members if hasattr(member, "port")]
             try:
                 with Client(self.dice.choice(ports), timeout_s=TIMEOUT_S) as client:
                     self.use(client)
