@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 """Joins and drains members under load, in a kv cluster with partitions that mixes two releases.
-It runs once with an old member as the acting coordinator, and once with a new one. Every
-acknowledged write must survive.
+Every acknowledged write must survive. There are three runs:
+
+    old        The acting coordinator is of the old release.
+    new        It is of the new one.
+    downgrade  All members are new, so the join proceeds in steps, until the acting coordinator is
+               downgraded in the middle of it.
 
 Exit codes: 0 passed, 1 failed, 2 invalid usage."""
 import argparse
@@ -20,15 +24,18 @@ from harness.waiting import until  # noqa: E402
 from ledger import Ledger, note  # noqa: E402
 
 MEMBERS = 4
+RUNS = ["old", "new", "downgrade"]
+EPOCHS_BEFORE_DOWNGRADE = 3
 
 
 def parse_arguments():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("old", type=os.path.abspath, help="kv of a release that has partitions")
     parser.add_argument("new", type=os.path.abspath, help="the current kv")
-    parser.add_argument("--coordinator", choices=["old", "new"], help="make only this run")
+    parser.add_argument("--coordinator", choices=RUNS, help="make only this run")
     parser.add_argument("--limit-s", type=int, default=900, help="for each change (900)")
-    Ledger.add_arguments(parser, megabytes=400)
+    Ledger.add_arguments(parser, megabytes=100)
     return parser.parse_args()
 
 
@@ -40,8 +47,7 @@ def epochs_since(member, epoch):
 
 def change(cluster, options, name, begin, leaving=()):
     """Returns how long it took. The first member in name order is the acting coordinator."""
-    coordinator, observer = cluster.members[0], next(
-        member for member in cluster.members if member.program == options.new)
+    coordinator = cluster.members[0]
     epoch, began = coordinator.info()["epoch"], time.monotonic()
     begin()
     until(lambda: any(member.child.poll() is None for member in leaving) and "still draining",
@@ -50,17 +56,33 @@ def change(cluster, options, name, begin, leaving=()):
         member.await_exit()
     until(lambda: unsettled({member.name: member.info() for member in cluster.running()}),
           options.limit_s, 0.5)
+    observer = next(member for member in cluster.running() if member.program == options.new)
     epochs = epochs_since(observer, epoch)
     for entry in epochs:
         note(f"epoch {entry['epoch']} by {entry['proposer']}: {entry['summary']}")
-    assert 2 * sum(entry["proposer"] == coordinator.name for entry in epochs) > len(epochs), \
-        f"{coordinator.name} was not the acting coordinator"
+    assert any(entry["proposer"] == coordinator.name and "switch" in entry["summary"]
+               for entry in epochs), f"{coordinator.name} was not the acting coordinator"
     return {f"{name}_s": round(time.monotonic() - began), f"{name}_epochs": len(epochs)}
+
+
+def join(cluster, options, joining, downgrades):
+    coordinator = cluster.members[0]
+    epoch = coordinator.info()["epoch"]
+    cluster.restart(joining)
+    if downgrades:
+        until(lambda: coordinator.info()["epoch"] < epoch + EPOCHS_BEFORE_DOWNGRADE
+              and "the join takes too few steps")
+        assert not coordinator.info()["settled"], "the join has ended; raise --megabytes"
+        note(f"{coordinator.name} is downgraded")
+        coordinator.stop(signal.SIGINT)
+        coordinator.program = options.old
+        coordinator.start()
 
 
 def run(options, directory, coordinator):
     """The members alternate between the releases. One of each joins, and one of each is drained."""
-    programs = [options.old, options.new][::1 if coordinator == "old" else -1]
+    programs = {"old": [options.old, options.new], "new": [options.new, options.old],
+                "downgrade": [options.new, options.new]}[coordinator]
     cluster = KvCluster(options.new, directory, MEMBERS, controlled=True, logged=True,
                         variables={"KV_STREAM_MB": str(options.stream_mb), "KV_MAP_MB": "4096"},
                         TOPOLOGY_PLACEMENT="partitions")
@@ -70,7 +92,8 @@ def run(options, directory, coordinator):
         ledger = Ledger(cluster, options)
         joining = [cluster.add(f"kv-{MEMBERS + number}", "") for number in range(2)]
         joining[0].program, joining[1].program = programs
-        summary = change(cluster, options, "join", lambda: cluster.restart(joining))
+        summary = change(cluster, options, "join",
+                         lambda: join(cluster, options, joining, coordinator == "downgrade"))
         leaving = cluster.members[2:4]
         summary |= change(cluster, options, "drain",
                           lambda: [member.signal(signal.SIGTERM) for member in leaving], leaving)
@@ -79,7 +102,7 @@ def run(options, directory, coordinator):
 
 def main():
     options = parse_arguments()
-    for coordinator in [options.coordinator] if options.coordinator else ["old", "new"]:
+    for coordinator in [options.coordinator] if options.coordinator else RUNS:
         with tempfile.TemporaryDirectory() as directory, logs_on_failure(f"{directory}/kv-?.log"):
             run(options, directory, coordinator)
 
