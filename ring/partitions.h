@@ -23,6 +23,7 @@ struct partition_member {
     const char *zone; /* NULL counts as empty */
     uint16_t weight;  /* 0: owns nothing */
     bool only_fills;  /* it fills vacancies, but takes no partition from another member */
+    bool is_filling;  /* it is known to be growing, even if it is close to its share */
 };
 
 struct partition_layout {

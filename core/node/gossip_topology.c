@@ -42,7 +42,8 @@ static uint64_t rings_hash_of(const struct topology_record *record) {
         const struct topology_member *member = &record->members[i];
         if (is_owner(member)) {
             const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
-            hash = hash64_pair(hash64_pair(hash, ring_member_hash(&current)), member->next_weight);
+            hash = hash64_pair(hash64_pair(hash, ring_member_hash(&current)),
+                               topology_member_weight(member, HENGE_RING_NEXT));
         }
     }
     return hash;
@@ -84,7 +85,8 @@ rings_create(struct gossip_node *node, const struct view_topology *topology, uin
             member->hash = ring_member_hash(member);
             /* Cannot fail: the topology already holds this name. */
             member->slot = (uint16_t)names_hold(&node->rings->slots, hash64_text(member->name));
-            rings->next_weights[owner++] = record->members[i].next_weight;
+            rings->next_weights[owner++] =
+                topology_member_weight(&record->members[i], HENGE_RING_NEXT);
         }
     }
     return rings;

@@ -2,5 +2,6 @@
 henge_room(record
     SOURCES
         fault_report.c primary_table.c quorum.c range_walk.c topology_member.c topology_owners.c
-        topology_record.c topology_ring.c topology_tables.c topology_validation.c zone_links.c
+        topology_record.c topology_ring.c topology_steps.c
+        topology_tables.c topology_validation.c zone_links.c
     LINK ring base)

@@ -52,6 +52,13 @@ enum disk_match member_match_disk(const struct topology_member *member, uint64_t
                                                                          : DISK_IS_UNKNOWN;
 }
 
+static uint8_t transit_of(const struct topology_member *member) {
+    if (member->next_weight == 0) {
+        return member->weight != 0 ? TRANSIT_LEAVING : TRANSIT_NONE;
+    }
+    return member_is_joining(member) ? TRANSIT_JOINING : TRANSIT_RESIZING;
+}
+
 void member_change_role(struct topology_member *member, enum role_event event, uint16_t weight) {
     switch (event) {
     case ROLE_ADMIT:
@@ -71,8 +78,16 @@ void member_change_role(struct topology_member *member, enum role_event event, u
     case ROLE_PARDON:
         member->is_excluded &= member_role(member) != TOPOLOGY_ROLE_CONDEMNED;
         break;
+    case ROLE_BEGIN_STEPS:
+        member->transit = member_is_changing(member) ? transit_of(member) : TRANSIT_NONE;
+        break;
+    case ROLE_SWITCH_STEP:
+        member->weight = member->weight != 0 ? member->weight : member->next_weight;
+        break;
     case ROLE_SWITCH:
         member->weight = member->next_weight;
+        member->transit = TRANSIT_NONE;
         break;
     }
+    member->transit = member->transit != TRANSIT_NONE ? transit_of(member) : TRANSIT_NONE;
 }

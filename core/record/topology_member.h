@@ -48,6 +48,14 @@ enum topology_role {
     TOPOLOGY_ROLE_REMOVED      /* in neither ring, until an operator adds it again */
 };
 
+/* Why a change that runs in steps is not finished with a member. */
+enum topology_transit {
+    TRANSIT_NONE = 0,
+    TRANSIT_JOINING,  /* it is in the current ring too once a step has given it partitions */
+    TRANSIT_RESIZING, /* its weight changes, or it gets back what an undone change has taken */
+    TRANSIT_LEAVING   /* it stays in each step's next ring, although its next_weight is 0 */
+};
+
 struct topology_member {
     const char *name, *zone, *region, *role; /* `role` is the application's label */
     const char *token_name; /* from which its tokens are derived; usually its name */
@@ -57,7 +65,8 @@ struct topology_member {
     uint16_t table_id; /* its ID in the tables; unique if is_partitioned */
 
     /* These determine member_role. */
-    uint16_t weight, next_weight; /* in the current and the next ring; 0: not in that ring */
+    uint16_t weight, next_weight; /* now, and after the change in progress; 0: not in the ring */
+    uint8_t transit;              /* enum topology_transit */
     bool is_excluded;
     uint16_t asked_weight; /* its last request that was granted or overruled */
 
@@ -126,12 +135,14 @@ enum disk_match member_match_disk(const struct topology_member *member, uint64_t
 /* --- Role --- */
 
 enum role_event {
-    ROLE_ADMIT,    /* it gets `weight` in the next ring, and is no longer excluded */
-    ROLE_REWEIGHT, /* it gets `weight` in the next ring; with 0, it leaves */
-    ROLE_EVICT,    /* an operator has removed it from the next ring */
-    ROLE_CONDEMN,  /* it was declared lost while it was down */
-    ROLE_PARDON,   /* it has returned, which undoes ROLE_CONDEMN unless it is already leaving */
-    ROLE_SWITCH    /* the next ring becomes the current one */
+    ROLE_ADMIT,       /* it gets `weight` in the next ring, and is no longer excluded */
+    ROLE_REWEIGHT,    /* it gets `weight` in the next ring; with 0, it leaves */
+    ROLE_EVICT,       /* an operator has removed it from the next ring */
+    ROLE_CONDEMN,     /* it was declared lost while it was down */
+    ROLE_PARDON,      /* it has returned, which undoes ROLE_CONDEMN unless it is already leaving */
+    ROLE_BEGIN_STEPS, /* a step is published toward its next weight, if that differs */
+    ROLE_SWITCH_STEP, /* a step has given it partitions */
+    ROLE_SWITCH       /* its change has ended, so its next weight becomes the current one */
 };
 
 /* Only the first two events use `weight`. */
@@ -163,9 +174,20 @@ static inline bool member_may_return(const struct topology_member *member) {
     return member != NULL && member_is_in_a_ring(member) && !member_is_lost(member);
 }
 
+static inline bool member_is_changing(const struct topology_member *member) {
+    return member->weight != member->next_weight || member->transit != TRANSIT_NONE;
+}
+
+/* Also true after a step has put the joiner in the current ring. */
+static inline bool member_is_joining(const struct topology_member *member) {
+    return (member->weight == 0 && member->next_weight != 0) || member->transit == TRANSIT_JOINING;
+}
+
+/* Returns its weight in one of the two rings that serve requests. */
 static inline uint16_t topology_member_weight(const struct topology_member *member,
                                               enum henge_ring_which which) {
-    return which == HENGE_RING_CURRENT ? member->weight : member->next_weight;
+    return which == HENGE_RING_CURRENT || member->transit == TRANSIT_LEAVING ? member->weight
+                                                                             : member->next_weight;
 }
 
 #endif

@@ -18,7 +18,7 @@
  *               u16 index of its place, u16 vnodes, u8 n, n bytes of choices (the last is not 0)
  *     tables    only in format 2: see topology_tables.c
  *     fences    u64 until, epoch
- *     queue     epoch batch, u8 kind, u16 weight, name, new_name
+ *     queue     epoch batch, u8 kind, u16 weight, name, new_name; see also topology_steps.c
  *     history   epoch, u64 time_ms, u64 proposal, proposer, summary
  *
  * Two fields have a second meaning, because the format had no capacity for new ones. `synced` is
@@ -169,7 +169,7 @@ static void put_state(struct encoder *encoder, const struct topology_member *mem
     put_integer(encoder, member->run, 8);
     put_integer(encoder, member->disk_id, 8);
     put_integer(encoder, member->weight, 2);
-    put_integer(encoder, member->next_weight, 2);
+    put_integer(encoder, topology_member_weight(member, HENGE_RING_NEXT), 2);
     put_integer(encoder, member->asked_weight, 2);
     if (member->disk == TOPOLOGY_DISK_MISSING) {
         put_integer(encoder, member->former_disk_id, 8);
@@ -225,8 +225,31 @@ static void put_header(struct encoder *encoder, const struct topology_record *re
     put_integer(encoder, record->members_count, 2);
     put_integer(encoder, encoder->places.count, 2);
     put_integer(encoder, record->fences_count, 2);
-    put_integer(encoder, record->queue_count, 2);
+    put_integer(encoder, topology_steps_entries(record) + record->queue_count, 2);
     put_integer(encoder, record->history_count, 2);
+}
+
+static void put_queued(struct encoder *encoder, struct topology_queued queued) {
+    put_epoch(encoder, queued.batch);
+    put_integer(encoder, queued.kind, 1);
+    put_integer(encoder, queued.weight, 2);
+    put_string(encoder, queued.name);
+    put_string(encoder, queued.new_name);
+}
+
+static void put_queue(struct encoder *encoder, const struct topology_record *record) {
+    char text[HENGE_NAME_BYTES];
+    if (record->steps.epoch != 0) {
+        put_queued(encoder, topology_steps_totals(&record->steps, text));
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].transit != TRANSIT_NONE) {
+            put_queued(encoder, topology_steps_marker(&record->members[i]));
+        }
+    }
+    for (uint32_t i = 0; i < record->queue_count; i++) {
+        put_queued(encoder, record->queue[i]);
+    }
 }
 
 static void put_record(struct encoder *encoder, const struct topology_record *record) {
@@ -249,13 +272,7 @@ static void put_record(struct encoder *encoder, const struct topology_record *re
         put_integer(encoder, record->fences[i].until, 8);
         put_epoch(encoder, record->fences[i].epoch);
     }
-    for (uint32_t i = 0; i < record->queue_count; i++) {
-        put_epoch(encoder, record->queue[i].batch);
-        put_integer(encoder, record->queue[i].kind, 1);
-        put_integer(encoder, record->queue[i].weight, 2);
-        put_string(encoder, record->queue[i].name);
-        put_string(encoder, record->queue[i].new_name);
-    }
+    put_queue(encoder, record);
     for (uint32_t i = 0; i < record->history_count; i++) {
         char buffer[IMPORT_SUMMARY_BYTES];
         put_epoch(encoder, record->history[i].epoch);
@@ -517,7 +534,9 @@ enum henge_status topology_record_decode(struct memory *memory, const void *byte
             const bool is_valid = !decoder.reader.failed && bytes_left(&decoder.reader) == 0 &&
                                   has_tables == topology_tables_are_needed(&record) &&
                                   topology_record_problem(&record) == NULL;
-            status = is_valid ? HENGE_OK : HENGE_CORRUPT;
+            status = !is_valid                                 ? HENGE_CORRUPT
+                     : topology_steps_extract(memory, &record) ? HENGE_OK
+                                                               : HENGE_NO_MEMORY;
         }
     }
     memory_release(memory, decoder.places.all, places_bytes, HENGE_MEMORY_RING);

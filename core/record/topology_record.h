@@ -42,6 +42,17 @@ struct topology_table {
     uint32_t width;      /* the number of replicas, or of the ring's members if that is lower */
 };
 
+enum { TOPOLOGY_COPY_UNITS = 1 << 16 }; /* in one copy of all keys */
+
+/* The totals of a change that runs in steps. The next table and change_epoch then describe only the
+ * current step, and the next weights the whole change. All zero if there is no such change. */
+struct topology_steps {
+    uint64_t epoch, begun_ms; /* when the change began; on the proposer's wall clock */
+    uint64_t copied_bytes;    /* by earlier steps, as far as their receivers have counted */
+    uint64_t copied;          /* by earlier steps, in copy units */
+    uint32_t remaining;       /* after the current step, in copy units */
+};
+
 struct topology_record {
     uint64_t cluster_id, epoch;
     uint64_t rings_epoch;  /* when either ring last changed */
@@ -60,6 +71,7 @@ struct topology_record {
     struct topology_table tables[2]; /* by enum henge_ring_which; the same without a change */
     uint32_t hash_id;                /* of the application's key hash; 0: henge_ring_hash */
     uint32_t partitions_max;         /* a power of two, or 0 for PARTITIONS_MAX */
+    struct topology_steps steps;
 };
 
 /* Returns true if the change in progress replaces tokens with partitions. */
@@ -177,5 +189,19 @@ size_t topology_tables_put(const struct topology_record *record, struct bytes_wr
 bool topology_tables_get(struct memory *memory, struct bytes_reader *reader,
                          struct topology_record *record);
 void topology_tables_release(struct memory *memory, struct topology_record *record);
+
+/* --- topology_steps.c: the entries of the encoded queue that describe steps --- */
+
+uint32_t topology_steps_entries(const struct topology_record *record);
+/* The first entry, whose new_name points to `text`. */
+struct topology_queued topology_steps_totals(const struct topology_steps *steps,
+                                             char text[HENGE_NAME_BYTES]);
+/* The entry of a member that is in transit. */
+struct topology_queued topology_steps_marker(const struct topology_member *member);
+/* Moves those entries out of the queue of a valid, decoded record. Returns false if out of
+ * memory. */
+bool topology_steps_extract(struct memory *memory, struct topology_record *record);
+/* Returns why the steps are invalid, or NULL. The rest of the record is valid. */
+const char *topology_steps_problem(const struct topology_record *record);
 
 #endif

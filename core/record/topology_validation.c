@@ -53,7 +53,7 @@ static const char *roster_problem(const struct topology_record *record) {
             return "the members are not in name order, or a name occurs twice";
         }
         points += (uint64_t)member->vnodes * member->weight;
-        next_points += (uint64_t)member->vnodes * member->next_weight;
+        next_points += (uint64_t)member->vnodes * topology_member_weight(member, HENGE_RING_NEXT);
     }
     return points > RING_POINTS_MAX || next_points > RING_POINTS_MAX
                ? "a ring has too many virtual nodes"
@@ -109,5 +109,6 @@ const char *topology_record_problem(const struct topology_record *record) {
     const char *problem = roster_problem(record);
     problem = problem != NULL ? problem : fences_problem(record);
     problem = problem != NULL ? problem : lists_problem(record);
-    return problem != NULL ? problem : topology_tables_problem(record);
+    problem = problem != NULL ? problem : topology_tables_problem(record);
+    return problem != NULL ? problem : topology_steps_problem(record);
 }

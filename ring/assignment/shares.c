@@ -120,7 +120,8 @@ enum henge_status partition_shares_compute(struct memory *memory,
                 (struct member_share){.zone_name = member->zone != NULL ? member->zone : "",
                                       .member = (uint16_t)i,
                                       .weight = member->weight,
-                                      .only_fills = member->only_fills};
+                                      .only_fills = member->only_fills,
+                                      .is_filling = member->is_filling};
             shares.weight += member->weight;
         }
     }

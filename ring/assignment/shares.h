@@ -13,7 +13,7 @@ enum { PARTITIONS_PER_MEMBER = 32 }; /* at least, until there are PARTITIONS_MAX
 struct member_share {
     const char *zone_name;
     uint16_t member, zone, weight;
-    bool only_fills;              /* as in struct partition_member */
+    bool only_fills, is_filling;  /* as in struct partition_member */
     uint32_t replicas, primaries; /* at least 1 unless the weight is 0 */
 };
 

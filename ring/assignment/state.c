@@ -37,6 +37,7 @@ static struct bounds bounds_of(const struct assignment *assignment,
                             .share_floor = share->replicas / SHARE_ONE,
                             .high = scaled(share->replicas, 1000 + above * 2 / (is_small ? 5 : 3)),
                             .highest = scaled(share->replicas, 1000 + above)};
+    bounds.starved = share->is_filling ? bounds.share_floor : bounds.starved;
     bounds.share_ceiling =
         (uint32_t)clamp((share->replicas + SHARE_ONE - 1) / SHARE_ONE, 0, bounds.high);
     return bounds;

@@ -102,11 +102,16 @@ static bool are_all_up(struct henge_shard *shard, const struct henge_quorum *quo
     return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
-/* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */
+static bool is_moving(const struct henge_quorum *quorum) {
+    return quorum->voters[HENGE_RING_NEXT] != quorum->voters[HENGE_RING_CURRENT];
+}
+
+/* While its range is moving, a tombstone may be the only thing that hides a stale copy. Once the
+ * range starts to move, its new token fences a FORGET that is still in flight. */
 static bool may_collect(struct henge_shard *shard, uint64_t hash) {
     struct henge_quorum quorum;
     return shard_has(shard, hash) && henge_quorum_begin(shard->view, hash, &quorum) == HENGE_OK &&
-           shard->view->topology->record.change_epoch == 0 && are_all_up(shard, &quorum);
+           !is_moving(&quorum) && are_all_up(shard, &quorum);
 }
 
 static bool take_turn(struct henge_shard *shard, struct expiry *expiry, enum duty duty,
@@ -210,7 +215,6 @@ static void scan_page(struct henge_shard *shard, struct task *task) {
     const bool is_needed = !is_first || shard->commit.may_have_tombstones;
     sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
                         shard->view->topology != NULL &&
-                        shard->view->topology->record.change_epoch == 0 &&
                         storage_scan(shard, &scan, 0, scanned, sweep) != NULL;
     if (!sweep->is_running) {
         schedule_next(shard);

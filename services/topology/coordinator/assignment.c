@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "ring/partitions.h"
 #include "core/record/space_report.h"
+#include "services/topology/coordinator/step_rows.h"
 #include <string.h>
 
 enum { IDS_COUNT = UINT16_MAX + 1 };
@@ -19,13 +20,11 @@ static bool is_leaving(const struct topology_member *member) {
     return member->weight != 0 && member->next_weight == 0;
 }
 
-/* Returns the joiner that takes over a leaving member's tokens, and so its partitions, or NULL. */
-static const struct topology_member *successor_of(const struct topology_record *record,
-                                                  const struct topology_member *leaver) {
+const struct topology_member *assignment_successor(const struct topology_record *record,
+                                                   const struct topology_member *leaver) {
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        if (member->weight == 0 && member->next_weight != 0 &&
-            strcmp(member->token_name, leaver->token_name) == 0 &&
+        if (member_is_joining(member) && strcmp(member->token_name, leaver->token_name) == 0 &&
             strcmp(member->zone, leaver->zone) == 0) {
             return member;
         }
@@ -40,10 +39,10 @@ static bool map_ids(const struct topology_record *record, uint16_t *index_of_id)
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         const struct topology_member *successor =
-            is_leaving(member) ? successor_of(record, member) : NULL;
+            is_leaving(member) ? assignment_successor(record, member) : NULL;
         index_of_id[member->table_id] =
             (uint16_t)(successor != NULL ? successor - record->members : i);
-        changed += member->weight != member->next_weight;
+        changed += member_is_changing(member);
         replaced += successor != NULL && successor->next_weight == member->weight;
     }
     return replaced > 0 && changed == 2 * replaced;
@@ -79,7 +78,7 @@ static enum henge_status fill(struct memory *memory, const struct topology_recor
 
 static bool has_joiner(const struct topology_record *record) {
     for (uint32_t i = 0; i < record->members_count; i++) {
-        if (record->members[i].weight == 0 && record->members[i].next_weight != 0) {
+        if (member_is_joining(&record->members[i])) {
             return true;
         }
     }
@@ -88,11 +87,11 @@ static bool has_joiner(const struct topology_record *record) {
 
 /* A join also rebalances the other members a little. It must not depend on one that may lack the
  * space for that, because joins are how a full cluster grows. */
-static bool is_low_on_space(const struct draft *draft, const struct topology_member *member) {
+bool assignment_is_low_on_space(const struct draft *draft, const struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
     struct space_report report;
-    return member->weight != 0 && member->next_weight <= member->weight && peer_is_live(peer) &&
-           space_report_read(peer->gossip.space, &report) &&
+    return !member_is_joining(member) && member->next_weight <= member->weight &&
+           peer_is_live(peer) && space_report_read(peer->gossip.space, &report) &&
            report.spare_bytes < report.stored_bytes / 2;
 }
 
@@ -103,10 +102,11 @@ static struct topology_table lay_out(const struct draft *draft, struct workspace
     struct topology_table next = {0};
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        work->members[i] =
-            (struct partition_member){.zone = member->zone,
-                                      .weight = member->next_weight,
-                                      .only_fills = is_join && is_low_on_space(draft, member)};
+        work->members[i] = (struct partition_member){
+            .zone = member->zone,
+            .weight = member->next_weight,
+            .is_filling = member->transit != TRANSIT_NONE && record->steps.copied != 0,
+            .only_fills = is_join && assignment_is_low_on_space(draft, member)};
         next.width += member->next_weight != 0 && next.width < record->replicas;
     }
     work->layout =
@@ -120,6 +120,18 @@ static struct topology_table lay_out(const struct draft *draft, struct workspace
     }
     work->layout.partitions = next.partitions;
     return next;
+}
+
+static uint32_t distance_between(const struct topology_table *current,
+                                 const struct topology_table *target) {
+    if (current->width != target->width) {
+        return target->partitions;
+    }
+    uint32_t distance = 0;
+    FOR_EACH_DIFFERENCE(partition, current, target) {
+        distance++;
+    }
+    return distance;
 }
 
 static enum henge_status compute(const struct draft *draft, uint64_t digest,
@@ -152,29 +164,41 @@ static enum henge_status compute(const struct draft *draft, uint64_t digest,
                                   "own keys; add a member first");
     }
     planned->rings_epoch = draft->base != NULL ? draft->base->rings_epoch : 0;
+    planned->distance = distance_between(&record->tables[HENGE_RING_CURRENT], &planned->table);
     planned->older = *draft->situation->planned;
     *draft->situation->planned = planned;
     *table_out = planned->table;
     return HENGE_OK;
 }
 
-/* Planning is expensive in a large cluster, and every evaluation asks for the same plan. */
-static enum henge_status plan(const struct draft *draft, struct topology_table *table_out) {
+static uint64_t goal_digest(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
-    uint64_t digest = hash64_pair(topology_record_table_hash(record, HENGE_RING_CURRENT),
-                                  (uint64_t)record->partitions_max << 8 | record->replicas);
+    uint64_t digest = (uint64_t)record->partitions_max << 8 | record->replicas;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        if (member_is_in_a_ring(member)) {
-            const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
-            digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)),
-                                 (uint64_t)is_low_on_space(draft, member) << 32 |
+        if (member->next_weight != 0) {
+            const struct ring_member next = topology_ring_member(member, HENGE_RING_NEXT);
+            digest = hash64_pair(hash64_pair(digest, ring_member_hash(&next)),
+                                 (uint64_t)assignment_is_low_on_space(draft, member) << 32 |
                                      (uint64_t)member->table_id << 16 | member->next_weight);
         }
     }
-    for (const struct planned_table *planned = *draft->situation->planned; planned != NULL;
-         planned = planned->older) {
-        if (planned->digest == digest) {
+    return digest;
+}
+
+/* Planning is expensive in a large cluster, and every evaluation and every step asks for the same
+ * plan. It is outdated once another coordinator's steps have led away from it. */
+enum henge_status assignment_target(const struct draft *draft, struct topology_table *table_out) {
+    const struct topology_table *current = &draft->record.tables[HENGE_RING_CURRENT];
+    const uint64_t digest = goal_digest(draft);
+    struct planned_table *planned = *draft->situation->planned;
+    while (planned != NULL && planned->digest != digest) {
+        planned = planned->older;
+    }
+    if (planned != NULL && planned->table.partitions >= current->partitions) {
+        const uint32_t distance = distance_between(current, &planned->table);
+        if (distance <= planned->distance) {
+            planned->distance = distance;
             *table_out = planned->table;
             return HENGE_OK;
         }
@@ -193,12 +217,14 @@ enum henge_status assignment_resolve(const struct draft *draft,
         record_out->tables[HENGE_RING_NEXT] = record->tables[HENGE_RING_CURRENT];
         return HENGE_OK;
     }
-    return draft_keeps_change(draft) ? HENGE_OK : plan(draft, &record_out->tables[HENGE_RING_NEXT]);
+    return draft_has_next_table(draft)
+               ? HENGE_OK
+               : assignment_target(draft, &record_out->tables[HENGE_RING_NEXT]);
 }
 
 enum henge_status assignment_settle(struct draft *draft) {
     struct topology_table *tables = draft->record.tables;
-    const enum henge_status status = plan(draft, &tables[HENGE_RING_NEXT]);
+    const enum henge_status status = assignment_target(draft, &tables[HENGE_RING_NEXT]);
     tables[HENGE_RING_CURRENT] = tables[HENGE_RING_NEXT];
     return status;
 }

@@ -37,7 +37,8 @@ bool draft_begin(struct draft *draft, struct situation *situation,
     if (base != NULL) {
         draft->record = *base;
     }
-    const bool are_plans_stale = *situation->planned != NULL &&
+    /* A target remains valid from one step to the next. */
+    const bool are_plans_stale = *situation->planned != NULL && draft->record.steps.epoch == 0 &&
                                  (*situation->planned)->rings_epoch != draft->record.rings_epoch;
     planned_tables_trim(situation->planned, situation->survey->memory,
                         are_plans_stale ? 0 : PLANNED_TABLES_KEPT);
@@ -110,11 +111,11 @@ void draft_remove(struct draft *draft, struct topology_member *member) {
 bool draft_has_change(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     for (uint32_t i = 0; i < record->members_count; i++) {
-        if (record->members[i].weight != record->members[i].next_weight) {
+        if (member_is_changing(&record->members[i])) {
             return true;
         }
     }
-    return topology_record_is_converting(record);
+    return topology_record_is_converting(record) || record->steps.epoch != 0;
 }
 
 void draft_note(struct draft *draft, const char *topic, const char *name) {

@@ -64,6 +64,11 @@ static inline bool draft_keeps_change(const struct draft *draft) {
            draft->record.change_epoch == draft->base->change_epoch;
 }
 
+/* Returns true if the draft's next table needs no planning, because it or a step was published. */
+static inline bool draft_has_next_table(const struct draft *draft) {
+    return draft_keeps_change(draft) || (draft->record.steps.epoch != 0 && !draft->has_moved);
+}
+
 /* Adds "TOPIC: NAME" to the summary, or just the topic if `name` is NULL. */
 void draft_note(struct draft *draft, const char *topic, const char *name);
 static inline bool draft_has_notes(const struct draft *draft) {

@@ -90,7 +90,8 @@ static bool add_new_disks(struct spans *spans, const struct topology_record *bas
 
 static bool collect(struct spans *spans, const struct topology_record *base,
                     const struct topology_record *record) {
-    if (record->change_epoch != base->change_epoch) {
+    if (record->change_epoch != base->change_epoch &&
+        !(MUTANT(STEP_UNFENCED) && base->steps.epoch != 0 && record->steps.epoch != 0)) {
         if (base->change_epoch != 0 && !MUTANT(CHANGE_ENDS_UNFENCED) && !add_moves(spans, base)) {
             return false;
         }

@@ -1,6 +1,7 @@
 /* services/topology/coordinator/limits.c - see limits.h. */
 #include "services/topology/coordinator/limits.h"
 #include "services/topology/coordinator/assignment.h"
+#include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -136,10 +137,16 @@ enum henge_status limits_check(const struct draft *draft) {
     if (status == HENGE_OK && after.owners > before.owners) {
         status = require(draft, LIMIT_MEMBERS, bound_of(draft, LIMIT_MEMBERS), after.owners);
     }
+    if (status == HENGE_OK && draft->record.steps.epoch != 0 && !steps_fit_record(&draft->record)) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "at most %d members can be changing or have queued changes; wait for "
+                            "the earlier ones",
+                            TOPOLOGY_QUEUE_MAX - 1);
+    }
     const bool grows = after.members > before.members || after.owners > before.owners ||
                        after.queued > before.queued;
     const bool has_new_table = draft->record.is_partitioned && !draft->is_recovery &&
-                               !draft_keeps_change(draft) && draft_has_change(draft);
+                               !draft_has_next_table(draft) && draft_has_change(draft);
     if (status == HENGE_OK && (grows || has_new_table)) {
         status = check_bytes(draft, grows);
     }

@@ -127,7 +127,7 @@ static enum henge_status join(struct draft *draft, const char *name) {
         return HENGE_OK;
     }
     if (token_holder(&draft->record, member, member->token_name) != NULL &&
-        draft->record.change_epoch != 0) {
+        (draft->record.change_epoch != 0 || draft->record.steps.epoch != 0)) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "%s is being replaced; abort that change, or wait until it has ended",
                             name);
@@ -143,7 +143,7 @@ static enum henge_status check_replacement(const struct draft *draft,
     const struct topology_member *member = topology_record_find(&draft->record, new_name);
     const struct topology_member *holder = token_holder(&draft->record, old, old->token_name);
     const struct peer *peer = survey_find(draft->situation->survey, new_name);
-    if (!member_is_in_a_ring(old) || (holder != NULL && holder->weight != 0)) {
+    if (!member_is_in_a_ring(old) || (holder != NULL && !member_is_joining(holder))) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "%s owns no ranges any more, so there is nothing to take over",
                             old->name);

@@ -7,8 +7,9 @@
 
 struct planned_table {
     struct planned_table *older;
-    uint64_t digest;      /* of everything that it was computed from */
+    uint64_t digest;      /* of the goal that it was computed for */
     uint64_t rings_epoch; /* of the record on which it is based */
+    uint32_t distance; /* partitions that differed from the current table when it was last used */
     struct topology_table table;
 };
 

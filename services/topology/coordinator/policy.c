@@ -1,6 +1,7 @@
 /* services/topology/coordinator/policy.c - decides the changes that need no operator: the switch,
  * the joins, drains and weights that members ask for, and the removal of members that stay down. */
 #include "base/clock.h"
+#include "services/topology/coordinator/step_choice.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
@@ -254,6 +255,59 @@ static void repair(const struct policy *policy, struct draft *draft) {
     }
 }
 
+/* --- Changes that run in steps --- */
+
+/* Between two steps, the goal takes in whatever has been waiting. Sets *is_progress unless the new
+ * step would only wait for the same members as the old one. */
+static enum henge_status take_step(struct policy *policy, struct draft *draft,
+                                   const struct step_state *old, bool *is_progress) {
+    struct step_result result;
+    struct step_choice choice;
+    if (!steps_switch(draft, &result)) {
+        return HENGE_NO_MEMORY;
+    }
+    if (result.is_last) {
+        stages_end(draft);
+        *is_progress = true;
+        return HENGE_OK;
+    }
+    enum henge_status status = requests_dequeue(draft);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    repair(policy, draft);
+    if (!draft_has_notes(draft)) {
+        grant_viable(draft, INTENT_DRAIN);
+    }
+    status = steps_publish(draft, &choice);
+    stages_prune(draft);
+    *is_progress |= result.has_switched || draft_has_notes(draft) ||
+                    draft->record.change_epoch == 0 || (choice.has_moves && !old->has_moves) ||
+                    (choice.can_proceed && (old->is_blocked || choice.has_new_receiver));
+    if (!draft_has_notes(draft)) {
+        draft_note(draft, "step", NULL);
+    }
+    return status;
+}
+
+static enum henge_status advance_steps(struct policy *policy, struct draft *draft) {
+    struct step_state state;
+    struct draft trial;
+    if (!steps_examine(draft, &state)) {
+        return HENGE_NO_MEMORY;
+    }
+    bool is_progress = suspension_is_due(policy, draft, state.is_harmful);
+    if (state.is_running && !is_progress) {
+        return HENGE_OK;
+    }
+    if (!draft_fork(draft, &trial)) {
+        return HENGE_NO_MEMORY;
+    }
+    const enum henge_status status = take_step(policy, &trial, &state, &is_progress);
+    draft_conclude(draft, &trial, status == HENGE_OK && is_progress);
+    return status;
+}
+
 enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     const bool is_changing = draft->record.change_epoch != 0;
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
@@ -261,6 +315,9 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     }
     if (is_changing) {
         policy->asked_ns = TIME_NEVER;
+        if (draft->record.steps.epoch != 0) {
+            return advance_steps(policy, draft);
+        }
         if (stages_switch(draft)) {
             return HENGE_OK;
         }
@@ -275,7 +332,7 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
         status = requests_dequeue(draft);
     }
     if (status != HENGE_OK || draft_has_notes(draft)) {
-        return status;
+        return status == HENGE_OK ? stages_publish(draft) : status;
     }
     /* The member that has stalled the change cannot be removed until another one has joined. */
     if (stages_is_stalled(draft) && moves_need_a_joiner(&draft->record)) {
@@ -290,6 +347,5 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     if (!is_changing && !draft_has_notes(draft)) {
         stages_prune(draft);
     }
-    stages_publish(draft);
-    return HENGE_OK;
+    return stages_publish(draft);
 }

@@ -83,8 +83,7 @@ static void count_owners_aside(const struct draft *draft, uint8_t *voting) {
     const struct topology_member *members = draft->record.members;
     bool has_joiner = false;
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
-        has_joiner |= member_role(&members[i]) == TOPOLOGY_ROLE_JOINING &&
-                      is_aside_for_links(draft, &members[i]);
+        has_joiner |= member_is_joining(&members[i]) && is_aside_for_links(draft, &members[i]);
     }
     for (uint32_t i = 0; i < draft->record.members_count && has_joiner; i++) {
         if (is_aside_for_links(draft, &members[i])) {
@@ -106,6 +105,16 @@ static uint32_t find_absent_gainer(const struct owner_list owners[2], const uint
 }
 
 /* Finds a new owner that keeps a range from having a quorum. */
+uint32_t quorums_find_blocker(const struct topology_record *record, const uint8_t *voting,
+                              const uint8_t *reliable, const struct owner_list owners[2]) {
+    const uint32_t gainer = find_absent_gainer(owners, reliable);
+    return gainer != HENGE_NO_SLOT &&
+                   quorum_evaluate(record, reliable, owners).spare_votes[HENGE_RING_NEXT] < 0 &&
+                   quorum_evaluate(record, voting, owners).spare_votes[HENGE_RING_CURRENT] >= 0
+               ? gainer
+               : HENGE_NO_SLOT;
+}
+
 static bool find_blocker(const struct draft *draft, const struct topology_record *record,
                          const void *input, uint32_t *blocker_out) {
     const uint8_t *voting = input, *reliable = voting + record->members_count;
@@ -120,12 +129,7 @@ static bool find_blocker(const struct draft *draft, const struct topology_record
     range_walk_begin(&walk, &rings, reliable);
     *blocker_out = HENGE_NO_SLOT;
     while (*blocker_out == HENGE_NO_SLOT && range_walk_next(&walk, &range)) {
-        const uint32_t gainer = find_absent_gainer(range.owners, reliable);
-        if (gainer != HENGE_NO_SLOT &&
-            quorum_evaluate(record, reliable, range.owners).spare_votes[HENGE_RING_NEXT] < 0 &&
-            quorum_evaluate(record, voting, range.owners).spare_votes[HENGE_RING_CURRENT] >= 0) {
-            *blocker_out = gainer;
-        }
+        *blocker_out = quorums_find_blocker(record, voting, reliable, range.owners);
     }
     ring_pair_release(&pair);
     return true;
@@ -147,6 +151,18 @@ static enum henge_status refuse_blocker(const struct draft *draft, const uint8_t
                         draft->record.members[blocker].name);
 }
 
+void quorums_member_states(const struct draft *draft, bool is_cautious, uint8_t *voting_out,
+                           uint8_t *reliable_out) {
+    for (uint32_t i = 0; i < draft->record.members_count; i++) {
+        const struct topology_member *member = &draft->record.members[i];
+        voting_out[i] = reliable_out[i] = is_voting(draft, member) ? OWNER_SERVING : OWNER_ABSENT;
+        if (is_cautious && voting_out[i] == OWNER_SERVING && has_recent_setback(draft, member)) {
+            reliable_out[i] = OWNER_ABSENT;
+        }
+    }
+    count_owners_aside(draft, voting_out);
+}
+
 static enum henge_status check_change(const struct draft *draft, bool is_cautious) {
     const struct topology_record *record = &draft->record;
     uint8_t *voting = states_create(draft, 2);
@@ -155,16 +171,12 @@ static enum henge_status check_change(const struct draft *draft, bool is_cautiou
     }
     uint8_t *reliable = voting + record->members_count;
     uint32_t owners = 0, unreliable = 0;
+    quorums_member_states(draft, is_cautious, voting, reliable);
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        voting[i] = reliable[i] = is_voting(draft, member) ? OWNER_SERVING : OWNER_ABSENT;
-        if (is_cautious && voting[i] == OWNER_SERVING && has_recent_setback(draft, member)) {
-            reliable[i] = OWNER_ABSENT;
-        }
         owners += member->next_weight != 0;
         unreliable += member->next_weight != 0 && reliable[i] == OWNER_ABSENT;
     }
-    count_owners_aside(draft, voting);
     const uint32_t replicas = owners < record->replicas ? owners : record->replicas;
     /* With too few failures to cost any range its quorum, there is no need to build the rings. */
     const enum henge_status status =
@@ -178,7 +190,8 @@ enum henge_status quorums_check_running(const struct draft *draft) {
 }
 
 enum henge_status quorums_check_starting(const struct draft *draft) {
-    return check_change(draft, true);
+    /* Steps check each partition when they move it. */
+    return steps_are_used(draft) ? HENGE_OK : check_change(draft, true);
 }
 
 /* --- Witnesses --- */

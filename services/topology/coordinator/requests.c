@@ -181,7 +181,6 @@ enum henge_status requests_dequeue(struct draft *draft) {
         record->queue_count -= batch.count;
         memmove(record->queue + at, record->queue + at + batch.count,
                 (record->queue_count - at) * sizeof(*record->queue));
-        stages_publish(draft);
         break;
     }
     return HENGE_OK;
@@ -207,12 +206,19 @@ static enum henge_status enqueue(struct draft *draft, struct batch batch) {
 
 /* --- Plans --- */
 
+/* Like assignment_resolve, but for the end of the whole change instead of its current step. */
+static bool resolve_goal(const struct draft *draft, struct topology_record *record_out) {
+    *record_out = draft->record;
+    return (draft->record.steps.epoch != 0
+                ? assignment_target(draft, &record_out->tables[HENGE_RING_NEXT])
+                : assignment_resolve(draft, record_out)) == HENGE_OK;
+}
+
 static enum henge_status measure(const struct draft *before, const struct draft *after,
                                  struct henge_topology_plan *plan) {
     struct ring_pair pair;
     struct topology_record from, to;
-    if (assignment_resolve(before, &from) != HENGE_OK ||
-        assignment_resolve(after, &to) != HENGE_OK ||
+    if (!resolve_goal(before, &from) || !resolve_goal(after, &to) ||
         !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, &to)) {
         return HENGE_NO_MEMORY;
     }
@@ -240,11 +246,12 @@ static enum henge_status measure(const struct draft *before, const struct draft 
 static enum henge_status fast_forward(struct draft *draft) {
     struct topology_record *record = &draft->record;
     struct topology_record resolved;
-    if (assignment_resolve(draft, &resolved) != HENGE_OK) {
+    if (!resolve_goal(draft, &resolved)) {
         return HENGE_NO_MEMORY;
     }
     record->tables[HENGE_RING_CURRENT] = record->tables[HENGE_RING_NEXT] =
         resolved.tables[HENGE_RING_NEXT];
+    record->steps = (struct topology_steps){0};
     draft->is_forecast = true;
     for (uint32_t at = 0;;) {
         for (uint32_t i = 0; i < record->members_count; i++) {
@@ -369,7 +376,6 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     }
     if (status == HENGE_OK) {
         status = must_wait ? enqueue(draft, batch) : moves_apply(draft, batch);
-        stages_publish(draft);
     }
-    return status;
+    return status == HENGE_OK ? stages_publish(draft) : status;
 }

@@ -83,6 +83,14 @@ static bool find_overfilled(const struct draft *draft, const struct topology_rec
     return has_memory;
 }
 
+enum henge_status space_refuse(const struct draft *draft, const struct topology_member *member) {
+    draft->situation->lacks_space = true;
+    return draft_refuse(draft, HENGE_BUSY,
+                        "%s lacks the disk space for the ranges that it would gain; enlarge its "
+                        "disk, delete keys, or add a member first",
+                        member->name);
+}
+
 enum henge_status space_check_gainers(const struct draft *draft, enum space_check check) {
     const struct topology_record *record = &draft->record;
     struct memory *memory = draft->situation->survey->memory;
@@ -107,9 +115,5 @@ enum henge_status space_check_gainers(const struct draft *draft, enum space_chec
     if (!has_memory || index == HENGE_NO_SLOT) {
         return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
     }
-    draft->situation->lacks_space = true;
-    return draft_refuse(draft, HENGE_BUSY,
-                        "%s lacks the disk space for the ranges that it would gain; enlarge its "
-                        "disk, delete keys, or add a member first",
-                        record->members[index].name);
+    return space_refuse(draft, &record->members[index]);
 }

@@ -2,70 +2,90 @@
  *
  * Publishing the next ring makes quorums joint and starts the fetches. Once every member that gains
  * ranges has reported their arrival, the next ring becomes the current one. Reports name the epoch
- * of publication, so amending or aborting a change discards all progress. */
+ * of publication, so amending or aborting a change discards all progress. With partitions, steps.c
+ * therefore takes a change through these stages in small parts. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/assignment.h"
+#include "services/topology/coordinator/step_choice.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
 /* How many members that were taken out on request are remembered after they have gone. */
 enum { EXCLUDED_MAX = 256 };
 
-void stages_publish(struct draft *draft) {
-    struct topology_record *record = &draft->record;
+enum henge_status stages_publish(struct draft *draft) {
+    struct step_choice choice;
     if (!draft->has_moved) {
-        return;
+        return HENGE_OK;
+    }
+    if (steps_are_used(draft)) {
+        return steps_publish(draft, &choice);
     }
     draft->has_moved = false;
-    record->change_epoch = draft_has_change(draft) ? record->epoch : 0;
+    draft->record.change_epoch = draft_has_change(draft) ? draft->record.epoch : 0;
+    return HENGE_OK;
 }
 
-static bool is_awaited(const struct draft *draft, const struct topology_member *member) {
+bool member_is_in_other_zone(const struct topology_member *member, const struct peer *peer) {
+    return member->weight == 0 && peer != NULL &&
+           strcmp(peer->gossip.zone != NULL ? peer->gossip.zone : "", member->zone) != 0;
+}
+
+bool stages_awaits(const struct draft *draft, const struct topology_member *member) {
     const struct watch *watch = watches_find(draft->situation->watches, member->name);
     if (watch == NULL || !watch->is_gainer) {
         return false;
     }
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
     /* A new owner must be in the zone for which the next ring was built. */
-    if (member->weight == 0 && peer != NULL &&
-        strcmp(peer->gossip.zone != NULL ? peer->gossip.zone : "", member->zone) != 0) {
+    if (member_is_in_other_zone(member, peer)) {
         return true;
     }
     /* An empty receiver could join another empty owner, and then neither has enough sources. */
     return member->status == TOPOLOGY_DOWN || member_is_empty(member) ||
            !peer_is_recorded(peer, member) ||
-           peer->report.arrived_epoch != draft->record.change_epoch;
+           (MUTANT(EARLIER_ARRIVAL_COUNTS) && draft->record.steps.epoch != 0
+                ? peer->report.arrived_epoch < draft->record.steps.epoch
+                : peer->report.arrived_epoch != draft->record.change_epoch);
 }
 
-bool stages_switch(struct draft *draft) {
-    struct topology_record *record = &draft->record;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        if (is_awaited(draft, &record->members[i]) && !MUTANT(SWITCHES_BEFORE_ARRIVAL)) {
-            return false;
-        }
+void stages_switch_member(struct draft *draft, struct topology_member *member) {
+    draft_note(draft,
+               member_is_joining(member)  ? "joined"
+               : member->next_weight == 0 ? "removed"
+                                          : "reweighted",
+               member->name);
+    member_change_role(member, ROLE_SWITCH, 0);
+    if (member->weight == 0) {
+        member->asked_weight = 0; /* unless it is excluded, asking for a weight rejoins it */
     }
+}
+
+void stages_end(struct draft *draft) {
+    struct topology_record *record = &draft->record;
     draft_note(draft, "switch", NULL);
     if (topology_record_is_converting(record)) {
         draft_note(draft, "partitioned", NULL);
     }
     record->tables[HENGE_RING_CURRENT] = record->tables[HENGE_RING_NEXT];
     for (uint32_t i = 0; i < record->members_count; i++) {
-        struct topology_member *member = &record->members[i];
-        if (member->weight == member->next_weight) {
-            continue;
-        }
-        draft_note(draft,
-                   member->weight == 0        ? "joined"
-                   : member->next_weight == 0 ? "removed"
-                                              : "reweighted",
-                   member->name);
-        member_change_role(member, ROLE_SWITCH, 0);
-        if (member->weight == 0) {
-            member->asked_weight = 0; /* unless it is excluded, asking for a weight rejoins it */
+        if (member_is_changing(&record->members[i])) {
+            stages_switch_member(draft, &record->members[i]);
         }
     }
     record->change_epoch = 0;
+    record->steps = (struct topology_steps){0};
     stages_prune(draft);
+}
+
+bool stages_switch(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (stages_awaits(draft, &record->members[i]) && !MUTANT(SWITCHES_BEFORE_ARRIVAL)) {
+            return false;
+        }
+    }
+    stages_end(draft);
     return true;
 }
 
@@ -78,6 +98,40 @@ static void drop_first_batch(struct draft *draft) {
     }
     record->queue_count -= count;
     memmove(record->queue, record->queue + count, record->queue_count * sizeof(*record->queue));
+}
+
+/* Gives a member its former weight back. If steps have already moved partitions, further ones move
+ * them back, except to a member that is down. */
+static void revert(struct draft *draft, struct topology_member *member) {
+    const bool is_joiner = member_is_joining(member);
+    const bool keeps_partitions =
+        !is_joiner && (member->weight == member->next_weight || member->status == TOPOLOGY_DOWN);
+    member_change_role(member, is_joiner && member->run != 0 ? ROLE_EVICT : ROLE_ADMIT,
+                       is_joiner ? 0 : member->weight);
+    if (draft->record.steps.copied == 0 || keeps_partitions) {
+        member_change_role(member, ROLE_SWITCH, 0);
+    }
+    draft_note(draft, "abort", member->name);
+}
+
+/* Ends the aborted change, unless some member has partitions to give or get back. */
+static enum henge_status end_aborted(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        draft->has_moved |= member_is_changing(&record->members[i]);
+    }
+    if (draft->has_moved && moves_spare_owners(record) < 0) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "the change cannot be aborted, because too few members would remain "
+                            "for %u replicas",
+                            record->replicas);
+    }
+    if (!draft_has_notes(draft)) {
+        draft_note(draft, "abort", NULL);
+    }
+    record->change_epoch = 0;
+    record->steps = draft->has_moved ? record->steps : (struct topology_steps){0};
+    return stages_publish(draft);
 }
 
 enum henge_status stages_abort(struct draft *draft) {
@@ -99,14 +153,11 @@ enum henge_status stages_abort(struct draft *draft) {
     bool must_hold = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
         struct topology_member *member = &record->members[i];
-        if (member->weight == member->next_weight) {
-            continue;
+        if (member_is_changing(member)) {
+            must_hold |=
+                member_role(member) == TOPOLOGY_ROLE_LEAVING && member->status == TOPOLOGY_DOWN;
+            revert(draft, member);
         }
-        must_hold |=
-            member_role(member) == TOPOLOGY_ROLE_LEAVING && member->status == TOPOLOGY_DOWN;
-        const bool is_started_joiner = member->weight == 0 && member->run != 0;
-        member_change_role(member, is_started_joiner ? ROLE_EVICT : ROLE_ADMIT, member->weight);
-        draft_note(draft, "abort", member->name);
     }
     if (topology_record_is_converting(record)) {
         assignment_revert(draft);
@@ -116,14 +167,14 @@ enum henge_status stages_abort(struct draft *draft) {
         record->is_held = true;
         draft_note(draft, "hold", NULL);
     }
-    record->change_epoch = 0;
-    return HENGE_OK;
+    return end_aborted(draft);
 }
 
 bool stages_is_stalled(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     for (uint32_t i = 0; i < record->members_count && record->change_epoch != 0; i++) {
-        if (record->members[i].status == TOPOLOGY_DOWN && is_awaited(draft, &record->members[i])) {
+        if (record->members[i].status == TOPOLOGY_DOWN &&
+            stages_awaits(draft, &record->members[i])) {
             return true;
         }
     }
@@ -134,7 +185,7 @@ bool stages_is_stalled(const struct draft *draft) {
  * a join or a removal that is in progress. */
 static bool interferes(const struct draft *draft, const struct topology_queued *change) {
     const struct topology_member *member = topology_record_find(&draft->record, change->name);
-    if (member != NULL && is_awaited(draft, member)) {
+    if (member != NULL && stages_awaits(draft, member)) {
         return true;
     }
     if (change->kind != HENGE_CHANGE_REPLACE) {

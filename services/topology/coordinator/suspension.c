@@ -123,20 +123,20 @@ static enum henge_status try_scope(struct draft *draft, enum scope scope, bool h
     return status;
 }
 
+bool suspension_is_due(struct policy *policy, const struct draft *draft, bool is_harmful) {
+    policy->outage_ns =
+        is_harmful ? time_earlier(policy->outage_ns, draft->situation->now_ns) : TIME_NEVER;
+    return is_harmful && draft_is_due(draft, policy->outage_ns + GRACE_NS);
+}
+
 enum henge_status suspension_advance(struct policy *policy, struct draft *draft) {
     enum henge_status status = check_running(draft);
-    if (status != HENGE_BUSY) {
-        policy->outage_ns = TIME_NEVER;
-        return status;
-    }
-    policy->outage_ns = time_earlier(policy->outage_ns, draft->situation->now_ns);
-    if (!draft_is_due(draft, policy->outage_ns + GRACE_NS)) {
-        return HENGE_OK;
+    if (!suspension_is_due(policy, draft, status == HENGE_BUSY)) {
+        return status == HENGE_BUSY ? HENGE_OK : status;
     }
     for (enum scope scope = 0; scope <= SCOPE_ALL && status == HENGE_BUSY; scope++) {
         status = try_scope(draft, scope, true);
         status = status == HENGE_REFUSED ? try_scope(draft, scope, false) : status;
     }
-    stages_publish(draft);
-    return status;
+    return status == HENGE_OK ? stages_publish(draft) : status;
 }

@@ -5,6 +5,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_TRANSITIONS_H
 #define SERVICES_TOPOLOGY_COORDINATOR_TRANSITIONS_H
 
+#include "core/record/quorum.h"
 #include "services/topology/coordinator/limits.h"
 
 /* Requested changes, in the form in which the record queues them. */
@@ -78,6 +79,13 @@ void member_describe(struct topology_member *member, const struct peer *peer);
 enum henge_status quorums_check_running(const struct draft *draft);
 /* The same, but assumes that members which have recently disrupted a change will do so again. */
 enum henge_status quorums_check_starting(const struct draft *draft);
+/* Sets an enum owner_state for each member: whether it votes, and whether it can be relied on to
+ * keep doing so. They differ only if `is_cautious`, as for quorums_check_starting. */
+void quorums_member_states(const struct draft *draft, bool is_cautious, uint8_t *voting_out,
+                           uint8_t *reliable_out);
+/* Returns a new owner whose absence costs this range its quorum, or HENGE_NO_SLOT. */
+uint32_t quorums_find_blocker(const struct topology_record *record, const uint8_t *voting,
+                              const uint8_t *reliable, const struct owner_list owners[2]);
 /* Returns whether some range has too few witnesses to be copied, and so depends on another owner's
  * disk. Also returns true if out of memory. */
 bool quorums_lack_witnesses(const struct draft *draft);
@@ -101,11 +109,20 @@ enum space_check {
 /* If not, returns HENGE_BUSY, and sets the situation's reason and lacks_space. May also return
  * HENGE_NO_MEMORY. */
 enum henge_status space_check_gainers(const struct draft *draft, enum space_check check);
+/* Reports in the same way that this member lacks the space. */
+enum henge_status space_refuse(const struct draft *draft, const struct topology_member *member);
 
 /* --- stages.c: publish, then switch or abort. These need watches_find_gainers. --- */
 
 /* Starts a change, or restarts the one in progress, if the next ring has been edited. */
-void stages_publish(struct draft *draft);
+enum henge_status stages_publish(struct draft *draft);
+/* Returns true if the member gains ranges, and has not reported their arrival. */
+bool stages_awaits(const struct draft *draft, const struct topology_member *member);
+/* Returns true if a joiner, whose `peer` may be NULL, runs in another zone than is recorded. */
+bool member_is_in_other_zone(const struct topology_member *member, const struct peer *peer);
+/* Ends one member's change, or makes the next ring the current one and ends all. */
+void stages_switch_member(struct draft *draft, struct topology_member *member);
+void stages_end(struct draft *draft);
 /* Returns false while a member has yet to receive its new ranges. */
 bool stages_switch(struct draft *draft);
 enum henge_status stages_abort(struct draft *draft);
@@ -116,6 +133,36 @@ bool stages_is_stalled(const struct draft *draft);
 bool stages_is_preempted(const struct draft *draft, struct batch batch);
 /* Forgets former members that are gone. */
 void stages_prune(struct draft *draft);
+
+/* --- steps.c: a change of partitions, a few at a time --- */
+
+struct step_choice;
+
+struct step_state {
+    bool has_moves;
+    bool is_running;             /* some receiver is still copying, and is worth waiting for */
+    bool is_blocked, is_harmful; /* some move is; see enum row_outlook */
+};
+
+struct step_result {
+    bool has_switched; /* some partition */
+    bool is_last;      /* the table has reached the target */
+};
+
+/* Returns false while a member runs a release without steps. */
+bool steps_are_understood(const struct draft *draft);
+/* Returns whether the record's queue can list all members that are changing. */
+bool steps_fit_record(const struct topology_record *record);
+/* Returns true if the draft's change runs in steps, or will once it is published. */
+bool steps_are_used(const struct draft *draft);
+/* Observes the step in progress, in a draft without edits. Returns false if out of memory. */
+bool steps_examine(const struct draft *draft, struct step_state *state_out);
+/* Ends that step: switches the partitions that have arrived, and drops the other moves. The caller
+ * may then edit the next weights, and must call steps_publish or stages_end. Returns false if out
+ * of memory. */
+bool steps_switch(struct draft *draft, struct step_result *result_out);
+/* Publishes the next step in place of any other, or ends the change if nothing is left to do. */
+enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_out);
 
 /* --- requests.c: changes that an operator asks for --- */
 
@@ -138,7 +185,8 @@ bool batch_has(struct batch batch, enum henge_change_kind kind, const char *name
 /* Applies or queues a batch; the draft has a base. `plan_out` may be NULL. */
 enum henge_status requests_apply(struct draft *draft, struct batch batch,
                                  struct henge_topology_plan *plan_out);
-/* Starts the first queued batch that may run, or drops it if it has become impossible. */
+/* Applies the first queued batch that may run, without publishing it, or drops it if it has become
+ * impossible. */
 enum henge_status requests_dequeue(struct draft *draft);
 /* Refuses a request for which the record, which may be NULL, is not the expected one. */
 enum henge_status requests_check_base(const struct draft *draft, struct batch batch,
@@ -159,6 +207,8 @@ struct policy {
 /* suspension.c: undoes as much of the change in progress as it takes to restore all quorums, and
  * to fit on the disks. The draft needs the capacity to queue a change for every member. */
 enum henge_status suspension_advance(struct policy *policy, struct draft *draft);
+/* Returns true once the change, or its current step, has been harmful for too long. */
+bool suspension_is_due(struct policy *policy, const struct draft *draft, bool is_harmful);
 
 /* Takes the next step, if any, of the change in progress, the queue or the members' requests. */
 enum henge_status policy_advance(struct policy *policy, struct draft *draft);

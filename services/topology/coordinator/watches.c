@@ -37,6 +37,8 @@ struct watch *watches_find(const struct watches *watches, const char *name) {
 void watches_release(struct watches *watches, struct memory *memory) {
     memory_release(memory, watches->all, watches->count * sizeof(*watches->all), HENGE_MEMORY_RING);
     co_owners_release(&watches->co_owners, memory);
+    planned_tables_trim(&watches->step_tables[HENGE_RING_CURRENT], memory, 0);
+    planned_tables_trim(&watches->step_tables[HENGE_RING_NEXT], memory, 0);
     *watches = (struct watches){0};
 }
 

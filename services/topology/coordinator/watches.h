@@ -8,6 +8,8 @@
 
 #include "services/topology/coordinator/backoff.h"
 #include "services/topology/coordinator/co_owners.h"
+#include "services/topology/coordinator/pace.h"
+#include "services/topology/coordinator/planned_tables.h"
 
 /* A time is TIME_NEVER if it does not apply. */
 struct watch {
@@ -25,6 +27,7 @@ struct watch {
     uint64_t run;          /* as recorded at the last update */
     /* watches.c has their policies. */
     struct backoff relapse, reversal, promotion, setback, wrong_mark;
+    struct pace pace;
     uint8_t status;    /* enum topology_status */
     bool is_gainer;    /* it gains ranges in the change of `gainers_epoch` */
     bool has_answered; /* in the current census */
@@ -46,6 +49,8 @@ struct watches {
     struct co_owners co_owners;
     struct blocker blockers[BLOCKERS_MAX];
     uint32_t blockers_added;
+    struct step_clock step_clock;
+    struct planned_table *step_tables[2]; /* by enum henge_ring_which; drafts borrow them */
 };
 
 /* Synchronizes the watches with the record's roster and with gossip. Returns false if out of

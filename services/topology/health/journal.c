@@ -62,11 +62,11 @@ static void watch_change(struct henge_topology *topology) {
     }
     journal->survey_ns = topology->now_ns + SURVEY_NS;
     survey_refresh(topology);
-    if (status->change_epoch != journal->change_epoch ||
+    if (topology->record->change_epoch != journal->change_epoch ||
         status->progress > journal->change_progress) {
         journal->change_ns = topology->now_ns;
     }
-    journal->change_epoch = status->change_epoch;
+    journal->change_epoch = topology->record->change_epoch;
     journal->change_progress = status->progress;
     if (status->waiting_for > 0 && topology->now_ns - journal->change_ns >= STALL_NS) {
         log_change_stall(topology);

@@ -84,9 +84,10 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
     survey->has_fault = presence.has_fault || (presence.faults.flags & FAULT_DAMAGED) != 0;
     survey->is_in_other_zone = presence.is_in_other_zone;
     /* These mirror the coordinator's conditions for the switch (coordinator/stages.c). */
-    survey->is_blocking = survey->gain > 0 && (member->status == TOPOLOGY_DOWN ||
-                                               presence.kind > HENGE_PRESENCE_SUSPECT ||
-                                               (member->weight == 0 && presence.is_in_other_zone));
+    survey->is_blocking =
+        (survey->gain > 0 || member->transit == TRANSIT_JOINING) &&
+        (member->status == TOPOLOGY_DOWN || presence.kind > HENGE_PRESENCE_SUSPECT ||
+         (member->weight == 0 && presence.is_in_other_zone));
     survey->is_waited_for =
         survey->is_blocking ||
         (survey->gain > 0 &&
@@ -112,18 +113,32 @@ static void transfer_survey(struct survey *survey) {
         is_counted &= member->gain <= 0 || member->progress <= 0 || member->gained_bytes > 0;
         survey->status.moved_bytes += member->gained_bytes;
     }
-    survey->status.moved_bytes = is_counted ? survey->status.moved_bytes : 0;
+    survey->status.moved_bytes =
+        is_counted ? survey->status.moved_bytes + survey->record.steps.copied_bytes : 0;
 }
 
-/* Receivers fetch concurrently, so the change lasts as long as the slowest one. */
+static uint64_t extrapolate_ms(uint64_t begun_ms, uint64_t wall_ms, double progress) {
+    return progress >= ESTIMATE_PROGRESS_MIN && wall_ms > begun_ms &&
+                   wall_ms - begun_ms >= ESTIMATE_ELAPSED_MS_MIN
+               ? (uint64_t)((double)(wall_ms - begun_ms) * (1 - progress) / progress)
+               : 0;
+}
+
 static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
     const struct topology_record *record = &survey->record;
-    const double progress = survey->least_progress;
-    for (uint32_t i = 0; i < record->history_count && progress >= ESTIMATE_PROGRESS_MIN; i++) {
-        const struct topology_history *entry = &record->history[i];
-        if (entry->epoch == record->change_epoch && wall_ms > entry->time_ms &&
-            wall_ms - entry->time_ms >= ESTIMATE_ELAPSED_MS_MIN) {
-            return (uint64_t)((double)(wall_ms - entry->time_ms) * (1 - progress) / progress);
+    if (record->steps.epoch != 0) {
+        bool is_blocked = false;
+        for (uint32_t i = 0; i < record->members_count; i++) {
+            is_blocked |= survey->members[i].is_blocking;
+        }
+        return is_blocked
+                   ? 0
+                   : extrapolate_ms(record->steps.begun_ms, wall_ms, survey->status.progress);
+    }
+    /* Receivers fetch concurrently, so a single step lasts as long as the slowest one. */
+    for (uint32_t i = 0; i < record->history_count; i++) {
+        if (record->history[i].epoch == record->change_epoch) {
+            return extrapolate_ms(record->history[i].time_ms, wall_ms, survey->least_progress);
         }
     }
     return 0;
@@ -140,8 +155,8 @@ static bool are_empty_disks_withheld(const struct henge_topology *topology) {
 static void roster_survey(const struct henge_topology *topology,
                           struct henge_topology_status *status) {
     const struct topology_record *record = topology->record;
-    double gain = 0;
-    double arrived = 0;
+    double arrived = (double)record->steps.copied / TOPOLOGY_COPY_UNITS;
+    double gain = arrived + (double)record->steps.remaining / TOPOLOGY_COPY_UNITS;
     const bool shows_disks = are_empty_disks_withheld(topology);
     bool are_all_present = true;
     for (uint32_t i = 0; i < record->members_count; i++) {
@@ -169,7 +184,7 @@ static void roster_survey(const struct henge_topology *topology,
     status->partitions = record->tables[HENGE_RING_CURRENT].partitions;
     status->next_partitions = record->tables[HENGE_RING_NEXT].partitions;
     status->queued = record->queue_count;
-    status->change_epoch = record->change_epoch;
+    status->change_epoch = record->steps.epoch != 0 ? record->steps.epoch : record->change_epoch;
     status->progress = gain > 0 ? arrived / gain : 0;
     status->is_held = record->is_held;
     status->is_settled = are_all_present && status->down == 0 && status->catching_up == 0 &&
@@ -243,23 +258,27 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
     }
     const struct topology_member *recorded = &survey->record.members[index];
     const struct survey_member *surveyed = &survey->members[index];
+    /* Callers see one change, so a member's progress does not start over with each step. */
+    const bool is_in_steps = survey->record.steps.epoch != 0 &&
+                             (surveyed->gain > 0 || recorded->transit == TRANSIT_JOINING);
     const struct henge_roster_member member = {
         .size_bytes = sizeof(member),
         .name = recorded->name,
         .zone = recorded->zone,
         .tokens_of = recorded->token_name[0] != '\0' ? recorded->token_name : recorded->name,
-        .weight = recorded->weight,
+        .weight = member_is_joining(recorded) ? 0 : recorded->weight,
         .next_weight = recorded->next_weight,
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
         .is_empty = surveyed->is_empty,
         .is_lost = member_is_lost(recorded),
-        .is_fetching = surveyed->is_fetching,
-        .progress = surveyed->progress,
+        .is_fetching = surveyed->is_fetching || is_in_steps,
+        .progress = is_in_steps ? survey->status.progress : surveyed->progress,
         .presence = surveyed->presence,
         .is_in_other_zone = surveyed->is_in_other_zone,
-        .fetched_bytes =
-            surveyed->is_fetching ? surveyed->gained_bytes + surveyed->recovered_bytes : 0};
+        .fetched_bytes = surveyed->is_fetching && !is_in_steps
+                             ? surveyed->gained_bytes + surveyed->recovered_bytes
+                             : 0};
     caller_struct_write(member_out, CALLER_STRUCT_FIRST_BYTES(struct henge_roster_member, progress),
                         &member, sizeof(member));
     return HENGE_OK;

@@ -140,6 +140,10 @@ if(TARGET mutant_protocol)
         EMPTY_DISK_VOTES=wipe_disk SWAPPED_DISK_VOTES=mistakes_swap_disks
         FOREIGN_DISK_VOTES=mount_foreign_disk)
 
+    # Each step is fenced, and switches only the partitions that have arrived in it.
+    data_oracle_finds_each("" "--managed;--partitions" STEP_UNFENCED=faults_join
+        EARLIER_ARRIVAL_COUNTS=faults_join STRAGGLERS_SWITCH=faults_join,faults_crash)
+
     data_oracle_finds_each(replica_ --replica ${topology_rules}
         # The other rules of the topology, which take a precise schedule to show in a history.
         ANSWERS_BEFORE_SYNC:lone_write RESTART_KEEPS_EPOCH:lone_write RESTART_KEEPS_TOKEN:lone_write

@@ -32,6 +32,7 @@ static const char usage[] =
     "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists}.c\n"
     "                 instead of random faults\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
+    "                 (the default for even seeds, without --directed, --only or --older)\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
     "  --older LIB    like --replica, with upgrades from and downgrades to this libhenge.so\n"
@@ -48,6 +49,7 @@ static const char usage[] =
 
 struct options {
     uint64_t first_seed, seeds;
+    bool is_mixed; /* every other seed has partitions */
     bool stops;
     void (*run)(void);
     struct text mode; /* the options that have chosen it */
@@ -145,11 +147,15 @@ static bool parse_options(int argc, char **argv, struct options *options) {
     if (options->seeds == 0 && !has_seed) {
         options->seeds = 100;
     }
+    options->is_mixed = options->run != scenario_run && !only_is_set() && !older_is_loaded() &&
+                        strstr(options->mode.chars, "--directed") == NULL;
     return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
 }
 
 static void run_seed(const struct options *options, uint64_t seed, struct result *result) {
     world.seed = seed;
+    /* Only partitions move in steps. */
+    model.wants_partitions |= options->is_mixed && seed % 2 == 0;
     world.network_heals_ms = NEVER;
     options->run();
     *result = (struct result){.failures = failures,

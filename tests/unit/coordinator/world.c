@@ -86,7 +86,8 @@ void node_start(char letter) {
     node->report =
         (struct topology_report){.disk_id = disk_id != 0 ? disk_id : random_u64(&world.random),
                                  .run = random_u64(&world.random),
-                                 .has_store = true};
+                                 .has_store = true,
+                                 .knows_steps = true};
     topology_report_write(&node->report, node->report_text);
     const struct coordinator_options options = {.memory = &world.memory,
                                                 .name = node->name,

@@ -18,7 +18,8 @@ struct placement {
 };
 
 struct roster {
-    uint64_t digest, change_epoch;
+    uint64_t digest;
+    uint64_t change_epoch; /* of the current step */
     member_set empty;
     member_set uncertain; /* shown as empty, but perhaps not recorded as such yet */
     uint64_t status_epochs[STORES_MAX];
@@ -166,17 +167,20 @@ void epochs_started(const struct member *member) {
 static struct roster roster_of(const struct member *member,
                                const struct henge_topology_status *status) {
     struct henge_roster_member entry = {.size_bytes = sizeof(entry)};
-    struct roster roster = {.digest =
-                                status->cluster_id + status->change_epoch * 2 + status->is_held,
-                            .change_epoch = status->change_epoch};
+    /* An older release takes the current step for the whole change, and so shows other weights. */
+    const bool shows_change = !older_is_loaded();
+    struct roster roster = {
+        .digest = status->cluster_id + status->is_held +
+                  (shows_change ? status->change_epoch : status->change_epoch != 0) * 2};
     for (size_t i = 0; henge_topology_member_at(host_of(member)->topology, i, &entry) == HENGE_OK;
          i++) {
         const uint32_t index = view_index_of(entry.name);
         const uint64_t fields[] = {roster.digest,
                                    index,
                                    view_index_of(entry.tokens_of),
-                                   entry.weight,
-                                   entry.next_weight,
+                                   shows_change || status->change_epoch == 0 ? entry.weight : 0,
+                                   shows_change || status->change_epoch == 0 ? entry.next_weight
+                                                                             : 0,
                                    entry.status,
                                    entry.status_epoch,
                                    entry.is_lost};
@@ -190,8 +194,8 @@ static struct roster roster_of(const struct member *member,
 }
 
 static void tally_steps(const char *summary) {
-    static const char *const steps[] = {"abort",   "down",    "drain",  "join",  "out",
-                                        "recover", "replace", "switch", "weight"};
+    static const char *const steps[] = {"abort",   "down",    "drain", "join",   "out",
+                                        "recover", "replace", "step",  "switch", "weight"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if (strstr(summary, steps[i]) != NULL) {
             tally("epochs", steps[i]);
@@ -217,6 +221,7 @@ void epochs_observe_status(const struct member *member) {
     } else if (!epoch->has_roster) {
         epoch->has_roster = true;
         epoch->roster = roster;
+        epoch->roster.change_epoch = store_step_epoch(status.epoch);
         tally_steps(entry.summary);
     } else if (epoch->roster.digest != roster.digest ||
                ((epoch->roster.empty ^ roster.empty) &

@@ -1,6 +1,7 @@
 /* tests/oracle/data/managed/store.c - see store.h. */
 #include "tests/oracle/data/managed/store.h"
 #include "base/clock.h"
+#include "core/record/topology_record.h"
 #include "services/simulation/array.h"
 #include "services/simulation/store.h"
 #include "tests/oracle/data/tally.h"
@@ -96,6 +97,22 @@ bool store_claim(const struct henge_history_entry *entry) {
 
 uint64_t store_epoch(void) {
     return store.revision != 0 ? proposals[store.revision - 1].epoch : 0;
+}
+
+uint64_t store_step_epoch(uint64_t epoch) {
+    struct memory memory;
+    struct topology_record record;
+    uint32_t number = store.swaps_count;
+    while (proposals[number - 1].epoch != epoch) {
+        number--;
+    }
+    const struct simstore_swap swap = simstore_swap_at(&store, number);
+    memory_init(&memory, NULL);
+    require(topology_record_decode(&memory, swap.record, swap.record_bytes, &record),
+            "topology_record_decode");
+    const uint64_t step_epoch = record.change_epoch;
+    topology_record_release(&memory, &record);
+    return step_epoch;
 }
 
 void store_roll_back(uint32_t count) {

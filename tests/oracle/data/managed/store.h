@@ -18,6 +18,9 @@ void store_tick(void);
 bool store_claim(const struct henge_history_entry *entry);
 /* Returns the epoch of the stored record, or 0 if there is none or no member has seen it. */
 uint64_t store_epoch(void);
+/* Returns the epoch that published the next ring of a claimed epoch, or 0. The status has only that
+ * of the change's first step. */
+uint64_t store_step_epoch(uint64_t epoch);
 /* Goes back by this many swaps, or to an empty store, and drops the operations in flight. */
 void store_roll_back(uint32_t swaps);
 /* Frees everything. All stores must have been closed. */

@@ -1,0 +1,269 @@
+/* Changes of partitions, which run in steps. invariants.c checks the safety of every epoch. */
+#include "tests/unit/coordinator/world.h"
+#include <string.h>
+
+TestSuite(steps, .fini = world_end);
+
+enum { TICK_MS = 20, AWAIT_MS = 600000 };
+
+#define AWAIT(condition)                                                                           \
+    for (const uint64_t end_ms = world.now_ms + AWAIT_MS; !(condition); world_run(TICK_MS)) {      \
+        if (world.now_ms >= end_ms) {                                                              \
+            cr_assert_fail("timed out after \"%s\": %s", summary(), #condition);                   \
+        }                                                                                          \
+    }
+
+static const char *summary(void) {
+    return latest()->history[latest()->history_count - 1].summary;
+}
+
+static void begin_partitioned(uint32_t count, uint64_t seed) {
+    world_begin_managed(count, seed);
+    cr_assert(change('a', "partition") == HENGE_OK);
+    world_settle();
+}
+
+static uint32_t load_in(char letter, enum henge_ring_which which) {
+    const struct topology_table *table = &latest()->tables[which];
+    uint32_t load = 0;
+    for (uint32_t i = 0; entry(letter) != NULL && i < table->partitions * table->width; i++) {
+        load += table->ids[i] == entry(letter)->table_id;
+    }
+    return load;
+}
+
+static uint32_t load_of(char letter) {
+    return load_in(letter, HENGE_RING_CURRENT);
+}
+
+static void expect_share(char letter, uint32_t owners) {
+    const uint32_t share = 3 * latest()->tables[HENGE_RING_CURRENT].partitions / owners;
+    cr_assert(100 * load_of(letter) >= 93 * share && 100 * load_of(letter) <= 107 * share,
+              "%c has %u partitions instead of %u", letter, load_of(letter), share);
+}
+
+static uint32_t count_epochs(const char *word, uint32_t first) {
+    uint32_t count = 0;
+    for (uint32_t i = first; i < world.epochs_count; i++) {
+        const struct topology_record *record = &world.epochs[i].record;
+        count += strstr(record->history[record->history_count - 1].summary, word) != NULL;
+    }
+    return count;
+}
+
+/* Leaves a joiner with some partitions, in a step that it does not finish. */
+static void join_partly(char letter) {
+    node_start(letter);
+    AWAIT(load_of(letter) > 0);
+    node_of(letter)->is_slow = true;
+    world_run(1000);
+    cr_assert(entry(letter)->transit == TRANSIT_JOINING);
+}
+
+Test(steps, a_join_takes_several_steps_but_begins_and_ends_once) {
+    begin_partitioned(5, 1);
+    const uint32_t first = world.epochs_count;
+    node_start('f');
+    world_settle();
+    cr_assert(count_epochs("step", first) >= 2u);
+    cr_assert(count_epochs("join: f", first) == 1u && count_epochs("joined: f", first) == 1u);
+    cr_assert(count_epochs("switch", first) == 1u);
+    for (uint32_t i = first; i + 1 < world.epochs_count; i++) {
+        const struct topology_record *record = &world.epochs[i].record;
+        cr_assert(record->steps.epoch == world.epochs[first].record.epoch);
+        cr_assert(record->queue_count == 0u);
+        cr_assert(i == first || record->steps.copied > world.epochs[i - 1].record.steps.copied);
+    }
+    expect_share('f', 6);
+}
+
+Test(steps, a_restart_keeps_the_earlier_steps) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    const uint32_t load = load_of('f');
+    node_start('f');
+    world_run(5000);
+    cr_assert(load_of('f') == load);
+    node_of('f')->is_slow = false;
+    world_settle();
+    expect_share('f', 6);
+}
+
+Test(steps, another_coordinator_completes_a_join) {
+    begin_partitioned(5, 1);
+    node_start('f');
+    AWAIT(load_of('f') >= 20);
+    node_of('f')->is_slow = true;
+    for (const char *letter = "abc"; *letter != '\0'; letter++) {
+        node_start(*letter);
+    }
+    world_run(5000);
+    node_of('f')->is_slow = false;
+    world_settle();
+    expect_share('f', 6);
+}
+
+Test(steps, a_repair_overtakes_a_join_that_is_stuck) {
+    begin_partitioned(6, 1);
+    join_partly('g');
+    const uint32_t load = load_of('g');
+    node_kill('f');
+    AWAIT(entry('f') == NULL);
+    cr_assert(load_of('g') == load && entry('g')->transit == TRANSIT_JOINING);
+    node_of('g')->is_slow = false;
+    world_settle();
+    expect_share('g', 6);
+}
+
+Test(steps, a_receiver_that_is_stuck_or_down_delays_no_other) {
+    begin_partitioned(6, 1);
+    join_partly('g');
+    node_start('h');
+    AWAIT(entry('h') != NULL && load_of('h') > 0 && entry('h')->transit == TRANSIT_NONE);
+    cr_assert(change('a', "hold") == HENGE_OK);
+    node_kill('g');
+    cr_assert(change('a', "drain:f") == HENGE_OK);
+    AWAIT(member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
+    node_of('g')->is_slow = false;
+    node_start('g');
+    world_settle();
+    expect_share('g', 7);
+}
+
+static uint32_t count_shared(char one, char other) {
+    const struct topology_table *table = &latest()->tables[HENGE_RING_CURRENT];
+    uint32_t shared = 0;
+    for (uint32_t row = 0; row < table->partitions; row++) {
+        uint32_t owners = 0;
+        for (uint32_t i = row * table->width; i < (row + 1) * table->width; i++) {
+            owners +=
+                table->ids[i] == entry(one)->table_id || table->ids[i] == entry(other)->table_id;
+        }
+        shared += owners == 2;
+    }
+    return shared;
+}
+
+Test(steps, a_partition_without_sources_delays_no_other) {
+    begin_partitioned(8, 1);
+    cr_assert(change('a', "hold") == HENGE_OK);
+    char peer = 'g';
+    while (count_shared('h', peer) == 0) {
+        peer--;
+    }
+    const uint32_t shared = count_shared('h', peer);
+    cr_assert(peer != 'a' && shared < load_of('h'));
+    node_kill(peer);
+    node_kill('h');
+    world_run(2000);
+    cr_assert(change('a', "out:h") == HENGE_OK);
+    /* The model's receivers arrive even without sources, so this checks the order. */
+    AWAIT(load_of('h') <= shared);
+    cr_assert(count_shared('h', peer) == shared);
+    node_start(peer);
+    world_settle();
+    cr_assert(load_of('h') == 0u);
+}
+
+Test(steps, an_abort_moves_the_partitions_back) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    cr_assert(change('a', "abort") == HENGE_OK);
+    world_settle();
+    cr_assert(member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
+
+    const uint32_t load = load_of('e');
+    cr_assert(change('a', "drain:e") == HENGE_OK);
+    AWAIT(load_of('e') < load * 9 / 10);
+    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
+        node_of(*letter)->is_slow = true;
+    }
+    cr_assert(change('a', "abort") == HENGE_OK);
+    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
+        node_of(*letter)->is_slow = false;
+    }
+    world_settle();
+    expect_share('e', 5);
+}
+
+Test(steps, an_abort_of_the_first_step_is_immediate) {
+    begin_partitioned(5, 1);
+    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
+        node_of(*letter)->is_slow = true;
+    }
+    cr_assert(change('a', "drain:e") == HENGE_OK);
+    cr_assert(change('a', "abort") == HENGE_OK);
+    cr_assert(latest()->change_epoch == 0u && member_role(entry('e')) == TOPOLOGY_ROLE_OWNER);
+}
+
+Test(steps, a_replacement_gets_exactly_the_old_partitions) {
+    begin_partitioned(5, 1);
+    const uint32_t load = load_of('e'), other = load_of('a');
+    node_kill('e');
+    cr_assert(change('a', "replace:e:f") == HENGE_OK);
+    node_start('f');
+    world_settle();
+    cr_assert(load_of('f') == load && load_of('a') == other && load_of('e') == 0u);
+}
+
+Test(steps, an_older_release_gets_a_single_step) {
+    begin_partitioned(5, 1);
+    node_of('c')->report.knows_steps = false;
+    const uint32_t first = world.epochs_count;
+    node_start('f');
+    world_settle();
+    cr_assert(count_epochs("step", first) == 0u && world.epochs[first].record.steps.epoch == 0u);
+    expect_share('f', 6);
+}
+
+Test(steps, a_full_receiver_gets_nothing_until_it_has_space) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    fault_report_write(&(struct fault_report){.flags = FAULT_SPACE_SHORT}, node_of('f')->faults);
+    world_run(5000);
+    cr_assert(load_in('f', HENGE_RING_NEXT) == load_of('f'));
+    node_of('f')->faults[0] = '\0';
+    node_of('f')->is_slow = false;
+    world_settle();
+    expect_share('f', 6);
+}
+
+static void disturb(void) {
+    static const char *const requests[] = {"drain:?", "join:?", "weight:?:2", "out:?", "abort"};
+    const char letter = (char)('b' + random_below(&world.random, NODES_MAX - 1));
+    const uint64_t kind = random_below(&world.random, 10);
+    char text[16];
+    if (kind < 5) {
+        (void)snprintf(text, sizeof(text), "%s", requests[kind]);
+        if (strchr(text, '?') != NULL) {
+            *strchr(text, '?') = letter;
+        }
+        (void)change('a', text);
+    } else if (kind == 5) {
+        node_kill(letter);
+    } else if (kind == 6) {
+        node_of(letter)->is_slow ^= true;
+    } else {
+        node_start(letter);
+    }
+}
+
+Test(steps, every_change_ends_after_random_faults) {
+    for (uint64_t seed = 1; seed <= SEEDS / 8 + 1; seed++) {
+        if (seed > 1) {
+            world_end();
+        }
+        begin_partitioned(5, seed);
+        for (int i = 0; i < 25; i++) {
+            disturb();
+            world_run(random_below(&world.random, 600));
+        }
+        for (int i = 0; i < NODES_MAX; i++) {
+            world.nodes[i].is_slow = false;
+            if (world.nodes[i].is_listed && !world.nodes[i].is_running) {
+                node_start(world.nodes[i].name[0]);
+            }
+        }
+        world_settle();
+    }
+}
