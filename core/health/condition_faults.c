@@ -226,6 +226,22 @@ void disks_full_describe(const struct henge_node *node, struct henge_condition_s
     CONDITION_REMEDY(out, SPACE_REMEDY "; puts then resume automatically");
 }
 
+/* --- File descriptors --- */
+
+bool descriptors_low_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_FEW_DESCRIPTORS);
+}
+
+void descriptors_low_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_FEW_DESCRIPTORS, &list);
+    CONDITION_CAUSE(out, "file descriptors are running out on %s, so new connections may fail",
+                    list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(out, "raise the limit on open files there (prlimit --nofile while it runs, "
+                          "and ulimit -n or LimitNOFILE for the next start), or close clients");
+}
+
 /* --- Operations on other members --- */
 
 /* The replica posts the condition for the operations of this member. */
@@ -297,6 +313,10 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
     }
     CONDITION_CAUSE(out, "requests between live members get no answer%s%s",
                     list.count > 0 ? ": " : "", list.text);
+    if (is_reported(node, FAULT_FEW_DESCRIPTORS)) {
+        CONDITION_REMEDY(out, "resolve descriptors_low first, because it can cause this");
+        return;
+    }
     CONDITION_REMEDY(out, "check the firewalls and routes between those hosts, for TCP as well "
                           "as UDP, and whether the processes are pausing; members that are marked "
                           "down because of it return by themselves");

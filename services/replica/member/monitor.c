@@ -1,6 +1,7 @@
 /* monitor.c - sums the shards' statistics, and derives the node's metrics, fault
  * flags and conditions from them. */
 #include "base/caller_struct.h"
+#include "base/descriptors.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/health.h"
@@ -103,6 +104,18 @@ static uint32_t storage_faults_of(struct henge_replica *replica,
     return faults;
 }
 
+/* A process that has run out frees a descriptor with each connection that fails, so the fault ends
+ * at a lower level than it begins. */
+static uint32_t descriptor_faults_of(const struct henge_node *node) {
+    enum { RAISED_PERCENT = 80, CLEARED_PERCENT = 75 };
+    const bool is_raised =
+        (counter_get(&node->services.replica.faults) & FAULT_FEW_DESCRIPTORS) != 0;
+    return transport_has_sockets(node->runtime->transport) &&
+                   descriptors_used_percent() >= (is_raised ? CLEARED_PERCENT : RAISED_PERCENT)
+               ? FAULT_FEW_DESCRIPTORS
+               : 0u;
+}
+
 static void report_health(struct henge_replica *replica, bool is_failing) {
     struct monitor *monitor = &replica->member.monitor;
     struct control control = {.kind = CONTROL_SET_HEALTH,
@@ -126,7 +139,7 @@ void monitor_step(struct henge_shard *shard) {
     henge_replica_stats(replica, &stats);
     const struct replica_health health = health_of(replica, &stats, shard->now_ns);
     const uint32_t faults =
-        storage_faults_of(replica, &stats, shard->now_ns) |
+        storage_faults_of(replica, &stats, shard->now_ns) | descriptor_faults_of(replica->node) |
         (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u);
     uint64_t words[COUNTERS_OF(struct henge_replica_stats)];
     memcpy(words, &stats, sizeof(words));
