@@ -388,6 +388,11 @@ henge_shard_submit_with(struct henge_shard *shard, const struct henge_operation 
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_replica_submit(struct henge_replica *replica, const struct henge_operation *operation);
 
+/* Like henge_shard_submit_with, but for any thread. See henge_replica_submit. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_replica_submit_with(struct henge_replica *replica, const struct henge_operation *operation,
+                          const struct henge_terms *terms);
+
 /* Says that nobody waits for the operation any longer. A read, or a write that has not been sent,
  * completes in the next poll, normally as not executed. A write that is in flight reports its real
  * outcome, so cancelling leaves nothing in doubt. If most callers give up, later operations are

@@ -12,6 +12,7 @@ enum { MEMORY_DIVISOR = 16 }; /* of memory_bytes_max; only the last submission m
 struct submission {
     struct mail mail; /* must be first */
     struct henge_operation operation;
+    struct henge_terms terms; /* size_bytes is 0 if there are none */
     uint64_t submitted_ns;
     uint8_t bytes[]; /* the key and the value */
 };
@@ -37,10 +38,9 @@ static void unreserve(struct henge_shard *shard, size_t bytes) {
     atomic_fetch_sub_explicit(&shard->handoff.submitted_bytes, bytes, memory_order_relaxed);
 }
 
-enum henge_status henge_replica_submit(struct henge_replica *replica,
-                                       const struct henge_operation *given) {
-    struct henge_operation operation;
-    if (!operation_read(replica, given, &operation) || operation.ticket_out != NULL) {
+static enum henge_status post(struct henge_replica *replica, struct henge_operation operation,
+                              struct henge_terms terms) {
+    if (operation.ticket_out != NULL) {
         return HENGE_INVALID;
     }
     const uint64_t hash = replica->options.hash(operation.key, operation.key_bytes);
@@ -58,6 +58,7 @@ enum henge_status henge_replica_submit(struct henge_replica *replica,
         return HENGE_FULL;
     }
     submission->operation = operation;
+    submission->terms = terms;
     submission->submitted_ns = runtime_now_ns(replica->node->runtime);
     submission->operation.key = memcpy(submission->bytes, operation.key, operation.key_bytes);
     if (operation.value_bytes > 0) {
@@ -67,6 +68,24 @@ enum henge_status henge_replica_submit(struct henge_replica *replica,
     mailbox_post(&shard->handoff.submissions, &submission->mail);
     messenger_wake(shard->messenger);
     return HENGE_OK;
+}
+
+enum henge_status henge_replica_submit(struct henge_replica *replica,
+                                       const struct henge_operation *given) {
+    struct henge_operation operation;
+    return operation_read(replica, given, &operation)
+               ? post(replica, operation, (struct henge_terms){0})
+               : HENGE_INVALID;
+}
+
+enum henge_status henge_replica_submit_with(struct henge_replica *replica,
+                                            const struct henge_operation *given,
+                                            const struct henge_terms *given_terms) {
+    struct henge_operation operation;
+    struct henge_terms terms;
+    return operation_read(replica, given, &operation) && terms_read(&operation, given_terms, &terms)
+               ? post(replica, operation, terms)
+               : HENGE_INVALID;
 }
 
 /* The time in the mailbox counts toward the timeout. */
@@ -82,7 +101,8 @@ static enum henge_status start(struct henge_shard *shard, struct submission *sub
         return HENGE_TIMEOUT;
     }
     operation->timeout_ms = timeout_ms - (uint32_t)waited_ms;
-    const enum henge_status status = operation_start(shard, operation, NULL);
+    const enum henge_status status = operation_start(
+        shard, operation, submission->terms.size_bytes != 0 ? &submission->terms : NULL);
     return status == HENGE_FULL ? HENGE_BUSY : status; /* in a result, FULL means disk space */
 }
 

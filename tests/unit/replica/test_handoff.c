@@ -180,6 +180,20 @@ Test(handoff, the_queue_of_a_blocked_shard_is_limited_and_counts_toward_the_time
     cr_expect_eq(post_put(MIB), HENGE_OK);
 }
 
+Test(handoff, an_operation_for_the_replica_keeps_its_terms) {
+    const struct henge_operation put = {
+        .size_bytes = sizeof(put), .kind = HENGE_OP_PUT, .done = ended};
+    const struct henge_terms if_absent = {.size_bytes = sizeof(if_absent), .is_conditional = true};
+    form(3, (uint32_t[]){2, 3, 2}, false);
+    for (uint32_t i = 0; i < 2; i++) {
+        in_flight++;
+        cr_assert_eq(henge_replica_submit_with(replicas.members[i].replica, &put, &if_absent),
+                     HENGE_OK);
+        REPLICAS_AWAIT(in_flight == 0);
+        cr_expect_eq(last_result.status, i == 0 ? HENGE_OK : HENGE_STALE);
+    }
+}
+
 Test(handoff, a_ticket_or_an_oversized_value_is_invalid) {
     struct henge_ticket *ticket;
     const struct henge_operation get = {
