@@ -97,11 +97,12 @@ class Writer(threading.Thread):
         for index, member in enumerate(members):
             keys = self.keys[index::len(members)]
             with member.client() as client:
-                for key in keys:
-                    replies = []
+                for key, reply in zip(keys, client.pipeline([("get", key) for key in keys])):
+                    replies = [reply]
 
                     def problem():
-                        replies.append(client("get", key))
+                        if isinstance(replies[-1], Error):
+                            replies.append(client("get", key))
                         return isinstance(replies[-1], Error) and f"{key}: {replies[-1]}"
                     until(problem)
                     self.check(key, replies[-1])
