@@ -14,7 +14,8 @@
  *
  * All callbacks run inside that call. One thread at a time may use a shard, and shards share no
  * lock on the request path. Other threads use henge_replica_submit. Shard 0 also runs the managed
- * topology (henge/topology.h), so its poll occasionally blocks to sync an epoch.
+ * topology (henge/topology.h), but leaves planning and disk writes to other threads. With
+ * `threads = 0`, its poll does that work itself, and occasionally blocks to sync an epoch.
  *
  * Guarantees:
  *
@@ -198,8 +199,7 @@ struct henge_replica_options {
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
- * One more thread measures data_dir; with `threads = 0`, shard 0's poll does that. `reason_out` may
- * be NULL.
+ * `reason_out` may be NULL.
  *
  *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
  *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or
@@ -268,7 +268,7 @@ HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
  *                   (henge/node.h), or the topology has another key hash.
  *   HENGE_SYSTEM    A storage could not save its state.
  *
- * [non-blocking, except for the callbacks and shard 0's syncs] */
+ * [non-blocking, except for the callbacks, the last poll of a stop, and with `threads = 0`] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_shard_poll(struct henge_shard *shard, uint64_t now_ns, uint64_t *next_ns_out);
 
