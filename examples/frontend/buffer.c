@@ -94,10 +94,11 @@ bool buffer_resize(struct buffer *buffer, size_t room) {
     return memory != NULL;
 }
 
-char *buffer_reserve(struct buffer *buffer, size_t more) {
+/* Kept out of line, so that buffer_reserve is cheap when there is space. */
+__attribute__((noinline)) static void make_space(struct buffer *buffer, size_t more) {
     const size_t size = buffer_size(buffer);
     /* Compact only if more has been consumed than remains, which amortizes the copy. */
-    if (buffer->room - buffer->end < more && buffer->begin > size) {
+    if (buffer->begin > size) {
         compact(buffer);
     }
     if (buffer->room - buffer->end < more) {
@@ -107,6 +108,12 @@ char *buffer_reserve(struct buffer *buffer, size_t more) {
         buffer->memory = resize(buffer->memory, room);
         total += room - buffer->room;
         buffer->room = room;
+    }
+}
+
+char *buffer_reserve(struct buffer *buffer, size_t more) {
+    if (buffer->room - buffer->end < more) {
+        make_space(buffer, more);
     }
     return buffer->memory + buffer->end;
 }

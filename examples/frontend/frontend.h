@@ -93,7 +93,7 @@ void resp_write_null(struct buffer *out, bool is_resp3);
 void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3); /* the header */
 /* Like Redis, accepts only the canonical decimal form of a 64-bit integer. */
 bool resp_parse_integer(struct slice text, int64_t *number_out);
-bool resp_is_word(struct slice argument, const char *word); /* ignores case */
+bool resp_is_word(struct slice argument, const char *word); /* in lower case; ignores case */
 
 /* --- The engine: operations on one key --- */
 /* The kinds from SET_NX on are sent between members, as update commands. Only append to them. */

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 enum { LENGTH_LINE_MAX = 24 };
 
@@ -170,5 +169,11 @@ bool resp_parse_integer(struct slice text, int64_t *number_out) {
 }
 
 bool resp_is_word(struct slice argument, const char *word) {
-    return argument.size == strlen(word) && strncasecmp(argument.bytes, word, argument.size) == 0;
+    for (size_t i = 0; i < argument.size; i++) {
+        const char byte = argument.bytes[i];
+        if (word[i] == '\0' || word[i] != (byte >= 'A' && byte <= 'Z' ? byte - 'A' + 'a' : byte)) {
+            return false;
+        }
+    }
+    return word[argument.size] == '\0';
 }
