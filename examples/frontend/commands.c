@@ -1,5 +1,6 @@
 /* commands.c - validates a command, and answers it or passes it to the engine. */
 #include "examples/frontend/keys.h"
+#include "examples/frontend/scans.h"
 #include "examples/frontend/routing.h"
 
 #include <stdio.h>
@@ -186,6 +187,8 @@ static const struct definition {
     {"pttl", 2, 2, keys_pttl, READS},
     {"expiretime", 2, 2, keys_expiretime, READS},
     {"pexpiretime", 2, 2, keys_pexpiretime, READS},
+    {"scan", 2, ANY, scans_scan, 0},
+    {"export", 2, ANY, scans_export, 0},
     {"ping", 1, 2, run_ping, 0},
     {"echo", 2, 2, run_echo, 0},
     {"dbsize", 1, 1, run_dbsize, 0},

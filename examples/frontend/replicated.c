@@ -1,6 +1,7 @@
 /* replicated.c - translates between the front end and henge/replica.h. */
 #include "examples/frontend/replicated.h"
 
+#include "examples/frontend/scans.h"
 #include "examples/frontend/updates.h"
 
 #include <inttypes.h>
@@ -110,12 +111,65 @@ static enum henge_status submit_change(struct henge_shard *shard,
     return henge_shard_submit_with(shard, operation, &terms);
 }
 
+/* --- Scans --- */
+struct page_read {
+    struct submission *submission;
+    struct page_request request;
+    struct buffer pattern;
+};
+
+static void page_read_free(struct page_read *read) {
+    buffer_free(&read->pattern);
+    free(read);
+}
+
+static void page_read_completed(void *context, const struct henge_page *page) {
+    struct page_read *read = context;
+    const struct slice pattern = {buffer_bytes(&read->pattern), buffer_size(&read->pattern)};
+    struct buffer text = {0};
+    struct result result = {0};
+    if (page->status != HENGE_OK) {
+        result.outcome = page->status == HENGE_FULL ? NO_MEMORY : outcome_of_failure(page->status);
+    } else if (scans_write_page(&read->request, pattern, page, &text)) {
+        result.value = (struct slice){buffer_bytes(&text), buffer_size(&text)};
+    } else {
+        result.outcome = NO_MEMORY;
+    }
+    finish(read->submission, &result);
+    buffer_free(&text);
+    page_read_free(read);
+}
+
+static enum henge_status read_page(struct henge_shard *shard,
+                                   const struct henge_operation *operation) {
+    struct page_read *read = allocate(sizeof(*read));
+    read->submission = operation->context;
+    memcpy(&read->request, operation->value, sizeof(read->request));
+    buffer_append(&read->pattern, operation->key, operation->key_bytes);
+    const struct henge_scan scan = {.size_bytes = sizeof(scan),
+                                    .hash = read->request.hash,
+                                    .wants_values = read->request.is_export,
+                                    .keeps_groups_whole = true,
+                                    .is_local = read->request.is_local,
+                                    .keys_max = read->request.keys_max,
+                                    .timeout_ms = operation->timeout_ms,
+                                    .done = page_read_completed,
+                                    .context = read};
+    const enum henge_status status = henge_shard_scan(shard, &scan);
+    if (status != HENGE_OK) {
+        page_read_free(read);
+    }
+    return status;
+}
+
 /* --- Submitting --- */
 static enum henge_status submit(struct henge_shard *shard, enum operation_kind kind,
                                 struct henge_operation *operation) {
     switch (kind) {
     case GET_EXPIRY:
         return read_expiry(shard, operation);
+    case SCAN:
+        return read_page(shard, operation);
     case CHANGE:
         return submit_change(shard, operation);
     default:

@@ -122,10 +122,28 @@ class Upgrade:
         self.cluster.settle()
 
 
+def check_new_commands(cluster, new):
+    """`new` is the only upgraded member. A command that the key's primary lacks changes nothing."""
+    client, values = new.ask, {f"mixed{number}": "1" for number in range(30)}
+    client.write(values)
+    assert client("MGET", *values) == list(values.values())
+    for key in values:
+        is_supported = client("PRIMARY", key) == new.name
+        for name, *arguments in [("SET", 2, "PX", 10**7), ("EXPIRE", 10**4)] + [
+                ("SET", 2, "XX"), ("APPEND", 2), ("DELIFEQ", 1), ("GETDEL",)] * (not is_supported):
+            assert "older version" in client(name, key, *arguments), (name, arguments)
+        if is_supported:
+            assert client("SET", key, 3, "IFEQ", 1) == "OK"
+            values[key] = "3"
+    assert set(values.values()) == {"1", "3"}
+    cluster.members[0].ask.check(values)
+
+
 def from_own_protocol(upgrade, first, second, third):
     # With only one member of a version, all of its sources have the other.
     upgrade.join_and_drain("kv-3", NEW)
     upgrade.restart(third, NEW, signal.SIGKILL)
+    check_new_commands(upgrade.cluster, third)
     upgrade.restart(first, NEW)
     upgrade.restart(second, OLD)
     upgrade.restart(third, OLD)  # a clean stop leaves files that 0.2.0 can open
@@ -136,6 +154,7 @@ def from_own_protocol(upgrade, first, second, third):
 
 def from_replica_layer(upgrade, first, second, third):
     upgrade.restart(third, NEW, signal.SIGKILL)
+    check_new_commands(upgrade.cluster, third)
     # The released application runs with this library.
     upgrade.restart(first, OLD, LD_LIBRARY_PATH=BUILD)
     with open(f"/proc/{first.process.pid}/maps", encoding="utf-8") as maps:

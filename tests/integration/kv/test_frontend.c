@@ -97,6 +97,18 @@ Test(frontend, unread_arrays_stay_within_the_budget) {
     RIG_UNTIL(peer_is_answered(other));
 }
 
+Test(frontend, a_scan_waits_for_earlier_commands) {
+    struct peer *peer = warm_peer();
+    mock.hangs[1] = true;
+    peer_send(peer, "+OK", "set 1 8:4");
+    peer_send(peer, "", "scan 0");
+    RIG_UNTIL(mock.pending == 1);
+    step(10);
+    cr_assert_eq(mock.attempts, 101);
+    mock.hangs[1] = false;
+    RIG_UNTIL(mock.attempts == 102);
+}
+
 Test(frontend, a_result_is_kept_if_a_write_has_followed_its_get) {
     struct peer *peer = warm_peer();
     mock.values[1] = largest;

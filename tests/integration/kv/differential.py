@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""Sends the same random commands, valid and invalid, to kv or rocks and to Valkey 9, and compares
+the replies. Of an error, only the first word has to match. It is not part of the test suite.
+
+No key expires during a run: every expiry time is either past or weeks away."""
+import argparse
+import collections
+import os
+import random
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.redis_servers import RedisServers  # noqa: E402
+from harness.resp import Client, encode  # noqa: E402
+
+MOST = 2**63 - 1
+KEYS = [b"", b"a\r\nb", b"\0\x7f", b"[x]", b"a*", b"a-", b"\\", b"{tag}1", b"{tag}2", b"k" * 300,
+        *(b"k%d" % number for number in range(14))]
+VALUES = [b"", b"a", b"b", b"\0\r\n\xff", b"x" * 3000, b"nx", 0, 1, -1, 41, MOST, -MOST - 1]
+BAD_NUMBERS = ["", "x", "1.5", " 1", "+1", "01", "-0", MOST + 1]
+FIXED_MS = [4 * 10**12 + offset for offset in (0, 1, 499, 500, 1000, 10**9)] + [MOST - 1000]
+FIXED_S = {(ms + 500) // 1000 for ms in FIXED_MS}
+PATTERN_PARTS = ["*", "*", "?", "k", "a", "1", "[", "]", "^", "-", "\\", "[0-5]", "[^k]", "[9-1]"]
+
+
+class Generator(random.Random):
+    def key(self):
+        return self.choice(KEYS)
+
+    def value(self):
+        return self.choice(VALUES)
+
+    def keys(self):
+        return [self.key() for _ in range(self.randint(1, 6))]
+
+    def amount(self):
+        return self.choice(BAD_NUMBERS + [0, 1, 1, -1, 7, -50, MOST, -MOST, -MOST - 1])
+
+    def time(self, unit):
+        """Relative times are all far apart, so comparing two does not depend on the clocks."""
+        scale = 1000 if unit.startswith("e") else 1
+        if self.random() < 0.15:
+            return self.choice(BAD_NUMBERS + [0, -1, -10**6, -MOST - 1, MOST - 10**6]
+                               + [MOST // 1000 + 1] * (scale > 1))
+        if unit.endswith("at"):
+            return self.choice(FIXED_MS + [1000, 10**12]) // scale
+        return self.randrange(10**10, 10**15) // scale
+
+    def options(self, usual):
+        words = []
+        for _ in range(self.choice([0, 1, 1, 1, 2, 2, 3, 4])):
+            name = self.choice(usual if self.random() < 0.95 else ["persist", "gt", "get", "what"])
+            words.append(self.choice([name, name.upper()]))
+            if name == "ifeq" or name[:2] in ("ex", "px"):
+                words.append(self.value() if name == "ifeq" else self.time(name))
+        return words
+
+    def valid(self):
+        times, key = ["ex", "px", "exat", "pxat"], self.key()
+        expire, unit = self.choice(list(zip(["expire", "pexpire", "expireat", "pexpireat"], times)))
+        set_options = ["nx", "xx", "ifeq", "get", "get", "keepttl", *times]
+        return self.choice([
+            *[lambda: ["set", key, self.value(), *self.options(set_options)]] * 5,
+            *[lambda: [expire, key, self.time(unit), *self.options(["nx", "xx", "gt", "lt"])]] * 3,
+            *[lambda: [self.choice(["ttl", "pttl", "expiretime", "pexpiretime"]), key]] * 3,
+            *[lambda: [self.choice(["get", "get", "type", "strlen", "incr", "decr"]), key]] * 3,
+            lambda: [self.choice(["getdel", "persist"]), key],
+            lambda: [self.choice(["setnx", "append", "delifeq", "delifeq"]), key, self.value()],
+            lambda: [self.choice(["incrby", "decrby"]), key, self.amount()],
+            lambda: ["setex", key, self.time("ex"), self.value()],
+            lambda: ["psetex", key, self.time("px"), self.value()],
+            lambda: ["getex", key, *self.options(["persist", *times])],
+            lambda: [self.choice(["mget", "mget", "exists", "del", "unlink"]), *self.keys()],
+            lambda: ["mset", *(word for each in self.keys() for word in (each, self.value()))],
+            lambda: self.choice([["ping"], ["ping", self.value()], ["echo", self.value()]]),
+        ])()
+
+    def command(self):
+        words, damage = self.valid(), self.random()
+        if damage < 0.03:
+            return words[:self.randint(1, len(words))]
+        return words + ["extra"] if damage < 0.05 else words
+
+    def scan_options(self):
+        pattern = "".join(self.choices(PATTERN_PARTS, k=self.randint(1, 5)))
+        options = [["match", pattern]] * 6 + [
+            ["count", self.choice([1, 7, 10**6, 0, -1, "x"])], ["match"], ["what", 1],
+            ["type", self.choice(["string", "STRING", "hash"])]]
+        return [word for option in self.sample(options, self.randint(0, 2)) for word in option]
+
+
+def read(stream):
+    """Returns a reply with its type, which Client would lose."""
+    line = stream.readline()
+    kind, text = line[:1], line[1:-2]
+    assert line.endswith(b"\r\n"), "the connection was closed"
+    if kind == b"$" and text != b"-1":
+        return kind, stream.read(int(text) + 2)[:-2]
+    if kind in b"*%":
+        return kind, [read(stream) for _ in range(int(text) * (1 + (kind == b"%")))]
+    return kind, text.split()[0] if kind == b"-" else text
+
+
+def run(client, commands):
+    client.socket.sendall(b"".join(map(encode, commands)))
+    return [read(client.input) for _ in commands]
+
+
+def scan(client, options):
+    cursor, keys = b"0", set()
+    while True:
+        (kind, reply), = run(client, [["scan", cursor, *options]])
+        if kind != b"*":
+            return kind, reply
+        cursor = reply[0][1]
+        keys |= set(reply[1][1])
+        if cursor == b"0":
+            return kind, sorted(keys)
+
+
+def agree(command, ours, theirs, lag_ms):
+    """The servers run a command up to lag_ms apart, which shifts a time that is relative."""
+    name = command[0]
+    if ours != theirs and name.endswith(("ttl", "time")) and ours[0] == theirs[0] == b":":
+        mine, other = int(ours[1]), int(theirs[1])
+        is_exact = other < 0 or (name.endswith("time") and other in (*FIXED_MS, *FIXED_S))
+        return not is_exact and abs(mine - other) <= (
+            2 * lag_ms + 2 if name[0] == "p" else 2 * lag_ms / 1000 + 1)
+    return ours == theirs
+
+
+def compare(members, valkey, generator, count):
+    counts, lag_ms = collections.Counter(), 0
+    while counts.total() < count:
+        clients = generator.choice(members).ask, valkey
+        commands = [generator.command() for _ in range(generator.choice([1, 20, 200, 500]))]
+        start = time.monotonic()
+        hello = ["hello", generator.choice([2, 3])]
+        results = [run(client, [hello, *commands])[1:] for client in clients]
+        lag_ms = max(lag_ms, (time.monotonic() - start) * 1000)
+        commands.append(["scan", *generator.scan_options()])
+        for client, replies in zip(clients, results):
+            replies.append(scan(client, commands[-1][1:]))
+        for index, (command, ours, theirs) in enumerate(zip(commands, *results)):
+            assert agree(command, ours, theirs, lag_ms), "\n".join(str(line)[:400] for line in (
+                *(each for each in commands[:index] if set(each[1:2]) & set(command[1:2])),
+                f"command {counts.total()}: {command}", f"kv: {ours}", f"Valkey: {theirs}"))
+            counts[command[0], ours[0] == b"-"] += 1
+    return counts
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program")
+    parser.add_argument("--valkey", default="valkey-server")
+    parser.add_argument("--commands", type=int, default=100_000)
+    parser.add_argument("--seed", type=int, default=1)
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch, \
+            RedisServers(scratch, options.valkey) as servers, \
+            KvCluster(os.path.abspath(options.program), scratch) as cluster:
+        counts = compare(cluster.members, Client(servers.start().port), Generator(options.seed),
+                         options.commands)
+    errors = sum(count for (_, is_error), count in counts.items() if is_error)
+    print(f"{counts.total():,} replies to {len({name for name, _ in counts})} commands agree, "
+          f"of which {errors:,} are errors")
+
+
+if __name__ == "__main__":
+    main()
