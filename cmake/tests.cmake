@@ -50,6 +50,7 @@ endfunction()
 set(HENGE_SLOW_WHEN_SANITIZED
     durability_cold_start durability_kv_partition_4_3 durability_partition_3_2
     durability_partition_4_3 kv_backup_ring_changes kv_deployment kv_gossip_durability
+    kv_migration
     kv_routing_clients restart_members rocks_full_disks rocks_shutdown rolling_restart runbook
     sim_command test_kv_chaos test_isolation_epoll test_isolation_threads3 test_pause_epoll
     test_pause_threads3 test_stall_epoll web_page_storage)

@@ -76,6 +76,13 @@ if(HENGE_SANITIZE STREQUAL "")
 endif()
 henge_integration_test(kv_ordering SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
+foreach(scenario managed gossip)
+    henge_integration_test(kv_keys_${scenario} SCRIPT commands.py
+        ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+    henge_waits(10 kv_keys_${scenario})
+endforeach()
+henge_integration_test(kv_migration SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_waits(20 kv_migration)
 foreach(scenario protocol ring clients)
     henge_integration_test(kv_routing_${scenario} SCRIPT routing.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
