@@ -167,6 +167,46 @@ static bool round_trips(const uint8_t *bytes, size_t size) {
     return true;
 }
 
+Test(partitioned, steps_survive_the_encoding_and_are_not_queued_changes) {
+    struct topology_record record = record_of(5, 16, 4), decoded;
+    struct topology_queued queued = {.batch = 7, .kind = 2, .name = names[4], .new_name = ""};
+    record.queue = &queued;
+    record.queue_count = 1;
+    record.steps = (struct topology_steps){
+        .epoch = 5, .begun_ms = UINT64_MAX, .copied_bytes = 3, .copied = 2, .remaining = 1};
+    members[0].transit = TRANSIT_JOINING;
+    members[1].transit = TRANSIT_RESIZING;
+    members[2].transit = TRANSIT_LEAVING;
+    members[2].next_weight = 0;
+    uint8_t *bytes, *again;
+    size_t size, again_size;
+    cr_assert(topology_record_encode(&memory, &record, &bytes, &size) == HENGE_OK);
+    cr_assert(topology_record_decode(&memory, bytes, size, &decoded) == HENGE_OK);
+    cr_assert(decoded.queue_count == 1u && decoded.queue[0].batch == 7u);
+    cr_assert(decoded.steps.epoch == 5u && decoded.steps.begun_ms == UINT64_MAX);
+    cr_assert(decoded.steps.copied == 2u && decoded.steps.remaining == 1u);
+    for (size_t i = 0; i < 5; i++) {
+        cr_assert(decoded.members[i].transit == members[i].transit);
+        cr_assert(decoded.members[i].next_weight == members[i].next_weight);
+    }
+    topology_record_release(&memory, &decoded);
+    /* Whatever else decodes, as steps or as queued changes, is canonical too. */
+    for (size_t bit = (size_t)8 * 32; bit < 8 * size; bit++) {
+        bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        topology_record_seal(bytes, size);
+        if (topology_record_decode(&memory, bytes, size, &decoded) == HENGE_OK) {
+            if (topology_record_encode(&memory, &decoded, &again, &again_size) != HENGE_OK ||
+                again_size != size || memcmp(again, bytes, size) != 0) {
+                cr_assert_fail("the record with bit %zu flipped is not canonical", bit);
+            }
+            memory_release(&memory, again, again_size, HENGE_MEMORY_RING);
+            topology_record_release(&memory, &decoded);
+        }
+        bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+    }
+    memory_release(&memory, bytes, size, HENGE_MEMORY_RING);
+}
+
 Test(partitioned, the_encoding_is_canonical) {
     struct topology_record records[4];
     for (size_t i = 0; i < 4; i++) {

@@ -1,4 +1,4 @@
-/* The age of tombstones, when wall clocks are wrong. */
+/* When tombstones are collected: with wrong wall clocks, and during a change. */
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 
@@ -67,6 +67,26 @@ Test(tombstones, of_a_process_that_started_with_a_wrong_clock_are_collected) {
     replicas.wall_ahead_ms = 0;
     restart_all();
     expect_collection_at_their_age();
+}
+
+Test(tombstones, wait_only_in_the_ranges_that_are_moving) {
+    replicas.options.tombstone_age_s = AGE_S;
+    replicas_form(4, (uint32_t[]){1, 1, 1, 1});
+    /* The replacement never starts, so the change never ends. */
+    struct henge_roster_member old = {.size_bytes = sizeof(old)};
+    uint64_t id;
+    cr_assert_eq(henge_topology_member_at(topology_of(0), 3, &old), HENGE_OK);
+    const struct henge_change change = {.size_bytes = sizeof(change),
+                                        .kind = HENGE_CHANGE_REPLACE,
+                                        .name = old.name,
+                                        .new_name = "absent"};
+    cr_assert_eq(henge_topology_change(topology_of(0), 0, &change, 1, 0, &id, NULL, 0), HENGE_OK);
+    REPLICAS_AWAIT(status_of(0).change_epoch != 0);
+    write_and_delete();
+    const uint64_t moving = replicas_count(3);
+    cr_assert(moving > 0 && moving < KEYS);
+    REPLICAS_AWAIT(records() == 2 * moving);
+    cr_expect(replicas_count(3) == moving && status_of(0).change_epoch != 0);
 }
 
 Test(tombstones, are_collected_although_the_primaries_keep_changing) {
