@@ -220,7 +220,7 @@ enum henge_change_kind {
     HENGE_CHANGE_WEIGHT,   /* give `name` the weight `weight` */
     HENGE_CHANGE_OUT,      /* like DRAIN, but preempts a change that has stalled */
     HENGE_CHANGE_REPLACE,  /* `new_name` takes over the tokens of `name`; also preempts */
-    HENGE_CHANGE_ABORT,    /* undo the change in progress */
+    HENGE_CHANGE_ABORT,    /* undo the change in progress; finished steps are moved back */
     HENGE_CHANGE_HOLD,     /* take no member out automatically, until RELEASE */
     HENGE_CHANGE_RELEASE,
     /* Rewrite a store that was wiped or restored from a backup, with an epoch far ahead. Every
@@ -248,8 +248,9 @@ struct henge_change {
 };
 
 /* Requests changes, which are recorded together or not at all. Those that move data run as one
- * batch, after any earlier ones. A nonzero `if_epoch` must be the current epoch. After HENGE_OK,
- * one CHANGE_ENDED with this ID follows within timeout_ms (0: 10000). Poll afterwards.
+ * batch, after any earlier ones. With partitions, the batch joins the change in progress at its
+ * next step. A nonzero `if_epoch` must be the current epoch. After HENGE_OK, one CHANGE_ENDED with
+ * this ID follows within timeout_ms (0: 10000). Poll afterwards.
  *
  *   HENGE_UNSUPPORTED  This member has no store.
  *   HENGE_BUSY         An earlier call has not ended.
@@ -370,7 +371,7 @@ struct henge_roster_member {
     size_t size_bytes;
     const char *name, *zone;
     const char *tokens_of;        /* the name from which its tokens are derived */
-    uint32_t weight, next_weight; /* in the current and the next ring; 0: it is not in that ring */
+    uint32_t weight, next_weight; /* before and after the change in progress; 0: not an owner */
     enum henge_roster_status status;
     uint64_t status_epoch;
     /* It has lost its disk, and has not fetched its ranges again. With HENGE_PRESENCE_OTHER_DISK,
