@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "ring/partitions.h"
 #include "core/record/space_report.h"
-#include "services/topology/coordinator/step_rows.h"
+#include "services/topology/coordinator/table_rows.h"
 #include <string.h>
 
 enum { IDS_COUNT = UINT16_MAX + 1 };

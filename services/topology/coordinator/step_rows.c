@@ -48,20 +48,6 @@ void step_rows_close(struct step_rows *rows) {
                    HENGE_MEMORY_RING);
 }
 
-uint32_t table_next_difference(const struct topology_table *from, const struct topology_table *to,
-                               uint32_t first) {
-    for (; first < to->partitions; first++) {
-        const uint16_t *before = table_row(from, first, to->partitions);
-        const uint16_t *after = to->ids + (size_t)first * to->width;
-        for (uint32_t rank = 0; rank < to->width; rank++) {
-            if (before[rank] != after[rank]) {
-                return first;
-            }
-        }
-    }
-    return to->partitions;
-}
-
 const struct topology_table *step_table_copy(const struct draft *draft, enum henge_ring_which which,
                                              const struct topology_table *like) {
     const struct topology_table *current = &draft->record.tables[HENGE_RING_CURRENT];

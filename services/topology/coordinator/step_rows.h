@@ -6,7 +6,7 @@
 
 #include "core/record/quorum.h"
 #include "services/topology/coordinator/draft.h"
-#include <string.h>
+#include "services/topology/coordinator/table_rows.h"
 
 /* A member's part in a step. */
 struct party {
@@ -43,26 +43,6 @@ enum row_outlook {
 /* `is_cautious` is as in quorums_member_states. Returns false if out of memory. */
 bool step_rows_open(struct step_rows *rows, const struct draft *draft, bool is_cautious);
 void step_rows_close(struct step_rows *rows);
-
-/* Returns the row that covers a partition of a table with `partitions` rows, or more. */
-static inline uint16_t *table_row(const struct topology_table *table, uint32_t partition,
-                                  uint32_t partitions) {
-    const int shift = __builtin_ctz(partitions) - __builtin_ctz(table->partitions);
-    return table->ids + (size_t)(partition >> shift) * table->width;
-}
-
-static inline void row_copy(const struct topology_table *table, uint32_t partition,
-                            const uint16_t *row) {
-    memcpy(table->ids + (size_t)partition * table->width, row, table->width * sizeof(*row));
-}
-
-/* Returns the first partition, from `first` on, whose row in `to` differs from that in `from`, or
- * else to->partitions. The tables have the same width, and `from` has no more partitions. */
-uint32_t table_next_difference(const struct topology_table *from, const struct topology_table *to,
-                               uint32_t first);
-#define FOR_EACH_DIFFERENCE(partition, from, to)                                                   \
-    for (uint32_t partition = table_next_difference(from, to, 0); (partition) < (to)->partitions;  \
-         (partition) = table_next_difference(from, to, (partition) + 1))
 
 /* Copies the draft's current table into a buffer of its watches, with as many partitions as `like`.
  * The copy lasts until the next call for that ring. Returns NULL if out of memory. */
