@@ -52,9 +52,9 @@ struct henge_storage_check {
 };
 
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times
- * out ends the run. The rules about power failures are skipped without a `crash` hook, and the one
- * about `discard` without that callback. The checks damage nothing, so a report of damage is a
- * violation. Any thread. [may block] */
+ * out ends the run. The rules about power failures are skipped without a `crash` hook, and those
+ * about `discard` and `scan_group` without these callbacks. The checks damage nothing, so a report
+ * of damage is a violation. Any thread. [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */
@@ -82,9 +82,9 @@ struct henge_simulation_stats {
 };
 
 /* Runs four members on this engine, in simulated time and without sockets. Clients submit random
- * operations while members crash, pause and are partitioned, and storage calls are delayed and
- * reordered. A crash loses unsynced writes: through the `crash` hook, or else by undoing some of
- * them. At the end, all members crash and restart, and every key is read.
+ * operations and scans while members crash, pause and are partitioned, and storage calls are
+ * delayed and reordered. A crash loses unsynced writes: through the `crash` hook, or else by
+ * undoing some of them. At the end, all members crash and restart, and every key is read.
  *
  * Reports one rule, and returns 0 if the cluster recovered and all results were linearizable, and 1
  * otherwise. The engine receives one call at a time, so a seed repeats its run exactly, even if the

@@ -1,5 +1,6 @@
 /* services/replica/check/clients.c - see clients.h. */
 #include "services/replica/check/clients.h"
+#include "henge/scan.h"
 #include <stdio.h>
 
 /* The search is exponential in the number of operations that overlap or are in doubt. */
@@ -26,8 +27,70 @@ static void complete(void *context, const struct henge_result *result) {
     world_note(world, "%s", entry_text(entry).chars);
 }
 
-static void submit(struct history *history, struct henge_operation operation,
-                   struct henge_shard *shard, uint32_t member) {
+/* --- Reading a key with a scan --- */
+
+uint64_t clients_group_hash(const void *key, size_t key_bytes) {
+    return hash64_pair(key_bytes > 0 ? ((const uint8_t *)key)[key_bytes - 1] : 0, 0);
+}
+
+static bool is_left_to(const struct henge_scan *next, const struct entry *entry) {
+    const struct henge_group_range range = {.from = next->from,
+                                            .from_bytes = next->from_bytes,
+                                            .until = next->until,
+                                            .until_bytes = next->until_bytes};
+    return next->hash == entry->hash
+               ? henge_group_range_has(&range, entry->operation.key, entry->operation.key_bytes)
+               : next->hash < entry->hash;
+}
+
+static void listed(void *context, const struct henge_page *page) {
+    struct entry *entry = context;
+    const struct henge_operation *read = &entry->operation;
+    struct henge_result result = {.outcome = HENGE_DONE};
+    if (page->status == HENGE_SYSTEM) {
+        world_fail(entry->history->world, "a scan has yielded a wrong or misordered record");
+    }
+    if (page->next != NULL && is_left_to(page->next, entry)) {
+        result = (struct henge_result){HENGE_NOT_EXECUTED, .status = HENGE_TIMEOUT};
+    }
+    for (size_t i = 0; i < page->count; i++) {
+        const struct henge_entry *found = &page->entries[i];
+        if (bytes_equal(found->key, found->key_bytes, read->key, read->key_bytes)) {
+            result = (struct henge_result){
+                .existed = true, .value = found->value, .value_bytes = found->value_bytes};
+        }
+    }
+    complete(entry, &result);
+}
+
+static enum henge_status request_page(const struct clients *clients, struct entry *entry,
+                                      struct henge_shard *shard) {
+    const struct henge_operation *read = &entry->operation;
+    struct henge_scan scan = {.size_bytes = sizeof(scan),
+                              .wants_values = read->kind == HENGE_OP_GET,
+                              .keys_max = 1 + world_draw(clients->world, 8),
+                              .done = listed,
+                              .context = entry};
+    scan.hash = entry->hash =
+        (clients->has_groups ? clients_group_hash : henge_ring_hash)(read->key, read->key_bytes);
+    if (clients->has_groups && world_draw(clients->world, 4) != 0) {
+        scan.kind = HENGE_SCAN_GROUP;
+        scan.is_reverse = world_draw(clients->world, 2) == 0;
+    }
+    if (scan.is_reverse) {
+        scan.until = read->key;
+        scan.until_bytes = read->key_bytes + 1; /* with its terminator, which includes the key */
+    } else {
+        scan.from = read->key;
+        scan.from_bytes = read->key_bytes - world_draw(clients->world, 2);
+    }
+    return henge_shard_scan(shard, &scan);
+}
+
+/* --- Submitting --- */
+
+static void submit(const struct clients *clients, struct history *history,
+                   struct henge_operation operation, struct henge_shard *shard, uint32_t member) {
     struct world *world = history->world;
     struct entry *entry = &history->entries[history->count++];
     operation.size_bytes = sizeof(operation);
@@ -42,7 +105,10 @@ static void submit(struct history *history, struct henge_operation operation,
                             .submitted_ms = world->now_ms,
                             .began = ++history->events};
     history->in_flight++;
-    const enum henge_status status = henge_shard_submit(shard, &operation);
+    const bool is_page =
+        operation.kind <= HENGE_OP_EXISTS && !history->has_final_read && world_draw(world, 4) == 0;
+    const enum henge_status status =
+        is_page ? request_page(clients, entry, shard) : henge_shard_submit(shard, &operation);
     if (status != HENGE_OK) {
         history->count--;
         history->in_flight--;
@@ -83,7 +149,7 @@ void clients_submit(struct clients *clients, struct henge_shard *shard, uint32_t
     if (world->options.choose != NULL) {
         world->options.choose(world->check.context, random_u64(&world->random), &operation);
     }
-    submit(*active, operation, shard, member);
+    submit(clients, *active, operation, shard, member);
 }
 
 const char *clients_read_all(struct clients *clients, struct henge_shard *shard, uint32_t member) {
@@ -97,7 +163,7 @@ const char *clients_read_all(struct clients *clients, struct henge_shard *shard,
         }
         if (history->in_flight == 0) {
             history->has_final_read = true;
-            submit(history, (struct henge_operation){.kind = HENGE_OP_GET}, shard, member);
+            submit(clients, history, (struct henge_operation){.kind = HENGE_OP_GET}, shard, member);
         }
         unread = history->key;
     }

@@ -34,6 +34,11 @@ static void scan(void *disk, struct henge_storage_call *call, uint64_t first, ui
     delay(disk, call, (struct call_arguments){.kind = CALL_SCAN, .first = first, .last = last});
 }
 
+static void scan_group(void *disk, struct henge_storage_call *call,
+                       const struct henge_group_range *range) {
+    delay(disk, call, (struct call_arguments){.kind = CALL_SCAN, .range = *range});
+}
+
 static void merge(void *disk, struct henge_storage_call *call, const struct henge_record *records,
                   size_t count) {
     delay(disk, call,
@@ -73,6 +78,8 @@ struct henge_storage disk_open(struct disk *disk) {
                                   .state = disk->state,
                                   .get = get,
                                   .scan = scan,
+                                  .scan_group =
+                                      disk->driver.storage.scan_group != NULL ? scan_group : NULL,
                                   .merge = merge,
                                   .remove = erase,
                                   .save = save,

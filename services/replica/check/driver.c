@@ -154,6 +154,9 @@ void driver_open(struct driver *driver) {
     if (storage->size_bytes < CALLER_STRUCT_FIRST_BYTES(struct henge_storage, discard)) {
         storage->discard = NULL;
     }
+    if (storage->size_bytes < CALLER_STRUCT_FIRST_BYTES(struct henge_storage, scan_group)) {
+        storage->scan_group = NULL;
+    }
 }
 
 void driver_close(struct driver *driver, void (*hook)(void *engine)) {
@@ -209,7 +212,9 @@ static bool call_yield(void *opaque, const struct henge_record *record) {
     }
     struct henge_record kept = *record;
     kept.is_newest = false; /* the simulation merges it again */
-    kept.value_bytes = call->arguments.kind == CALL_GET ? record->value_bytes : 0;
+    kept.value_bytes = call->arguments.kind == CALL_GET || call->arguments.range.needs_values
+                           ? record->value_bytes
+                           : 0;
     pthread_mutex_lock(&driver->lock);
     if (call->found_count == call->found_capacity) {
         call->found_capacity = 2 * call->found_capacity + 1;
@@ -270,7 +275,11 @@ static void dispatch(const struct henge_storage *storage, struct henge_storage_c
         storage->get(storage->context, call, arguments->records);
         break;
     case CALL_SCAN:
-        storage->scan(storage->context, call, arguments->first, arguments->last);
+        if (arguments->range.size_bytes != 0) {
+            storage->scan_group(storage->context, call, &arguments->range);
+        } else {
+            storage->scan(storage->context, call, arguments->first, arguments->last);
+        }
         break;
     case CALL_MERGE:
         storage->merge(storage->context, call, arguments->records, arguments->count);

@@ -40,7 +40,8 @@ struct call_arguments {
     const struct henge_record *records; /* a get has one */
     size_t count;
     uint64_t first, last;
-    size_t stop_after; /* a scan is stopped at this many records; 0: never */
+    struct henge_group_range range; /* if its size_bytes is set, the scan is a scan_group */
+    size_t stop_after;              /* a scan is stopped at this many records; 0: never */
     struct henge_storage_state state;
 };
 

@@ -13,6 +13,7 @@ struct entry {
     struct henge_operation operation;
     struct henge_result result;
     uint32_t member;
+    uint64_t hash; /* of the key, if a page reads it */
     uint64_t submitted_ms;
     uint32_t began, ended; /* positions among the key's events; `ended` is 0 while in flight */
 };

@@ -4,6 +4,7 @@
  * violates one of them violates many of the others too. */
 #include "base/hash.h"
 #include "services/replica/check/expect.h"
+#include "services/replica/check/groups.h"
 #include "services/replica/check/newest.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
@@ -561,6 +562,8 @@ static const struct rule {
     {"the first sync covers an earlier process's writes", syncs_inherited_writes},
     {"a killed process leaves whole records", keeps_records_whole},
     {"the hint is_newest changes no result", merges_newest},
+    {"scan_group yields its range in key order", scans_group_in_order},
+    {"scan_group continues where it has stopped", scans_group_in_pages},
     {"discard erases only its range", discards},
 };
 
@@ -581,7 +584,8 @@ unsigned henge_storage_check(const struct henge_storage_check *given) {
         }
         driver_init(&driver, &check);
         driver_open(&driver);
-        const bool applies = RULES[i].run != discards || driver.storage.discard != NULL;
+        const bool applies = (RULES[i].run != discards || driver.storage.discard != NULL) &&
+                             (!is_group_rule(RULES[i].run) || driver.storage.scan_group != NULL);
         if (applies) {
             RULES[i].run(&driver);
         }

@@ -151,22 +151,28 @@ static void member_start(struct cluster *cluster, struct member *member) {
                                                     .init_members = HOSTS,
                                                     .out_after_ms = 5000,
                                                     .keep_ms = 1000};
-    const struct henge_replica_options options = {.size_bytes = sizeof(options),
-                                                  .storages = storages,
-                                                  .shards = member->shards,
-                                                  .topology = &topology,
-                                                  .context = world->check.context,
-                                                  .update = world->options.update,
-                                                  .key_bytes_max = world->check.key_bytes_max,
-                                                  .value_bytes_max = world->check.value_bytes_max,
-                                                  .timeout_ms = 3000,
-                                                  .repair_interval_s = 10,
-                                                  .tombstone_age_s = 1};
+    struct henge_replica_options options = {.size_bytes = sizeof(options),
+                                            .storages = storages,
+                                            .shards = member->shards,
+                                            .topology = &topology,
+                                            .context = world->check.context,
+                                            .update = world->options.update,
+                                            .key_bytes_max = world->check.key_bytes_max,
+                                            .value_bytes_max = world->check.value_bytes_max,
+                                            .timeout_ms = 3000,
+                                            .repair_interval_s = 10,
+                                            .tombstone_age_s = 1};
     char reason[HENGE_REASON_BYTES] = "";
     world_note(world, "n%u starts", member->index);
     member->is_stopping = false;
     for (uint32_t i = 0; i < member->shards; i++) {
         storages[i] = disk_open(&member->disks[i]);
+    }
+    cluster->clients.has_groups = storages[0].scan_group != NULL;
+    if (cluster->clients.has_groups) {
+        options.hash = clients_group_hash;
+        options.hash_id = 1;
+        options.partitions_max = 16;
     }
     enum henge_status status = start_node(cluster, member, reason);
     if (status == HENGE_OK) {

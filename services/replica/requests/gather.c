@@ -303,6 +303,9 @@ static bool request_parts(struct henge_shard *shard, struct gather *gather) {
     const bool is_one_hash = is_group(gather) || gather->from.size > 0;
     gather->last =
         is_one_hash ? hash : time_earlier(last_hash(gather), view_piece_last(shard->view, hash));
+    if (MUTANT(PAGE_CROSSES_RANGES) && !is_one_hash) {
+        gather->last = last_hash(gather);
+    }
     gather->shares_capacity = is_one_hash || shards == 0 ? 1 : shards;
     gather->shares = blocks_alloc(&shard->blocks, gather->shares_capacity * sizeof(struct share));
     gather->status = HENGE_OK;

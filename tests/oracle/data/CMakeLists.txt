@@ -7,8 +7,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 foreach(name application changes clients damage directed faults firewalls inspect leases lists
-        load orphans records recovery refills relays repairs scenario shape silence slowness stage
-        storage walk)
+        load orphans pages records recovery refills relays repairs scenario shape silence slowness stage
+        scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -16,6 +16,7 @@ add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})
 target_include_directories(data_oracle_objects
     PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(data_oracle_objects PUBLIC operations ${CMAKE_DL_LIBS})
+target_link_options(data_oracle_objects PUBLIC LINKER:--wrap=henge_ring_hash) # see replica/records.c
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects replica transfers)
 add_dependencies(sim_tests data_oracle)
@@ -53,7 +54,7 @@ add_test(NAME data_oracle_walks COMMAND data_oracle --directed random_walk --see
 henge_register_test(data_oracle_walks sim 600)
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c replica/directed.c replica/leases.c replica/lists.c)
+foreach(file handoffs.c replica/directed.c replica/leases.c replica/lists.c replica/pages.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
     string(APPEND scenarios "${text}")
@@ -239,6 +240,15 @@ if(TARGET mutant_protocol)
         STAMP_CLEARED_LATE:downgraded_owner RESTORE_UNDETECTED:restored_storage
         SERIAL_ADVANCES_EARLY:restored_storage SERIAL_SENT_UNSYNCED:unsynced_serial
         SERIAL_RESTARTS_AT_ZERO:downgraded_owner
+        # A page is confirmed, needs a ready primary and intact storage, and leaves to gets the keys
+        # that are in the gap or listed at any time.
+        PAGE_UNCONFIRMED:page_of_deposed_primary PAGE_WITHOUT_LISTS:page_without_list
+        PAGE_IGNORES_DAMAGE:damaged_page PAGE_TRUSTS_GAP:page_in_gap
+        PAGE_OMITS_LISTED:page_of_listed_key PAGE_FORGETS_DROPPED:settled_during_page
+        PAGE_RETURNS_TOMBSTONES:tombstone_in_page SURVEY_IGNORES_KEYS:page_without_list
+        # A cursor passes only what one primary has listed on all of its shards, also within a group.
+        PAGE_CROSSES_RANGES=scans,faults_join PAGE_PASSES_SLOW_LANE=scans SLICE_ENDS_GROUP=groups
+        COPY_SKIPS_REST=groups,wipe_disk
         # Neither reads nor a graceful stop wait for a lease.
         LEASE_RENEWED_LATE:lease_renewal LEASE_NOT_RELEASED:lease_handover)
 endif()

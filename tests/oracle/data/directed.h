@@ -23,6 +23,7 @@ extern const struct directed handoff_scenarios[];  /* handoffs.c */
 extern const struct directed directed_scenarios[]; /* replica/directed.c */
 extern const struct directed lease_scenarios[];    /* replica/leases.c */
 extern const struct directed list_scenarios[];     /* replica/lists.c */
+extern const struct directed page_scenarios[];     /* replica/pages.c */
 
 /* A mutant may derail a script, which does not count as catching the mutant. */
 extern bool directed_ignores_preconditions;

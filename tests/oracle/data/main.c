@@ -29,7 +29,7 @@ static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
-    "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists}.c\n"
+    "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists,pages}.c\n"
     "                 instead of random faults\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "                 (the default for even seeds, without --directed, --only or --older)\n"

@@ -136,7 +136,15 @@ struct key {
 };
 
 /* Independent random streams, so that a change in henge disturbs a seed's schedule little. */
-enum dice { DICE_SCHEDULE, DICE_NETWORK, DICE_WRITES, DICE_APPLICATION, DICE_CLOCKS, DICE_COUNT };
+enum dice {
+    DICE_SCHEDULE,
+    DICE_NETWORK,
+    DICE_WRITES,
+    DICE_APPLICATION,
+    DICE_CLOCKS,
+    DICE_SCANS,
+    DICE_COUNT
+};
 
 struct world {
     uint64_t seed;

@@ -20,6 +20,7 @@ struct job {
     size_t count;
     uint64_t first, last;
     const struct henge_storage_state *state;
+    const struct henge_group_range *range;
 };
 
 struct engine {
@@ -94,6 +95,35 @@ static void run_scan(struct engine *engine, const struct job *job) {
     }
 }
 
+static int compare_keys(const void *one, const void *other) {
+    const struct henge_record *left = one, *right = other;
+    return henge_key_compare(left->key, left->key_bytes, right->key, right->key_bytes);
+}
+
+static void run_scan_group(struct engine *engine, const struct job *job) {
+    const struct henge_group_range *range = job->range;
+    struct henge_record *found = calloc(engine->memory.count + 1, sizeof(*found));
+    size_t count = 0;
+    ASSERT(found != NULL);
+    for (size_t i = 0; i < engine->memory.count; i++) {
+        struct henge_record *at = &found[count];
+        *at = engine->memory.records[i];
+        at->value_bytes = bug == BUG_GROUP_WITHOUT_VALUES ? 0 : at->value_bytes;
+        count += at->hash == range->hash &&
+                 (henge_group_range_has(range, at->key, at->key_bytes) ||
+                  (bug == BUG_GROUP_INCLUDES_UNTIL &&
+                   bytes_equal(at->key, at->key_bytes, range->until, range->until_bytes)));
+    }
+    qsort(found, bug == BUG_GROUP_IN_NO_ORDER ? 0 : count, sizeof(*found), compare_keys);
+    for (size_t i = 0; i < count; i++) {
+        if (!henge_storage_yield(job->call, &found[range->is_reverse ? count - 1 - i : i]) &&
+            bug != BUG_GROUP_SCAN_CONTINUES) {
+            break;
+        }
+    }
+    free(found);
+}
+
 static void run_merge(struct engine *engine, const struct job *job, size_t index) {
     struct henge_record record = job->records[index];
     struct henge_record *at = find(&engine->memory, &record);
@@ -155,7 +185,7 @@ static void run(struct engine *engine, const struct job *job) {
             find(bug == BUG_READS_ONLY_SYNCED ? &engine->disk : &engine->memory, job->records);
         (void)(found != NULL && henge_storage_yield(job->call, found));
     } else if (job->kind == CALL_SCAN) {
-        run_scan(engine, job);
+        (job->range != NULL ? run_scan_group : run_scan)(engine, job);
     } else if (job->kind == CALL_DISCARD) {
         run_discard(engine, job);
     } else if (job->kind == CALL_SAVE) {
@@ -229,6 +259,11 @@ static void scan(void *engine, struct henge_storage_call *call, uint64_t first, 
     submit(engine, (struct job){CALL_SCAN, call, .first = first, .last = last});
 }
 
+static void scan_group(void *engine, struct henge_storage_call *call,
+                       const struct henge_group_range *range) {
+    submit(engine, (struct job){CALL_SCAN, call, .range = range});
+}
+
 static void merge(void *engine, struct henge_storage_call *call, const struct henge_record *records,
                   size_t count) {
     submit(engine, (struct job){CALL_MERGE, call, .records = records, .count = count});
@@ -283,6 +318,7 @@ static enum henge_status open_engine(void *context, const char *directory,
                                           .state = state,
                                           .get = get,
                                           .scan = scan,
+                                          .scan_group = scan_group,
                                           .merge = merge,
                                           .remove = erase,
                                           .save = save,

@@ -42,6 +42,10 @@ enum bug {
     BUG_DISCARD_EXCEEDS_RANGE,
     BUG_DISCARD_UNCOVERS,
     BUG_REPORTS_DAMAGE,
+    BUG_GROUP_IN_NO_ORDER,
+    BUG_GROUP_INCLUDES_UNTIL,
+    BUG_GROUP_WITHOUT_VALUES,
+    BUG_GROUP_SCAN_CONTINUES,
     BUG_NONE_WITHOUT_DISCARD /* has the struct henge_storage of an earlier release */
 };
 

@@ -57,11 +57,15 @@ static const struct {
     {BUG_CLOSE_TEARS, "a killed process leaves whole records", "expected either"},
     {BUG_HINT_COVERS_MERGE, "the hint is_newest changes no result", "some records are the newest"},
     {BUG_DISCARD_EXCEEDS_RANGE, "discard erases only its range", "\"key9\" yielded nothing"},
+    {BUG_GROUP_IN_NO_ORDER, "scan_group yields its range in key order", "a forward scan of group"},
+    {BUG_GROUP_SCAN_CONTINUES, "scan_group continues where it has stopped", "had returned false"},
     /* Further bugs for rules that are listed above. */
+    {BUG_GROUP_INCLUDES_UNTIL, "scan_group yields its range in key order", "no further key"},
+    {BUG_GROUP_WITHOUT_VALUES, "scan_group yields its range in key order", "with the value \"\""},
     {BUG_DISCARD_UNCOVERS, "discard erases only its range", ":2 with the value"},
     {BUG_REPORTS_DAMAGE, "a new storage is empty", "a scan reported damage in 1..2"},
 };
-enum { CASES_COUNT = sizeof(CASES) / sizeof(CASES[0]), RULES = CASES_COUNT - 2 };
+enum { CASES_COUNT = sizeof(CASES) / sizeof(CASES[0]), RULES = CASES_COUNT - 4 };
 
 Test(rules, correct_engines_pass) {
     for (enum completion how = COMPLETES_INLINE; how <= COMPLETES_ON_THREAD; how++) {
@@ -70,10 +74,10 @@ Test(rules, correct_engines_pass) {
     }
 }
 
-Test(rules, discard_is_optional) {
+Test(rules, later_callbacks_are_optional) {
     cr_assert_eq(run(engine_hooks(COMPLETES_INLINE, BUG_NONE_WITHOUT_DISCARD)), 0, "%s",
                  violations);
-    cr_assert_eq(reports, RULES - 1);
+    cr_assert_eq(reports, RULES - 3);
 }
 
 Test(rules, torn_records_are_found_without_a_crash_hook) {
@@ -105,7 +109,7 @@ Test(rules, a_call_that_never_completes_ends_the_run) {
 Test(rules, unusable_options_are_reported) {
     struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NONE);
     check.directory = "/dev/null";
-    cr_assert_eq(run(check), RULES - 1);
+    cr_assert_eq(run(check), RULES - 3);
     cr_assert_not_null(strstr(violations, "cannot create a directory in /dev/null"));
     check.close = NULL;
     cr_assert_eq(run(check), 1);

@@ -14,6 +14,7 @@
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
@@ -135,6 +136,7 @@ static void close_replica(struct member *member) {
     }
     gray_close(member);
     clients_abandon(member);
+    scans_abandon(member);
     storage_close(member, process->cache_fate == CACHE_RANDOM ? draw_chance(DICE_APPLICATION, 30)
                                                               : process->cache_fate == CACHE_KEPT);
     henge_replica_destroy(process->replica);
@@ -233,6 +235,7 @@ static void run(struct member *member) {
 static void tick(void) {
     store_tick();
     clients_check_deadlines();
+    scans_tick();
     load_tick();
     leases_tick();
     damage_tick();

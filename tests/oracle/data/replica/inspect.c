@@ -14,6 +14,10 @@ void inspect_limit_list(struct henge_shard *shard, uint32_t entries) {
     shard->unsettled.bytes_max = (uint64_t)entries * ENTRY_BYTES;
 }
 
+void inspect_limit_listings(struct henge_shard *shard, uint32_t records) {
+    shard->storage.listed_records_max = records;
+}
+
 void inspect_hold_reviews(struct henge_shard *shard, bool holds) {
     shard->settling.running = shard->settling.running % ALL_TURNS + (holds ? ALL_TURNS : 0);
 }

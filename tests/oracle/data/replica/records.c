@@ -6,20 +6,39 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { FIRST_GROUPED_KEY = MANAGED_KEYS / 2 };
+
 static uint32_t keys_by_hash[KEYS_MAX];
 
 /* --- Keys --- */
 
+uint64_t real_hash(const void *bytes, size_t size) __asm__("__real_henge_ring_hash");
+uint64_t grouping_hash(const void *bytes, size_t size) __asm__("__wrap_henge_ring_hash");
+
+/* Replaces henge_ring_hash, because a custom hash would rule out a ring of tokens. Some checks need
+ * a key on each member, so the first keys stay apart. */
+uint64_t grouping_hash(const void *bytes, size_t size) {
+    struct key_bytes key = {0};
+    if (shape.group_keys > 1 && size == sizeof(key)) {
+        memcpy(&key, bytes, size);
+    }
+    if (key.seed != world.seed || key.key < FIRST_GROUPED_KEY) {
+        return real_hash(bytes, size);
+    }
+    key.key -= (key.key - FIRST_GROUPED_KEY) % shape.group_keys;
+    return real_hash(&key, size);
+}
+
 static int compare_hashes(const void *one, const void *other) {
     const uint64_t left = world.keys[*(const uint32_t *)one].hash;
     const uint64_t right = world.keys[*(const uint32_t *)other].hash;
-    return (left > right) - (left < right);
+    return left != right ? (left > right) - (left < right) : memcmp(one, other, sizeof(uint32_t));
 }
 
 void records_init(void) {
     for (uint32_t key = 0; key < model.keys; key++) {
         world.keys[key].hash =
-            henge_ring_hash(&(struct key_bytes){world.seed, key}, sizeof(struct key_bytes));
+            grouping_hash(&(struct key_bytes){world.seed, key}, sizeof(struct key_bytes));
         keys_by_hash[key] = key;
     }
     qsort(keys_by_hash, model.keys, sizeof(keys_by_hash[0]), compare_hashes);
@@ -50,6 +69,23 @@ const uint32_t *keys_in(uint64_t first, uint64_t last, uint32_t *count_out) {
     }
     *count_out = end - begin;
     return &keys_by_hash[begin];
+}
+
+uint32_t keys_scanned(uint64_t first, uint64_t last, const struct henge_group_range *range,
+                      uint32_t *keys_out) {
+    uint32_t count, taken = 0;
+    const uint32_t *keys = keys_in(first, last, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t key = keys[range != NULL && range->is_reverse ? count - 1 - i : i];
+        const struct key_bytes bytes = {world.seed, key};
+        keys_out[taken] = key;
+        if (range == NULL && i > 0 && world.keys[key].hash == world.keys[keys[i - 1]].hash) {
+            keys_out[taken] = keys_out[taken - 1];
+            keys_out[taken - 1] = key;
+        }
+        taken += range == NULL || henge_group_range_has(range, &bytes, sizeof(bytes));
+    }
+    return taken;
 }
 
 /* --- Values --- */

@@ -3,8 +3,7 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_RECORDS_H
 #define TESTS_ORACLE_DATA_REPLICA_RECORDS_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "henge/storage.h"
 
 struct key_bytes {
     uint64_t seed, key;
@@ -14,8 +13,12 @@ struct key_bytes {
 void records_init(void);
 /* Checks that this is one of the keys, and returns it. */
 uint32_t key_decode(const void *bytes, size_t size);
-/* Returns the keys whose hashes are in [first, last], in the order of their hashes. */
+/* Returns the keys whose hashes are in [first, last], in order of hash and key. */
 const uint32_t *keys_in(uint64_t first, uint64_t last, uint32_t *count_out);
+/* Writes the keys that an engine's scan visits, and returns their number. `range` is NULL unless it
+ * is that of a group. Otherwise the keys of a hash are not in key order. */
+uint32_t keys_scanned(uint64_t first, uint64_t last, const struct henge_group_range *range,
+                      uint32_t *keys_out);
 
 size_t value_size(uint32_t value);
 /* Returns value_size bytes, which are valid until the next call. */

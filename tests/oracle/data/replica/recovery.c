@@ -64,6 +64,9 @@ void recovery_hold_reviews(bool holds) {
 }
 
 void recovery_open(const struct member *member) {
+    for (uint32_t i = 0; i < process_shards(member) && shape.listed_records != 0; i++) {
+        inspect_limit_listings(shard_at(member, i), shape.listed_records + (member->index + i) % 3);
+    }
     apply_hold(member);
     if (shape.list_entries[member->index] != 0) {
         recovery_limit_lists(member, shape.list_entries[member->index]);

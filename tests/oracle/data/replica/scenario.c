@@ -18,6 +18,7 @@
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/slowness.h"
@@ -39,6 +40,7 @@ bool replica_scenario_direct(const char *name) {
     has_leases |= directed != NULL;
     directed = directed != NULL ? directed : directed_find(directed_scenarios, name);
     directed = directed != NULL ? directed : directed_find(list_scenarios, name);
+    directed = directed != NULL ? directed : directed_find(page_scenarios, name);
     return directed != NULL;
 }
 
@@ -73,6 +75,9 @@ static void choose_settings(void) {
     if (has_damage && world.parameters.replicas == 1) {
         trace(NULL, "3 replicas instead, because some will be damaged");
         world.parameters.replicas = 3;
+    }
+    if (directed == NULL && load == SHAPE_LIGHT) { /* damage would spread within a group */
+        shape_choose_scans(!has_damage && !older_is_loaded());
     }
     chosen->repair_interval_s = has_damage || roll(8) == 0 ? 5 + roll(20) : UINT32_MAX;
     chosen->stream_bytes_per_s =
@@ -358,6 +363,7 @@ static void check_quiescence(void) {
         fail(FAILURE_MEMORY, "an idle member keeps its memory");
     }
     recovery_check_done();
+    scans_check_all();
     repair_with_all_owners();
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         check_identical(key);

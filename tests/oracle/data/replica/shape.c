@@ -1,8 +1,10 @@
 /* tests/oracle/data/replica/shape.c - see shape.h. */
 #include "tests/oracle/data/replica/shape.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/tally.h"
 #include <inttypes.h>
+#include <string.h>
 
 enum { DATA_BYTES_MAX = 4 << 20, RECORD_BYTES = 2500 /* of disk space, besides the value */ };
 enum { LEAST_MEMORY_BYTES = 16 << 20, DEFAULT_MEMORY_BYTES = 256 << 20 };
@@ -139,4 +141,21 @@ void shape_choose(bool is_smallest, enum shape_load load) {
     trace(NULL, "timeouts of %u, %u, %u and %u ms, %u%% cancelled after %u ms",
           shape.timeouts_ms[0], shape.timeouts_ms[1], shape.timeouts_ms[2], shape.timeouts_ms[3],
           shape.cancel_percent, shape.patience_ms);
+}
+
+/* A rescan lists a small group as a whole, which a short list could not hold. */
+void shape_choose_scans(bool may_have_groups) {
+    const bool has_groups = only_selects("groups", draw_chance(DICE_SCANS, 40)) && may_have_groups;
+    shape.has_scans = only_selects("scans", true) || has_groups;
+    if (draw_chance(DICE_SCANS, 20) && !only_is_set()) {
+        shape.without_groups = (member_set)draw_u64(DICE_SCANS);
+    }
+    if (has_groups) {
+        tally("shapes", "groups");
+        shape.listed_records = 2 + draw(DICE_SCANS, 3) + model.keys / 128;
+        shape.group_keys = shape.listed_records + draw(DICE_SCANS, 12);
+        memset(shape.list_entries, 0, sizeof(shape.list_entries));
+        records_init();
+        trace(NULL, "groups of %u keys, listings of %u", shape.group_keys, shape.listed_records);
+    }
 }

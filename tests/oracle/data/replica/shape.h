@@ -26,6 +26,11 @@ struct shape {
     uint32_t list_entries[STORES_MAX]; /* that fit into each list of a member; 0: the default */
     member_set without_floors;         /* their engines drop the unused words of the state */
 
+    bool has_scans;
+    /* If above 1, so many keys share a hash, and a listing has fewer records than such a group. */
+    uint32_t group_keys, listed_records;
+    member_set without_groups; /* their engines lack scan_group */
+
     /* The rest applies while load.h runs the cluster under load. */
     uint32_t load_percent; /* of the measured capacity; 0: this seed has no such phase */
     bool has_retries;
@@ -39,6 +44,8 @@ extern struct shape shape;
 
 /* Sets `shape`, model.keys and the keys' hashes. */
 void shape_choose(bool is_smallest, enum shape_load load);
+/* Adds scans to it, and if it may, groups, which change the keys' hashes. */
+void shape_choose_scans(bool may_have_groups);
 /* Returns about how many bytes all keys hold together. */
 uint64_t shape_data_bytes(void);
 

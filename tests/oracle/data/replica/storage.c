@@ -156,10 +156,17 @@ static bool is_full(uint32_t member) {
 
 /* --- The effects of the calls --- */
 
+/* The argument of a scan is its range if it is that of a group. */
+static bool reads_values(const struct pending *pending) {
+    const struct henge_group_range *range = pending->kind == CALL_SCAN ? pending->argument : NULL;
+    return pending->kind == CALL_GET || (range != NULL && range->needs_values);
+}
+
 /* Returns false if the call cannot see any damage in this key's copy. */
 static bool report_damage(const struct pending *pending, uint32_t key) {
     const struct copy_flaw damage = look_up(pending->engine, key).damage;
-    if (damage.kind == DAMAGE_NONE || (damage.kind == DAMAGE_VALUE && pending->kind == CALL_SCAN)) {
+    if (damage.kind == DAMAGE_NONE ||
+        (damage.kind == DAMAGE_VALUE && pending->kind == CALL_SCAN && !reads_values(pending))) {
         return false;
     }
     henge_storage_damaged(pending->call, world.keys[damage.first].hash,
@@ -187,7 +194,7 @@ static bool yield(const struct pending *pending, uint32_t key) {
     }
     const struct copy copy = look_up(pending->engine, key);
     const struct key_bytes bytes = {world.seed, key};
-    const bool has_value = copy.value != 0 && pending->kind == CALL_GET;
+    const bool has_value = copy.value != 0 && reads_values(pending);
     const struct henge_record record = {.hash = world.keys[key].hash,
                                         .version = {copy.epoch, copy.counter},
                                         .key = &bytes,
@@ -200,8 +207,8 @@ static bool yield(const struct pending *pending, uint32_t key) {
 
 static void scan_keys(const struct pending *pending) {
     const struct engine *engine = pending->engine;
-    uint32_t count;
-    const uint32_t *keys = keys_in(pending->first, pending->last, &count);
+    uint32_t keys[KEYS_MAX];
+    const uint32_t count = keys_scanned(pending->first, pending->last, pending->argument, keys);
     for (uint32_t i = 0; i < count; i++) {
         if (henge_shard_of(world.keys[keys[i]].hash, engine->shards) == engine->shard &&
             !yield(pending, keys[i])) {
@@ -456,6 +463,12 @@ static void scan(void *engine, struct henge_storage_call *call, uint64_t first, 
     begin((struct pending){call, engine, CALL_SCAN, .first = first, .last = last});
 }
 
+static void scan_group(void *engine, struct henge_storage_call *call,
+                       const struct henge_group_range *range) {
+    begin((struct pending){call, engine, CALL_SCAN, .first = range->hash, .last = range->hash,
+                           .argument = range});
+}
+
 static void merge(void *engine, struct henge_storage_call *call, const struct henge_record *records,
                   size_t count) {
     begin((struct pending){call, engine, CALL_MERGE, .argument = records, .count = count});
@@ -504,6 +517,7 @@ void storage_open(const struct member *member, uint32_t shards,
             .state = engine->cache.has_state ? engine->cache.state : host->states[i],
             .get = get,
             .scan = scan,
+            .scan_group = set_has(shape.without_groups, member->index) ? NULL : scan_group,
             .merge = merge,
             .remove = erase,
             .save = save,

@@ -1,0 +1,14 @@
+/* services/replica/check/groups.h - the rules of henge_storage_check for scan_group. */
+#ifndef SERVICES_REPLICA_CHECK_GROUPS_H
+#define SERVICES_REPLICA_CHECK_GROUPS_H
+
+#include "services/replica/check/driver.h"
+
+void scans_group_in_order(struct driver *driver);
+void scans_group_in_pages(struct driver *driver);
+
+static inline bool is_group_rule(void (*rule)(struct driver *driver)) {
+    return rule == scans_group_in_order || rule == scans_group_in_pages;
+}
+
+#endif
