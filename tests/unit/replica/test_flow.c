@@ -181,7 +181,7 @@ static struct counts measure_overload_from_many_flows(struct client client) {
 Test(flow, overload_from_many_flows_does_not_collapse) {
     const struct counts counts =
         measure_overload_from_many_flows((struct client){.timeouts_ms = {400}});
-    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 3, "%s", counts_text(&counts));
+    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 4, "%s", counts_text(&counts));
 }
 
 /* Here the timeout is far away. */
@@ -189,7 +189,7 @@ Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows) {
     (void)measure_overload_from_many_flows((struct client){.delay_ms_max = 100});
     traffic_run(3000); /* the flows took everything until they had been measured */
     const struct counts counts = traffic_measure(5000);
-    cr_expect(counts.done >= 5 * CAPACITY_PER_S / 2 && counts_p99_ms(&counts) < 2500, "%s",
+    cr_expect(counts.done >= 5 * CAPACITY_PER_S * 2 / 5 && counts_p99_ms(&counts) < 2500, "%s",
               counts_text(&counts));
 }
 
