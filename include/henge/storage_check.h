@@ -53,8 +53,8 @@ struct henge_storage_check {
 
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times
  * out ends the run. The rules about power failures are skipped without a `crash` hook, and those
- * about `discard` and `scan_group` without these callbacks. The checks damage nothing, so a report
- * of damage is a violation. Any thread. [may block] */
+ * about `discard`, `scan_group` and `allows_expiry` unless these are set. The checks damage
+ * nothing, so a report of damage is a violation. Any thread. [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */

@@ -60,6 +60,12 @@ void operations_end(struct client_operation *operation, enum henge_outcome outco
     operation->seen = seen;
 }
 
+void operations_allow_expiry(uint32_t value) {
+    struct client_operation *expiry = operations_begin(values_writer(value)->key, ACTION_DELETE);
+    expiry->is_expiry = true;
+    operations_end(expiry, HENGE_IN_DOUBT, value);
+}
+
 struct client_operation *operations_at(uint32_t id) {
     return id < all.count ? all.items[id] : NULL;
 }
@@ -117,7 +123,7 @@ static bool observe(uint32_t value, uint64_t ended) {
     return true;
 }
 
-static uint32_t effect_of(struct client_operation *operation) {
+uint32_t operations_effect(struct client_operation *operation) {
     switch (operation->action) {
     case ACTION_PUT:
         return values_make(operation, 0);
@@ -129,6 +135,14 @@ static uint32_t effect_of(struct client_operation *operation) {
         return operation->action <= ACTION_EXISTS || operation->seen == 0 ? VALUE_UNCHANGED
                                                                           : VALUE_ABSENT;
     }
+}
+
+/* The checker knows a value by its number only if a result proves that it was written. */
+static uint32_t found_in_doubt(const struct client_operation *operation) {
+    const struct client_operation *writer = values_writer(operation->seen);
+    return operation->is_expiry && (writer->outcome == HENGE_DONE || writer->is_observed)
+               ? operation->seen
+               : VALUE_ANY;
 }
 
 /* Describes the operations that may have an effect or a result, and lists them in `described`.
@@ -144,18 +158,18 @@ static void describe(const struct operation_list *list, struct register_operatio
         const enum action action = operation->action;
         if (operation->outcome == HENGE_DONE || operation->is_observed) {
             const uint32_t *after = map_find(&last_done, shard);
-            out[described->count] =
-                (struct register_operation){operation->begun, operation->ended, operation->seen,
-                                            effect_of(operation), after != NULL ? *after : 0};
+            out[described->count] = (struct register_operation){
+                operation->begun, operation->ended, operation->seen, operations_effect(operation),
+                after != NULL ? *after : 0};
             append(described, operation);
             const bool is_stored =
                 operation->outcome != HENGE_DONE || map_set(&last_done, shard, described->count);
             ASSERT(is_stored);
         } else if (operation->outcome == HENGE_IN_DOUBT && action > ACTION_EXISTS) {
             const bool removes = action == ACTION_DELETE || action == ACTION_TAKE;
-            out[described->count] =
-                (struct register_operation){operation->begun, ENDED_IN_DOUBT, VALUE_ANY,
-                                            removes ? VALUE_ABSENT : VALUE_PRESENT, 0};
+            out[described->count] = (struct register_operation){
+                operation->begun, ENDED_IN_DOUBT, found_in_doubt(operation),
+                removes ? VALUE_ABSENT : VALUE_PRESENT, 0};
             append(described, operation);
         }
     }

@@ -37,6 +37,13 @@ struct client_operation {
     uint32_t seen;              /* the value before it, as far as its result tells */
     uint32_t last_value;        /* that it has made */
     bool is_observed;           /* a result depends on one of its values */
+    bool is_expiry;             /* no client has submitted it: see operations_allow_expiry */
+
+    /* For the caller, if it uses henge_shard_submit_with. */
+    struct henge_terms terms;
+    struct henge_key_info info;
+    struct henge_record_version floor; /* the key's newest in any result before it began */
+    uint64_t ttl_ms;                   /* that an update sets */
 };
 
 extern const char *const action_names[ACTION_COUNT];
@@ -45,6 +52,10 @@ extern uint64_t operations_now_ms; /* the caller's clock, for begun_ms */
 /* Records that an operation begins. The caller fills in where. Keys are small numbers. */
 struct client_operation *operations_begin(uint32_t key, enum action action);
 void operations_end(struct client_operation *operation, enum henge_outcome outcome, uint32_t seen);
+/* From now on, the value may disappear. That is a deletion in doubt, which finds no other value. */
+void operations_allow_expiry(uint32_t value);
+/* Returns what an operation that is done has left, as in struct register_operation. */
+uint32_t operations_effect(struct client_operation *operation);
 /* NULL: there is no such operation. */
 struct client_operation *operations_at(uint32_t id);
 

@@ -5,6 +5,64 @@
 
 /* The search is exponential in the number of operations that overlap or are in doubt. */
 enum { UNRESOLVED_MAX = 5, IN_DOUBT_MAX = 3 };
+enum { LIFETIME_MS_MAX = 2000 };
+
+uint32_t clients_update(void *context, struct henge_update *update) {
+    const struct clients *clients = context;
+    struct world *world = clients->world;
+    struct history *history = clients->histories;
+    while (history != NULL && (strlen(history->key) != update->key_bytes ||
+                               memcmp(history->key, update->key, update->key_bytes) != 0)) {
+        history = history->next;
+    }
+    if (history != NULL) {
+        struct execution *execution = arena_alloc(&world->arena, sizeof(*execution));
+        *execution = (struct execution){history->executions, *update, henge_update_info(update),
+                                        henge_update_next_version(update)};
+        execution->input.key = history->key;
+        execution->input.argument =
+            arena_copy(&world->arena, update->argument, update->argument_bytes);
+        if (update->value != NULL) {
+            execution->input.value = arena_copy(&world->arena, update->value, update->value_bytes);
+        }
+        history->executions = execution;
+    }
+    return world->options.update(world->check.context, update);
+}
+
+static void check_version(struct entry *entry) {
+    struct history *history = entry->history;
+    const struct henge_record_version version = entry->info.version;
+    const bool is_in_order =
+        entry->operation.kind == HENGE_OP_PUT && entry->result.outcome == HENGE_DONE
+            ? henge_record_version_is_newer(version, entry->floor)
+            : !henge_record_version_is_newer(entry->floor, version);
+    if (version.high != 0 && !is_in_order) {
+        world_fail(history->world, "not linearizable: the version has not increased in %s",
+                   entry_text(entry).chars);
+    }
+    if (henge_record_version_is_newer(version, history->newest)) {
+        history->newest = version;
+    }
+}
+
+/* A third of the puts and deletes depend on the last get, and a third of the puts expire. */
+static void choose_terms(struct entry *entry) {
+    struct world *world = entry->history->world;
+    const enum henge_operation_kind kind = entry->operation.kind;
+    const struct entry *get = entry->history->last_get;
+    entry->terms =
+        (struct henge_terms){.size_bytes = sizeof(entry->terms), .info_out = &entry->info};
+    if ((kind == HENGE_OP_PUT || kind == HENGE_OP_DELETE) && get != NULL &&
+        world_draw(world, 3) == 0) {
+        entry->basis = get;
+        entry->terms.is_conditional = true;
+        entry->terms.if_version = get->info.version;
+    }
+    if (kind == HENGE_OP_PUT && world->allows_expiry && world_draw(world, 3) == 0) {
+        entry->terms.expires_ms = world_wall_ms(world) + world_draw(world, LIFETIME_MS_MAX);
+    }
+}
 
 static void complete(void *context, const struct henge_result *result) {
     struct entry *entry = context;
@@ -18,6 +76,11 @@ static void complete(void *context, const struct henge_result *result) {
     entry->result = *result;
     if (result->value != NULL) {
         entry->result.value = arena_copy(&world->arena, result->value, result->value_bytes);
+    }
+    check_version(entry);
+    if (result->outcome == HENGE_DONE && entry->operation.kind == HENGE_OP_GET &&
+        !entry_is_page(entry)) {
+        history->last_get = entry;
     }
     history->in_flight--;
     history->in_doubt += result->outcome == HENGE_IN_DOUBT;
@@ -60,6 +123,10 @@ static void listed(void *context, const struct henge_page *page) {
                 .existed = true, .value = found->value, .value_bytes = found->value_bytes};
         }
     }
+    /* A page does not report the primary's time, so assume the one that favors its result. */
+    const struct world *world = entry->history->world;
+    entry->info.now_ms =
+        world_wall_ms(world) - (result.existed ? world->now_ms - entry->submitted_ms : 0);
     complete(entry, &result);
 }
 
@@ -101,14 +168,19 @@ static void submit(const struct clients *clients, struct history *history,
     operation.context = entry;
     *entry = (struct entry){.history = history,
                             .operation = operation,
+                            .floor = history->newest,
                             .member = member,
                             .submitted_ms = world->now_ms,
                             .began = ++history->events};
     history->in_flight++;
     const bool is_page =
         operation.kind <= HENGE_OP_EXISTS && !history->has_final_read && world_draw(world, 4) == 0;
+    if (!is_page) {
+        choose_terms(entry);
+    }
     const enum henge_status status =
-        is_page ? request_page(clients, entry, shard) : henge_shard_submit(shard, &operation);
+        is_page ? request_page(clients, entry, shard)
+                : henge_shard_submit_with(shard, &operation, &entry->terms);
     if (status != HENGE_OK) {
         history->count--;
         history->in_flight--;

@@ -21,6 +21,8 @@ struct clients {
 /* Groups the keys by their last character. */
 uint64_t clients_group_hash(const void *key, size_t key_bytes);
 
+/* The members' update function, which records each execution. Its context is the clients. */
+uint32_t clients_update(void *context, struct henge_update *update);
 void clients_submit(struct clients *clients, struct henge_shard *shard, uint32_t member);
 /* Starts the final read of each key that needs one. Returns a key that has had none yet, or NULL.
  * No other operation may be in flight. */

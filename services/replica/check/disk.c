@@ -73,6 +73,7 @@ struct henge_storage disk_open(struct disk *disk) {
     driver_open(&disk->driver);
     forward_problem(disk);
     disk->state = disk->synced_state = disk->driver.storage.state;
+    disk->world->allows_expiry = disk->driver.storage.allows_expiry;
     return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
                                   .context = disk,
                                   .state = disk->state,
@@ -83,7 +84,8 @@ struct henge_storage disk_open(struct disk *disk) {
                                   .merge = merge,
                                   .remove = erase,
                                   .save = save,
-                                  .sync = flush};
+                                  .sync = flush,
+                                  .allows_expiry = disk->world->allows_expiry};
 }
 
 static void undo_log_add(struct disk *disk, const struct henge_record *key) {

@@ -2,6 +2,7 @@
 #include "services/replica/check/driver.h"
 #include "base/assert.h"
 #include "base/caller_struct.h"
+#include "services/replica/plumbing/expiry.h"
 #include "base/clock.h"
 #include <errno.h>
 #include <ftw.h>
@@ -157,6 +158,9 @@ void driver_open(struct driver *driver) {
     if (storage->size_bytes < CALLER_STRUCT_FIRST_BYTES(struct henge_storage, scan_group)) {
         storage->scan_group = NULL;
     }
+    if (storage->size_bytes <= offsetof(struct henge_storage, allows_expiry)) {
+        storage->allows_expiry = false;
+    }
 }
 
 void driver_close(struct driver *driver, void (*hook)(void *engine)) {
@@ -186,7 +190,9 @@ static const char *yield_problem(const struct driver_call *call,
     if (arguments->kind != CALL_GET && arguments->kind != CALL_SCAN) {
         return "a record; only get and scan may do that";
     }
-    if (record->key_bytes > check->key_bytes_max || record->value_bytes > check->value_bytes_max) {
+    if (record->key_bytes > check->key_bytes_max ||
+        record->value_bytes > (size_t)check->value_bytes_max +
+                                  (call->driver->storage.allows_expiry ? EXPIRY_BYTES : 0)) {
         return "a key or value that is longer than any that was stored";
     }
     if (arguments->kind == CALL_GET) {

@@ -110,4 +110,10 @@ static inline void driver_sync(struct driver *driver) {
 /* Returns NULL if the key is absent. */
 const struct henge_record *driver_get(struct driver *driver, const struct henge_record *key);
 
+static inline void driver_reopen(struct driver *driver) {
+    driver_sync(driver);
+    driver_close(driver, driver->check->close);
+    driver_open(driver);
+}
+
 #endif

@@ -192,3 +192,12 @@ void expect_state(struct driver *driver, const char *when,
         }
     }
 }
+
+void expect_stored(struct driver *driver, const struct henge_record *records, size_t count) {
+    driver_write(driver, CALL_MERGE, records, count);
+    expect_contents(driver, "after a merge", records, count);
+    driver_reopen(driver);
+    expect_contents(driver, "after a reopen", records, count);
+    driver_write(driver, CALL_REMOVE, records, count);
+    expect_contents(driver, "after a remove", NULL, 0);
+}

@@ -49,6 +49,8 @@ void expect_scan(struct driver *driver, const char *when, uint64_t first, uint64
 /* Checks that the storage holds exactly these records, with a get of each and a full scan. */
 void expect_contents(struct driver *driver, const char *when, const struct henge_record *records,
                      size_t count);
+/* Merges the records into an empty storage, and checks them until they have been removed again. */
+void expect_stored(struct driver *driver, const struct henge_record *records, size_t count);
 /* Compares the state that `open` returned. */
 void expect_state(struct driver *driver, const char *when,
                   const struct henge_storage_state *expected);

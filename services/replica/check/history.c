@@ -1,6 +1,7 @@
 /* services/replica/check/history.c - see history.h. */
 #include "services/replica/check/history.h"
 #include "services/replica/check/expect.h"
+#include "services/replica/plumbing/expiry.h"
 #include "services/simulation/array.h"
 #include "services/simulation/linearizability.h"
 #include <inttypes.h>
@@ -9,6 +10,7 @@
 struct value {
     const void *bytes; /* NULL: absent */
     size_t size;
+    uint64_t expires_ms;
 };
 
 static struct bytes_text value_text(struct value value) {
@@ -34,12 +36,15 @@ struct entry_text entry_text(const struct entry *entry) {
     if (result->outcome == HENGE_DONE && operation->kind != HENGE_OP_PUT) {
         (void)snprintf(details, sizeof(details), ", key %s, code %u, returned %s",
                        result->existed ? "existed" : "was absent", result->code,
-                       value_text((struct value){result->value, result->value_bytes}).chars);
+                       value_text((struct value){result->value, result->value_bytes, 0}).chars);
     }
-    (void)snprintf(text.chars, sizeof(text.chars), "%s %s%s%.40s (on n%u at %" PRIu64 " ms): %s%s",
-                   kinds[operation->kind], entry->history->key, has_argument ? " " : "",
+    (void)snprintf(text.chars, sizeof(text.chars),
+                   "%s%s %s%s%.40s%s (on n%u at %" PRIu64 " ms): %s%s",
+                   entry->basis != NULL ? "conditional " : "", kinds[operation->kind],
+                   entry->history->key, has_argument ? " " : "",
                    has_argument ? bytes_text(operation->value, operation->value_bytes).chars : "",
-                   entry->member, entry->submitted_ms, outcomes[result->outcome], details);
+                   entry->terms.expires_ms != 0 ? " with expiry" : "", entry->member,
+                   entry->submitted_ms, outcomes[result->outcome], details);
     return text;
 }
 
@@ -48,42 +53,108 @@ struct entry_text entry_text(const struct entry *entry) {
 struct step {
     struct update_call call; /* must be first */
     struct arena *arena;
+    const struct execution *execution;
     struct value value, reply;
+    uint32_t code;
 };
 
 static void act(struct update_call *call, enum update_action action, const void *bytes,
                 size_t size) {
     struct step *step = (struct step *)call;
-    *(action == UPDATE_REPLY ? &step->reply : &step->value) =
-        (struct value){action == UPDATE_DELETE ? NULL : arena_copy(step->arena, bytes, size), size};
+    struct value *target = action == UPDATE_REPLY ? &step->reply : &step->value;
+    target->bytes = action == UPDATE_DELETE ? NULL : arena_copy(step->arena, bytes, size);
+    target->size = size;
+}
+
+static struct henge_key_info info(struct update_call *call) {
+    return ((struct step *)call)->execution->info;
+}
+
+static struct henge_record_version next_version(struct update_call *call) {
+    return ((struct step *)call)->execution->next_version;
+}
+
+static struct value as_of(struct value value, uint64_t now_ms) {
+    return value.bytes == NULL || is_expired(value.expires_ms, now_ms) ? (struct value){0} : value;
+}
+
+static bool is_same(struct value one, struct value other) {
+    return (one.bytes == NULL) == (other.bytes == NULL) && has_same_bytes(one, other) &&
+           one.expires_ms == other.expires_ms;
+}
+
+/* Returns whether the step explains the entry's result. */
+static bool explains(const struct step *step, const struct entry *entry, bool existed) {
+    const struct henge_result *result = &entry->result;
+    return result->outcome == HENGE_IN_DOUBT ||
+           (result->existed == existed && result->code == step->code &&
+            (entry->operation.kind != HENGE_OP_GET || (result->value != NULL) == existed) &&
+            has_same_bytes((struct value){result->value, result->value_bytes, 0}, step->reply) &&
+            (entry_is_page(entry) ||
+             entry->info.expires_ms == as_of(step->value, entry->info.now_ms).expires_ms));
+}
+
+static bool could_be(const struct execution *execution, const struct entry *entry,
+                     struct value value) {
+    const struct henge_update *input = &execution->input;
+    const struct henge_operation *operation = &entry->operation;
+    return input->command == operation->command &&
+           bytes_equal(input->argument, input->argument_bytes, operation->value,
+                       operation->value_bytes) &&
+           (entry->result.outcome != HENGE_DONE || entry->info.now_ms == execution->info.now_ms) &&
+           is_same(as_of(value, execution->info.now_ms),
+                   (struct value){input->value, input->value_bytes, execution->info.expires_ms});
+}
+
+static bool apply_update(struct arena *arena, const struct entry *entry, struct value *value) {
+    const struct world *world = entry->history->world;
+    for (const struct execution *execution = entry->history->executions; execution != NULL;
+         execution = execution->next) {
+        if (!could_be(execution, entry, *value)) {
+            continue;
+        }
+        struct step step = {.call = {execution->input, act, info, next_version, false, 0},
+                            .arena = arena,
+                            .execution = execution,
+                            .value = as_of(*value, execution->info.now_ms)};
+        step.code = world->options.update(world->check.context, &step.call.input);
+        step.value.expires_ms =
+            step.call.sets_expiry ? step.call.expires_ms : step.value.expires_ms;
+        if (explains(&step, entry, execution->input.value != NULL)) {
+            *value = as_of(step.value, execution->info.now_ms);
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Applies an operation to *value. Returns false if it would have had another result. */
 static bool apply(struct arena *arena, const struct entry *entry, struct value *value) {
-    const struct world *world = entry->history->world;
     const struct henge_operation *operation = &entry->operation;
-    const struct henge_result *result = &entry->result;
-    const bool existed = value->bytes != NULL && operation->kind != HENGE_OP_PUT;
-    struct step step = {.arena = arena, .value = *value};
-    uint32_t code = 0;
+    const struct entry *basis = entry->basis;
+    if (operation->kind == HENGE_OP_UPDATE) {
+        return apply_update(arena, entry, value);
+    }
+    /* One in doubt may have been executed late enough for the key to have expired. */
+    const bool may_wait =
+        entry->result.outcome != HENGE_DONE && basis != NULL && !basis->result.existed;
+    struct step step = {.value = as_of(*value, may_wait ? UINT64_MAX : entry->info.now_ms)};
+    const bool existed = step.value.bytes != NULL && operation->kind != HENGE_OP_PUT;
+    if (basis != NULL &&
+        !is_same(step.value, (struct value){basis->result.value, basis->result.value_bytes,
+                                            basis->info.expires_ms})) {
+        return false;
+    }
     if (operation->kind == HENGE_OP_GET) {
-        step.reply = *value;
+        step.reply = step.value;
     } else if (operation->kind == HENGE_OP_PUT) {
-        step.value = (struct value){operation->value, operation->value_bytes};
+        step.value =
+            (struct value){operation->value, operation->value_bytes, entry->terms.expires_ms};
     } else if (operation->kind == HENGE_OP_DELETE) {
         step.value = (struct value){0};
-    } else if (operation->kind == HENGE_OP_UPDATE && world->options.update != NULL) {
-        step.call = (struct update_call){.input = {operation->command, operation->value,
-                                                   operation->value_bytes, operation->key,
-                                                   operation->key_bytes, value->bytes, value->size},
-                                         .act = act};
-        code = world->options.update(world->check.context, &step.call.input);
     }
     *value = step.value;
-    return result->outcome == HENGE_IN_DOUBT ||
-           (result->existed == existed && result->code == code &&
-            (operation->kind != HENGE_OP_GET || (result->value != NULL) == existed) &&
-            has_same_bytes((struct value){result->value, result->value_bytes}, step.reply));
+    return explains(&step, entry, existed);
 }
 
 /* --- The check --- */
@@ -97,8 +168,7 @@ struct model {
 
 static uint32_t number_of(struct model *model, struct value value) {
     for (uint32_t i = 0; i < model->values_count; i++) {
-        const struct value *known = &model->values[i];
-        if ((known->bytes == NULL) == (value.bytes == NULL) && has_same_bytes(*known, value)) {
+        if (is_same(model->values[i], value)) {
             return i;
         }
     }

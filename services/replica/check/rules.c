@@ -4,6 +4,7 @@
  * violates one of them violates many of the others too. */
 #include "base/hash.h"
 #include "services/replica/check/expect.h"
+#include "services/replica/check/expiring.h"
 #include "services/replica/check/groups.h"
 #include "services/replica/check/newest.h"
 
@@ -47,12 +48,6 @@ static struct henge_storage_state save(struct driver *driver, unsigned seed) {
     }
     driver_run(driver, arguments);
     return arguments.state;
-}
-
-static void reopen(struct driver *driver) {
-    driver_sync(driver);
-    driver_close(driver, driver->check->close);
-    driver_open(driver);
 }
 
 /* --- Basics --- */
@@ -100,7 +95,7 @@ static void copies_arguments(struct driver *driver) {
     erase(driver, records[3]);
     const struct henge_storage_state state = save(driver, 0);
     expect_contents(driver, when, records, 3);
-    reopen(driver);
+    driver_reopen(driver);
     expect_contents(driver, when, records, 3);
     expect_state(driver, when, &state);
 }
@@ -180,15 +175,6 @@ static void separates_equal_hashes(struct driver *driver) {
     expect_contents(driver, "after other keys of its hash were removed", records + 1, 3);
 }
 
-static void expect_stored(struct driver *driver, const struct henge_record *records, size_t count) {
-    driver_write(driver, CALL_MERGE, records, count);
-    expect_contents(driver, "after a merge", records, count);
-    reopen(driver);
-    expect_contents(driver, "after a reopen", records, count);
-    driver_write(driver, CALL_REMOVE, records, count);
-    expect_contents(driver, "after a remove", NULL, 0);
-}
-
 static const struct {
     const char *bytes;
     size_t size;
@@ -236,7 +222,7 @@ static void stores_tombstones(struct driver *driver) {
     merge(driver, numbered(driver, 0, 1));
     driver_write(driver, CALL_MERGE, records, 2);
     expect_contents(driver, "after merging tombstones", records, 2);
-    reopen(driver);
+    driver_reopen(driver);
     merge(driver, numbered(driver, 0, 1));
     expect_contents(driver, "after merging an older value over a tombstone", records, 2);
     merge(driver, newer);
@@ -377,7 +363,7 @@ static void merges_atomically(struct driver *driver) {
         }
         before = after;
     }
-    reopen(driver);
+    driver_reopen(driver);
     expect_contents(driver, "after overlapping calls and a reopen", before, OVERLAP_KEYS);
 }
 
@@ -388,10 +374,10 @@ static void keeps_state(struct driver *driver) {
         save(driver, 9);
         const struct henge_storage_state state = save(driver, i);
         expect_contents(driver, "after a save", NULL, 0);
-        reopen(driver);
+        driver_reopen(driver);
         expect_state(driver, "after a save, a sync and a reopen", &state);
         driver_write(driver, CALL_REMOVE, merge_numbered(driver, 2, 1), 2);
-        reopen(driver);
+        driver_reopen(driver);
         expect_state(driver, "after other writes and another reopen", &state);
     }
 }
@@ -411,7 +397,7 @@ static const struct henge_record *write_and_sync(struct driver *driver, uint64_t
 static void survives_reopen(struct driver *driver) {
     for (uint64_t counter = 10; counter <= 20; counter += 10) {
         const struct henge_record *records = write_and_sync(driver, counter);
-        reopen(driver);
+        driver_reopen(driver);
         expect_contents(driver, "after a sync and a reopen", records, 7);
     }
 }
@@ -512,7 +498,7 @@ static void discards(struct driver *driver) {
     struct henge_record kept[EXTREMES_COUNT], erased[EXTREMES_COUNT];
     const struct henge_storage_state state = save(driver, 0);
     for (uint64_t counter = 1; counter <= 3; counter++) {
-        reopen(driver); /* so that the versions may be in different files */
+        driver_reopen(driver); /* so that the versions may be in different files */
         for (unsigned i = 0; i < EXTREMES_COUNT; i++) {
             kept[i] = record_make(driver, "key", i, EXTREMES[i], counter);
             erased[i] = i >= FIRST && i <= LAST ? record_absent(kept[i]) : kept[i];
@@ -524,7 +510,7 @@ static void discards(struct driver *driver) {
                                                    .first = EXTREMES[FIRST],
                                                    .last = EXTREMES[LAST]});
         expect_either(driver, "after a discard", kept, erased, EXTREMES_COUNT);
-        reopen(driver);
+        driver_reopen(driver);
         expect_either(driver, "after a discard and a reopen", kept, erased, EXTREMES_COUNT);
         expect_state(driver, "after a discard and a reopen", &state);
     }
@@ -564,6 +550,7 @@ static const struct rule {
     {"the hint is_newest changes no result", merges_newest},
     {"scan_group yields its range in key order", scans_group_in_order},
     {"scan_group continues where it has stopped", scans_group_in_pages},
+    {"records with an expiry time are stored unchanged", stores_expiring},
     {"discard erases only its range", discards},
 };
 
@@ -585,6 +572,7 @@ unsigned henge_storage_check(const struct henge_storage_check *given) {
         driver_init(&driver, &check);
         driver_open(&driver);
         const bool applies = (RULES[i].run != discards || driver.storage.discard != NULL) &&
+                             (RULES[i].run != stores_expiring || driver.storage.allows_expiry) &&
                              (!is_group_rule(RULES[i].run) || driver.storage.scan_group != NULL);
         if (applies) {
             RULES[i].run(&driver);

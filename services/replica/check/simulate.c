@@ -63,7 +63,7 @@ static struct simstore_fate store_fate(void *cluster, uint32_t member,
 /* --- Members --- */
 
 static uint64_t wall_ms(void *world) {
-    return UINT64_C(1600000000000) + ((struct world *)world)->now_ms;
+    return world_wall_ms(world);
 }
 
 static void member_init(struct cluster *cluster, uint32_t index) {
@@ -155,8 +155,9 @@ static void member_start(struct cluster *cluster, struct member *member) {
                                             .storages = storages,
                                             .shards = member->shards,
                                             .topology = &topology,
-                                            .context = world->check.context,
-                                            .update = world->options.update,
+                                            .context = &cluster->clients,
+                                            .update = world->options.update != NULL ? clients_update
+                                                                                    : NULL,
                                             .key_bytes_max = world->check.key_bytes_max,
                                             .value_bytes_max = world->check.value_bytes_max,
                                             .timeout_ms = 3000,

@@ -24,8 +24,13 @@ struct world {
     struct random random;
     struct arena arena;
     uint64_t now_ms;
+    bool allows_expiry;          /* the engine does */
     char problem[PROBLEM_BYTES]; /* the first one, which ends the run */
 };
+
+static inline uint64_t world_wall_ms(const struct world *world) {
+    return UINT64_C(1600000000000) + world->now_ms;
+}
 
 static inline uint32_t world_draw(struct world *world, uint32_t limit) {
     return (uint32_t)random_below(&world->random, limit);

@@ -11,7 +11,8 @@
  * repair treat all this as an ordinary version and value. The lifetime lets the sweep skip records
  * without reading their values, and never decides that one has expired.
  *
- * Invariant: either all versions of an epoch are marked, or none is. So the mark changes no order. */
+ * Invariant: either all versions of an epoch are marked, or none is. So the mark changes no
+ * order. */
 #ifndef SERVICES_REPLICA_PLUMBING_EXPIRY_H
 #define SERVICES_REPLICA_PLUMBING_EXPIRY_H
 

@@ -6,7 +6,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application changes clients damage directed faults firewalls inspect leases lists
+foreach(name application changes clients damage directed expiry faults firewalls inspect leases lists
         load orphans pages records recovery refills relays repairs scenario shape silence slowness stage
         scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
@@ -31,6 +31,8 @@ henge_register_test(data_oracle_managed sim 600)
 henge_seeds(seeds 30)
 add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
 henge_register_test(data_oracle_replica sim 600)
+add_test(NAME data_oracle_old_engine COMMAND data_oracle --replica --only old_engine --seeds 2)
+henge_register_test(data_oracle_old_engine sim 600)
 henge_seeds(seeds 13)
 add_test(NAME data_oracle_firewalls
     COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})
@@ -54,7 +56,7 @@ add_test(NAME data_oracle_walks COMMAND data_oracle --directed random_walk --see
 henge_register_test(data_oracle_walks sim 600)
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c replica/directed.c replica/leases.c replica/lists.c replica/pages.c)
+foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
     string(APPEND scenarios "${text}")
@@ -249,6 +251,14 @@ if(TARGET mutant_protocol)
         # A cursor passes only what one primary has listed on all of its shards, also within a group.
         PAGE_CROSSES_RANGES=scans,faults_join PAGE_PASSES_SLOW_LANE=scans SLICE_ENDS_GROUP=groups
         COPY_SKIPS_REST=groups,wipe_disk
+        # Expiry is a replicated deletion, which a rewrite keeps pending and a sweep carries out.
+        EXPIRY_NOT_REPLICATED:clock_returns EXPIRY_LOST_BY_REWRITE:missed_expiry
+        EXPIRY_NOT_SWEPT=expiry
+        # It waits for an epoch, which waits for all members.
+        EXPIRY_BEFORE_EPOCH=expiry EXPIRY_IGNORES_OLDER=old_engine
+        # Each change has its own version, and a condition is checked against the current one.
+        VERSION_SHARED_BY_BATCH=expiry CONDITION_WITHOUT_BASE=expiry
         # Neither reads nor a graceful stop wait for a lease.
         LEASE_RENEWED_LATE:lease_renewal LEASE_NOT_RELEASED:lease_handover)
+    data_oracle_finds_each(replica_ --leases EXPIRY_SKIPPED_BY_LEASE:clock_returns)
 endif()

@@ -143,6 +143,7 @@ enum dice {
     DICE_APPLICATION,
     DICE_CLOCKS,
     DICE_SCANS,
+    DICE_EXPIRY,
     DICE_COUNT
 };
 

@@ -138,6 +138,8 @@ static void run_merge(struct engine *engine, const struct job *job, size_t index
             record.value = arena_copy(&engine->bytes, record.value, record.value_bytes);
         }
         record.is_deleted |= bug == BUG_EMPTY_IS_DELETED && record.value_bytes == 0;
+        record.value_bytes =
+            bug == BUG_LIMITS_VALUES && record.value_bytes > 64 ? 64 : record.value_bytes;
         record.value_bytes &= bug == BUG_16_BIT_LENGTH ? UINT16_MAX : SIZE_MAX;
         *(at != NULL ? at : insert(&engine->memory, record.hash)) = record;
     }
@@ -323,7 +325,8 @@ static enum henge_status open_engine(void *context, const char *directory,
                                           .remove = erase,
                                           .save = save,
                                           .sync = commit,
-                                          .discard = discard};
+                                          .discard = discard,
+                                          .allows_expiry = true};
     if (bug == BUG_NONE_WITHOUT_DISCARD) {
         storage_out->size_bytes = offsetof(struct henge_storage, discard);
     }

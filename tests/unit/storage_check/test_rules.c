@@ -59,6 +59,7 @@ static const struct {
     {BUG_DISCARD_EXCEEDS_RANGE, "discard erases only its range", "\"key9\" yielded nothing"},
     {BUG_GROUP_IN_NO_ORDER, "scan_group yields its range in key order", "a forward scan of group"},
     {BUG_GROUP_SCAN_CONTINUES, "scan_group continues where it has stopped", "had returned false"},
+    {BUG_LIMITS_VALUES, "records with an expiry time are stored unchanged", "(72 bytes)"},
     /* Further bugs for rules that are listed above. */
     {BUG_GROUP_INCLUDES_UNTIL, "scan_group yields its range in key order", "no further key"},
     {BUG_GROUP_WITHOUT_VALUES, "scan_group yields its range in key order", "with the value \"\""},
@@ -77,7 +78,7 @@ Test(rules, correct_engines_pass) {
 Test(rules, later_callbacks_are_optional) {
     cr_assert_eq(run(engine_hooks(COMPLETES_INLINE, BUG_NONE_WITHOUT_DISCARD)), 0, "%s",
                  violations);
-    cr_assert_eq(reports, RULES - 3);
+    cr_assert_eq(reports, RULES - 4);
 }
 
 Test(rules, torn_records_are_found_without_a_crash_hook) {
@@ -109,7 +110,7 @@ Test(rules, a_call_that_never_completes_ends_the_run) {
 Test(rules, unusable_options_are_reported) {
     struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NONE);
     check.directory = "/dev/null";
-    cr_assert_eq(run(check), RULES - 3);
+    cr_assert_eq(run(check), RULES - 4);
     cr_assert_not_null(strstr(violations, "cannot create a directory in /dev/null"));
     check.close = NULL;
     cr_assert_eq(run(check), 1);

@@ -41,6 +41,7 @@ struct copy {
     uint64_t epoch, counter;
     uint32_t value;
     struct copy_flaw damage;
+    uint64_t expires_ms;
 };
 
 static inline bool copy_is_newer(struct copy one, struct copy other) {

@@ -115,6 +115,17 @@ uint64_t store_step_epoch(uint64_t epoch) {
     return step_epoch;
 }
 
+bool store_has_enabled_expiry(void) {
+    enum { FORMAT_FLAGS_AT = 5 }; /* docs/protocol.md */
+    for (uint32_t i = store.swaps_count; i > 0; i--) {
+        const struct simstore_swap swap = simstore_swap_at(&store, i);
+        if (swap.is_applied && (swap.record[FORMAT_FLAGS_AT] & 1) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void store_roll_back(uint32_t count) {
     uint32_t revision = store.revision;
     for (; count > 0 && revision != 0; count--) {

@@ -21,6 +21,8 @@ uint64_t store_epoch(void);
 /* Returns the epoch that published the next ring of a claimed epoch, or 0. The status has only that
  * of the change's first step. */
 uint64_t store_step_epoch(uint64_t epoch);
+/* Whether the store has ever had a record that enables expiry. */
+bool store_has_enabled_expiry(void);
 /* Goes back by this many swaps, or to an empty store, and drops the operations in flight. */
 void store_roll_back(uint32_t swaps);
 /* Frees everything. All stores must have been closed. */

@@ -9,6 +9,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
+#include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/inspect.h"
 #include "tests/oracle/data/replica/leases.h"
@@ -238,6 +239,7 @@ static void tick(void) {
     scans_tick();
     load_tick();
     leases_tick();
+    expiry_tick();
     damage_tick();
     gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));

@@ -2,6 +2,7 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
@@ -61,6 +62,7 @@ uint32_t clients_update(void *context, struct henge_update *update) {
     } else if (operation->action == ACTION_APPEND || found == 0) {
         const uint32_t value = values_make(operation, found);
         henge_update_set(update, value_encode(value), value_size(value));
+        expiry_update(operation, update, value);
     }
     return id % CODES;
 }
@@ -70,6 +72,9 @@ uint32_t clients_update(void *context, struct henge_update *update) {
 static uint32_t seen_by(const struct client_operation *operation,
                         const struct henge_result *result) {
     const enum action action = operation->action;
+    if (operation->terms.is_conditional) {
+        return operation->seen;
+    }
     const uint32_t value = value_decode(operation->key, result->value, result->value_bytes);
     const bool has_value = action == ACTION_GET || action >= ACTION_APPEND;
     if ((value != 0) != (has_value && result->existed) ||
@@ -115,13 +120,15 @@ static void done(void *context, const struct henge_result *result) {
         fail(FAILURE_OUTCOME, "operation %u completes twice", operation->id);
         return;
     }
-    if (is_done != (result->status == HENGE_OK) || (operation->must_succeed && !is_done) ||
+    if (is_done != (result->status == HENGE_OK) ||
+        (operation->must_succeed && !is_done && !expiry_excuses(operation, result->status)) ||
         (result->outcome == HENGE_IN_DOUBT && operation->action <= ACTION_EXISTS)) {
         fail(FAILURE_OUTCOME, "operation %u, a %s of key %u on %s, is %s: %s", operation->id,
              action_names[operation->action], operation->key, member->name, names[result->outcome],
              henge_status_text(result->status));
     }
     end(operation, result->outcome, is_done ? seen_by(operation, result) : SEEN_ANYTHING);
+    expiry_check_result(operation, result->status);
     tally("operations", names[result->outcome]);
     if (operation->key == tracing.key) {
         trace(member, "operation %u is %s (%s), and saw value %d", operation->id,
@@ -201,9 +208,10 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
     struct client_operation *operation = operations_begin(key, action);
     const struct key_bytes key_bytes = {world.seed, key};
     const bool is_put = action == ACTION_PUT;
-    const uint32_t value = is_put ? values_make(operation, 0) : 0;
     const bool is_posted = shape.submits_to_replica && !member->is_older &&
                            shard == henge_shard_of(world.keys[key].hash, process_shards(member));
+    const struct henge_terms *terms = is_posted ? NULL : expiry_terms(operation);
+    const uint32_t value = is_put ? values_make(operation, operation->seen) : 0;
     const struct henge_operation given = {
         .size_bytes = sizeof(given),
         .kind = action < ACTION_APPEND ? (enum henge_operation_kind)action : HENGE_OP_UPDATE,
@@ -226,9 +234,10 @@ static const struct client_operation *submit(struct member *member, uint32_t sha
         world_now_ns() +
         (lead_ms + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS)) * UINT64_C(1000000);
     struct henge_shard *entered = process_enter(member, shard);
-    const enum henge_status status = is_posted
-                                         ? henge_replica_submit(process_of(member)->replica, &given)
-                                         : henge_shard_submit(entered, &given);
+    const enum henge_status status =
+        is_posted       ? henge_replica_submit(process_of(member)->replica, &given)
+        : terms != NULL ? henge_shard_submit_with(entered, &given, terms)
+                        : henge_shard_submit(entered, &given);
     if (status == HENGE_STOPPED || is_backpressure(operation, limits, status)) {
         operations_end(operation, HENGE_NOT_EXECUTED, SEEN_ANYTHING);
         return status != HENGE_STOPPED ? operation : NULL;

@@ -14,6 +14,7 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
+#include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
@@ -41,6 +42,7 @@ bool replica_scenario_direct(const char *name) {
     directed = directed != NULL ? directed : directed_find(directed_scenarios, name);
     directed = directed != NULL ? directed : directed_find(list_scenarios, name);
     directed = directed != NULL ? directed : directed_find(page_scenarios, name);
+    directed = directed != NULL ? directed : directed_find(expiry_scenarios, name);
     return directed != NULL;
 }
 
@@ -93,6 +95,7 @@ static void choose_settings(void) {
         chosen->tombstone_age_s = directed->tombstone_age_s;
         chosen->stream_bytes_per_s = 0;
     }
+    expiry_choose(directed, !is_plain && load == SHAPE_LIGHT);
     if (has_leases) {
         leases_enable(directed != NULL);
     }
@@ -363,6 +366,12 @@ static void check_quiescence(void) {
         fail(FAILURE_MEMORY, "an idle member keeps its memory");
     }
     recovery_check_done();
+    if (!expiry_is_reclaimed()) {
+        if (!await(expiry_is_reclaimed, PATIENCE_MS) && failures == 0) {
+            fail(FAILURE_SURPLUS, "an expired key that nobody reads is never deleted");
+        }
+        recovery_check_done();
+    }
     scans_check_all();
     repair_with_all_owners();
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {

@@ -1,6 +1,7 @@
 /* tests/oracle/data/replica/storage.c - see storage.h. */
 #include "tests/oracle/data/replica/storage.h"
 #include "base/clock.h"
+#include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/tally.h"
@@ -8,7 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { CALLS_MAX = 1 << 14, VALUES_MAX = 1 << 20 };
+enum { CALLS_MAX = 1 << 14 };
 
 /* What has been written since the last sync. */
 struct cache {
@@ -195,13 +196,14 @@ static bool yield(const struct pending *pending, uint32_t key) {
     const struct copy copy = look_up(pending->engine, key);
     const struct key_bytes bytes = {world.seed, key};
     const bool has_value = copy.value != 0 && reads_values(pending);
-    const struct henge_record record = {.hash = world.keys[key].hash,
-                                        .version = {copy.epoch, copy.counter},
-                                        .key = &bytes,
-                                        .key_bytes = sizeof(bytes),
-                                        .value = has_value ? value_encode(copy.value) : "",
-                                        .value_bytes = has_value ? value_size(copy.value) : 0,
-                                        .is_deleted = copy.value == 0};
+    struct henge_record record = {.hash = world.keys[key].hash,
+                                  .version = {copy.epoch, copy.counter},
+                                  .key = &bytes,
+                                  .key_bytes = sizeof(bytes),
+                                  .value = has_value ? value_encode(copy.value) : "",
+                                  .value_bytes = has_value ? value_size(copy.value) : 0,
+                                  .is_deleted = copy.value == 0};
+    expiry_encode(copy, &record);
     return copy.counter == 0 || henge_storage_yield(pending->call, &record);
 }
 
@@ -227,8 +229,7 @@ static void write_record(struct engine *engine, const struct henge_record *recor
         }
     }
     if (is_merge && !record->is_deleted) {
-        copy.value = value_decode(key, record->value, record->value_bytes);
-        require(copy.value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
+        expiry_decode(engine->member, key, *record, &copy);
         struct copy *first = &first_copies[copy.value];
         *first = first->counter == 0 || copy_is_newer(*first, copy) ? copy : *first;
     }
@@ -522,6 +523,7 @@ void storage_open(const struct member *member, uint32_t shards,
             .remove = erase,
             .save = save,
             .sync = synchronize,
+            .allows_expiry = expiry_is_allowed(member->index),
             .discard = member->is_older ? NULL : discard};
     }
 }

@@ -9,6 +9,8 @@
 
 #include "tests/oracle/data/managed/history.h"
 
+enum { VALUES_MAX = 1 << 20 };
+
 enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_DISCARD, CALL_SAVE, CALL_SYNC };
 
 struct storage_faults {
