@@ -1,7 +1,6 @@
 /* services/topology/coordinator/limits.c - see limits.h. */
 #include "services/topology/coordinator/limits.h"
 #include "services/topology/coordinator/assignment.h"
-#include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -126,6 +125,14 @@ static enum henge_status check_bytes(const struct draft *draft, bool grows) {
     return require(draft, LIMIT_BYTES, bound_of(draft, LIMIT_BYTES), size + reserve);
 }
 
+bool limits_allow_steps(const struct topology_record *record) {
+    uint32_t entries = 1 + record->queue_count;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        entries += member_is_changing(&record->members[i]);
+    }
+    return entries <= TOPOLOGY_QUEUE_MAX;
+}
+
 enum henge_status limits_check(const struct draft *draft) {
     const struct extent before = extent_of(draft->base);
     const struct extent after = extent_of(&draft->record);
@@ -137,7 +144,8 @@ enum henge_status limits_check(const struct draft *draft) {
     if (status == HENGE_OK && after.owners > before.owners) {
         status = require(draft, LIMIT_MEMBERS, bound_of(draft, LIMIT_MEMBERS), after.owners);
     }
-    if (status == HENGE_OK && draft->record.steps.epoch != 0 && !steps_fit_record(&draft->record)) {
+    if (status == HENGE_OK && draft->record.steps.epoch != 0 &&
+        !limits_allow_steps(&draft->record)) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "at most %d members can be changing or have queued changes; wait for "
                             "the earlier ones",

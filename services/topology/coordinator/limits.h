@@ -19,4 +19,7 @@ enum henge_status limits_check(const struct draft *draft);
 enum henge_status limits_encode(const struct draft *draft, struct topology_record *record,
                                 uint8_t **bytes_out, size_t *size_out);
 
+/* Returns whether the record's queue can list all members that are changing. */
+bool limits_allow_steps(const struct topology_record *record);
+
 #endif

@@ -22,20 +22,12 @@ bool steps_are_understood(const struct draft *draft) {
     return true;
 }
 
-bool steps_fit_record(const struct topology_record *record) {
-    uint32_t entries = 1 + record->queue_count;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        entries += member_is_changing(&record->members[i]);
-    }
-    return entries <= TOPOLOGY_QUEUE_MAX;
-}
-
 bool steps_are_used(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     /* A table that grows wider gives every partition another owner in the same epoch. */
     return record->steps.epoch != 0 ||
            (record->tables[HENGE_RING_CURRENT].width == record->replicas &&
-            steps_fit_record(record) && steps_are_understood(draft));
+            limits_allow_steps(record) && steps_are_understood(draft));
 }
 
 /* Returns true if any member is in transit. */

@@ -151,8 +151,6 @@ struct step_result {
 
 /* Returns false while a member runs a release without steps. */
 bool steps_are_understood(const struct draft *draft);
-/* Returns whether the record's queue can list all members that are changing. */
-bool steps_fit_record(const struct topology_record *record);
 /* Returns true if the draft's change runs in steps, or will once it is published. */
 bool steps_are_used(const struct draft *draft);
 /* Observes the step in progress, in a draft without edits. Returns false if out of memory. */
