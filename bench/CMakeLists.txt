@@ -97,6 +97,8 @@ foreach(name lookup balance ring_change sessions swap queue seal wire net messag
         add_dependencies(integration_tests bench_${name})
     endif()
 endforeach()
+henge_bench(replica/scan LINK henge_static henge_stores_static Threads::Threads)
+target_sources(bench_scan PRIVATE common/ordered.c)
 set(counted malloc calloc realloc posix_memalign pthread_mutex_lock pthread_mutex_trylock)
 list(TRANSFORM counted PREPEND LINKER:--wrap=)
 henge_bench(replica/replica LINK henge_static henge_stores_static Threads::Threads)
