@@ -55,6 +55,7 @@ static struct connection *make(struct henge_messenger *messenger) {
     list_init(&connection->receiving);
     list_init(&connection->writable);
     list_init(&connection->requests);
+    list_init(&connection->monitor.active);
     list_init(&connection->overdue);
     messenger->live_count++;
     inbox_set_open_count(messenger->inbox, messenger->live_count);
@@ -375,6 +376,9 @@ void connection_received(struct henge_messenger *messenger, struct connection *c
     connection->is_reading = false;
     connection->in_end += bytes;
     connection->received_bytes += bytes;
+    if (connection->state != CONNECTION_CLOSING) {
+        sampler_activate(&messenger->sampler, &connection->monitor);
+    }
     if (connection->state == CONNECTION_HANDSHAKING) {
         receive_hello(messenger, connection);
     } else if (connection->state == CONNECTION_OPEN) {
@@ -419,6 +423,7 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
         }
     }
     list_remove(&connection->live);
+    list_remove(&connection->monitor.active);
     messenger->live_count--;
     inbox_set_open_count(messenger->inbox, messenger->live_count);
     list_remove(&connection->retrying);

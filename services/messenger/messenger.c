@@ -208,6 +208,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     /* The daemon's own traffic is light, so an idle daemon does not pay for loading libgcrypt. */
     aead_init(&messenger->aead, !node->config.insecure && settings.service != HENGE_SERVICE_DAEMON);
     list_init(&messenger->live);
+    list_init(&messenger->sampler.active);
     list_init(&messenger->retrying);
     list_init(&messenger->unattended);
     list_init(&messenger->sending);

@@ -523,8 +523,8 @@ void requests_deinit(struct henge_messenger *messenger);
 struct request *request_begin(struct henge_messenger *messenger, uint64_t deadline_ns,
                               void *context);
 /* Call it right after adding the request's message, of `bytes`, to the connection. */
-void request_attach(struct request *request, struct connection *connection, enum queue_kind kind,
-                    uint64_t bytes);
+void request_attach(struct henge_messenger *messenger, struct request *request,
+                    struct connection *connection, enum queue_kind kind, uint64_t bytes);
 /* Returns true if the receiver may have seen the request, which must not have ended. */
 static inline bool request_may_be_delivered(const struct request *request) {
     ASSERT(request->connection != NULL);

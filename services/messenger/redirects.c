@@ -51,7 +51,7 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
                      : outbox_add(messenger, target, header, NULL, payload);
     }
     if (status == HENGE_OK) {
-        request_attach(request, target, QUEUE_MAIN, message_bytes(header));
+        request_attach(messenger, request, target, QUEUE_MAIN, message_bytes(header));
     } else {
         request_end(messenger, request, status, false);
     }

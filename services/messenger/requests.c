@@ -105,10 +105,11 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
     return request;
 }
 
-void request_attach(struct request *request, struct connection *connection, enum queue_kind kind,
-                    uint64_t bytes) {
+void request_attach(struct henge_messenger *messenger, struct request *request,
+                    struct connection *connection, enum queue_kind kind, uint64_t bytes) {
     const struct block *last = connection->queues[kind].last;
     list_insert_last(&connection->requests, &request->link);
+    sampler_activate(&messenger->sampler, &connection->monitor);
     request->connection = connection;
     request->slot = connection->slot;
     request->queue = kind;

@@ -15,7 +15,8 @@
 #include "services/messenger/messenger_internal.h"
 
 enum {
-    STEADY_SAMPLES = 4,  /* of the last eight had input */
+    HISTORY_SAMPLES = 8,
+    STEADY_SAMPLES = 4,  /* of those had input */
     SILENCE_REPEATS = 3, /* a silence check may be inconclusive */
 };
 /* After a longer gap between checks, the state of the connections is out of date. */
@@ -23,10 +24,10 @@ enum {
 
 /* One walk over the connections. */
 struct walk {
+    uint64_t now_ns, interval_ns;
     uint64_t elapsed_ns; /* since the previous one */
     uint64_t hint_ns;    /* the wait before the first hint */
     uint64_t silence_ns; /* the wait before the first silence check; 0: there are none */
-    bool expects_input;  /* some connection needs further samples */
     uint32_t silent_count;
     uint32_t silent_slots[NODE_HINTS_MAX];
 };
@@ -104,7 +105,12 @@ static void sample(struct henge_messenger *messenger, struct connection *connect
     struct connection_monitor *monitor = &connection->monitor;
     const uint64_t bytes = connection->received_bytes - monitor->sampled_bytes;
     monitor->sampled_bytes = connection->received_bytes;
-    monitor->input_history = (uint8_t)(monitor->input_history << 1 | (bytes != 0));
+    /* The samples that it has skipped had no input. */
+    const uint64_t intervals =
+        monitor->inactive_ns != 0 ? (walk->now_ns - monitor->inactive_ns) / walk->interval_ns : 1;
+    const uint64_t shift = time_earlier(time_later(intervals, 1), HISTORY_SAMPLES);
+    monitor->input_history = (uint8_t)(monitor->input_history << shift | (bytes != 0));
+    monitor->inactive_ns = 0;
     if (bytes != 0) {
         note_input(connection, walk);
     } else {
@@ -113,8 +119,10 @@ static void sample(struct henge_messenger *messenger, struct connection *connect
     if (monitor->needs_silence_check) {
         monitor->needs_silence_check = !check_silence(messenger, connection, walk);
     }
-    walk->expects_input |= monitor->is_waiting || monitor->needs_silence_check ||
-                           (walk->silence_ns != 0 && monitor->input_history != 0);
+    if (!monitor->is_waiting && !monitor->needs_silence_check) {
+        monitor->inactive_ns = walk->now_ns;
+        list_remove(&monitor->active);
+    }
 }
 
 static void sample_all(struct henge_messenger *messenger, uint64_t now_ns) {
@@ -123,19 +131,22 @@ static void sample_all(struct henge_messenger *messenger, uint64_t now_ns) {
     const uint64_t silence_ns = first_silence_check_ns(messenger);
     const uint64_t interval_ns =
         time_earlier(period_ns / 8, silence_ns != 0 ? silence_ns / 2 : TIME_NEVER);
-    struct walk walk = {.elapsed_ns = time_earlier(now_ns - sampler->sampled_ns, interval_ns),
+    struct walk walk = {.now_ns = now_ns,
+                        .interval_ns = interval_ns,
+                        .elapsed_ns = time_earlier(now_ns - sampler->sampled_ns, interval_ns),
                         .hint_ns = messenger->is_managed ? period_ns * 3 / 4 : period_ns * 3 / 2,
-                        .silence_ns = silence_ns,
-                        /* Traffic that restarts the timer may do so only once per interval. */
-                        .expects_input = sampler->has_traffic};
-    for (struct list_link *link = messenger->live.next; link != &messenger->live;
-         link = link->next) {
-        sample(messenger, LIST_ITEM(link, struct connection, live), &walk);
+                        .silence_ns = silence_ns};
+    for (struct list_link *link = sampler->active.next; link != &sampler->active;) {
+        struct connection *connection = LIST_ITEM(link, struct connection, monitor.active);
+        link = link->next;
+        sample(messenger, connection, &walk);
     }
+    /* Traffic that restarts the timer may do so only once per interval. */
+    const bool continues = sampler->has_traffic || !list_is_empty(&sampler->active);
     sampler->sampled_ns = now_ns;
     sampler->has_traffic = false;
     if (now_ns >= sampler->sample_ns) {
-        sampler->sample_ns = walk.expects_input ? now_ns + interval_ns : 0;
+        sampler->sample_ns = continues ? now_ns + interval_ns : 0;
     }
 }
 

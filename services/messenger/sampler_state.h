@@ -1,8 +1,8 @@
 /* services/messenger/sampler_state.h - what a messenger observes about its connections.
  *
- * One timer drives one walk over the connections, so observing adds no work per message. A *sample*
- * only compares a byte count. It runs several times per probe period, but only while input is
- * expected. A *check* also asks the kernel, and runs once or twice a second.
+ * One timer drives two walks over the connections. A *sample* only compares a byte count. It runs
+ * several times per probe period, but visits only the connections that have had input or expect
+ * some. A *check* visits all, also asks the kernel, and runs once or twice a second.
  *
  *     sample   how long has input been awaited?       -> hints and silence checks (sampler.c)
  *     check    is the connection idle or broken?      -> closes it (upkeep.c)
@@ -15,13 +15,15 @@
 
 #include "base/clock.h"
 #include "base/map.h"
+#include "base/list.h"
 #include <stdbool.h>
 
 #define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
 #define IDLE_CHECK_NS NS_PER_S          /* their interval otherwise, and the longest sleep */
 
 struct sampler {
-    uint64_t sample_ns; /* when the next sample is due; 0: no input is expected */
+    struct list_link active; /* the monitors that the next sample visits */
+    uint64_t sample_ns;      /* when the next sample is due; 0: no input is expected */
     uint64_t sampled_ns, checked_ns;
     bool has_traffic;        /* since the last sample */
     bool watches_silence;    /* messenger_watch_silence */
@@ -40,6 +42,8 @@ enum flow {
 
 struct connection_monitor {
     /* Samples. */
+    struct list_link active;
+    uint64_t inactive_ns;   /* when it last left that list; 0: it has been sampled since */
     uint64_t sampled_bytes; /* received_bytes at the last one */
     uint64_t waited_ns;     /* without input, while is_waiting */
     uint8_t input_history;  /* one bit per sample, set if it had input; bit 0 is the latest */
@@ -57,5 +61,12 @@ struct connection_monitor {
     uint64_t id_at_check;               /* messenger.last_id */
     uint64_t timed_ping, timed_ping_ns; /* ping_block, and when a check first saw it */
 };
+
+/* Call it when the connection has input or a new request. */
+static inline void sampler_activate(struct sampler *sampler, struct connection_monitor *monitor) {
+    if (list_is_empty(&monitor->active)) {
+        list_insert_last(&sampler->active, &monitor->active);
+    }
+}
 
 #endif

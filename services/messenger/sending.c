@@ -268,7 +268,7 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
         request_release(messenger, request);
         return status;
     }
-    request_attach(request, connection, kind, message_bytes(&wire_header));
+    request_attach(messenger, request, connection, kind, message_bytes(&wire_header));
     flush_early(messenger, connection);
     if (id_out != NULL) {
         *id_out = request->id;

@@ -46,7 +46,7 @@ static void misdirect(uint64_t hash, uint32_t to, uint8_t flags) {
     struct connection *connection =
         connection_find(messenger, *map_find(&messenger->by_member, hello.slot));
     cr_assert_eq(outbox_add(messenger, connection, &head, NULL, "where"), HENGE_OK);
-    request_attach(request, connection, QUEUE_MAIN, message_bytes(&head));
+    request_attach(messenger, request, connection, QUEUE_MAIN, message_bytes(&head));
 }
 
 Test(messenger, a_returned_request_goes_to_the_owner, .init = begin, .fini = end,
