@@ -15,6 +15,7 @@
 #include "io/transport/reason.h"
 #include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 enum {
     DATAGRAM_BATCH = 64, /* per endpoint, before moving on to the next */
@@ -30,6 +31,8 @@ struct adapter_loop {
     struct henge_transport_adapter adapter;
     pthread_mutex_t lock; /* serializes calls to the adapter */
     struct event_set events;
+    bool has_descriptors; /* other than that of adapter_wake */
+    _Atomic bool is_woken;
     struct buffer_pool received;
     bool is_stalled;  /* out of receive buffers */
     int *endpoints;   /* the adapter's handles, by endpoint ID */
@@ -226,15 +229,23 @@ static void adapter_wait(struct transport *transport, uint64_t timeout_ns) {
     struct epoll_event events[EVENTS_MAX];
     (void)buffer_pool_trim(&loop->received, transport->now_ns);
     const bool sleeps = timeout_ns > 0 && !try_all(loop);
-    (void)event_set_wait(&loop->events, events, EVENTS_MAX, sleeps ? timeout_ns : 0);
+    /* A simulation has no events to consume in most polls, which then need no system call. */
+    if (sleeps || loop->has_descriptors ||
+        (atomic_load_explicit(&loop->is_woken, memory_order_relaxed) &&
+         atomic_exchange_explicit(&loop->is_woken, false, memory_order_acquire))) {
+        (void)event_set_wait(&loop->events, events, EVENTS_MAX, sleeps ? timeout_ns : 0);
+    }
     if (sleeps) {
         transport->now_ns = clock_monotonic_ns();
     }
     (void)try_all(loop);
 }
 
+/* The flag follows the event, so that a poll which clears it also consumes the event. */
 static void adapter_wake(struct transport *transport) {
-    event_set_wake(&adapter_loop_of(transport)->events);
+    struct adapter_loop *loop = adapter_loop_of(transport);
+    event_set_wake(&loop->events);
+    atomic_store_explicit(&loop->is_woken, true, memory_order_release);
 }
 
 static int adapter_descriptor(struct transport *transport) {
@@ -355,6 +366,7 @@ static bool watch_adapter(struct adapter_loop *loop) {
     const struct henge_transport_adapter *adapter = &loop->adapter;
     const int descriptor = adapter->descriptor != NULL ? adapter->descriptor(adapter->context) : -1;
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u64 = EVENT_ADAPTER};
+    loop->has_descriptors = descriptor >= 0 || loop->transport.settings.has_wake_descriptor;
     return descriptor < 0 || epoll_ctl(loop->events.epoll, EPOLL_CTL_ADD, descriptor, &event) == 0;
 }
 
