@@ -6,18 +6,23 @@
 
 #define SAMPLE_NS (500 * NS_PER_MS)
 /* Comparing the record with gossip requires parsing every member's report, so it runs less often
- * for a larger roster. */
+ * for a larger roster. Coordinators keep up with it, and the other members of a large roster save
+ * the CPU time. */
 #define AVAILABILITY_NS_PER_MEMBER NS_PER_MS
+#define BYSTANDER_NS_PER_MEMBER (20 * NS_PER_MS)
 /* Tracking a change requires parsing every member's report, so in a larger roster only coordinators
  * do it. */
 enum { WATCHED_ROSTER_MAX = 64 };
 
+static bool is_watcher(const struct henge_topology *topology) {
+    return topology->record->members_count <= WATCHED_ROSTER_MAX ||
+           topology->steering.health != HENGE_STORE_UNKNOWN;
+}
+
 static void change_sample(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     const struct survey *survey = &topology->survey;
-    const bool watches = record != NULL && record->change_epoch != 0 &&
-                         (record->members_count <= WATCHED_ROSTER_MAX ||
-                          topology->steering.health != HENGE_STORE_UNKNOWN);
+    const bool watches = record != NULL && record->change_epoch != 0 && is_watcher(topology);
     bool is_blocked = false;
     if (watches) {
         survey_refresh(topology);
@@ -88,7 +93,9 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     }
     health->peers_version = peers_version;
     health->availability_ns =
-        topology->now_ns + topology->record->members_count * AVAILABILITY_NS_PER_MEMBER;
+        topology->now_ns +
+        topology->record->members_count *
+            (is_watcher(topology) ? AVAILABILITY_NS_PER_MEMBER : BYSTANDER_NS_PER_MEMBER);
     store_access_sample(topology);
     space_sample(topology);
     partition_health_sample(topology);
