@@ -87,7 +87,7 @@ henge_bench(scale/store LINK replica)
 target_sources(bench_store PRIVATE
     scale/churn.c scale/clients.c scale/cluster.c scale/disk.c scale/failures.c scale/load.c
     scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
-    scale/process.c scale/results.c scale/run.c)
+    scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
         topology failover placement store)

@@ -45,7 +45,7 @@ static void watch_loss(struct run *run, struct loss *loss) {
     const uint32_t slot = henge_ring_slot_of(current, loss->member->name);
     const uint32_t next_slot = henge_ring_slot_of(next, loss->member->name);
     uint32_t owned = 0, moving = 0;
-    for (uint32_t i = 0; i < run->clients.keys_count; i++) {
+    for (uint32_t i = run->clients.large_count; i < run->clients.keys_count; i++) {
         if (observer_is_owner(current, slot, run->clients.keys[i].hash)) {
             owned++;
             moving += !observer_is_owner(next, next_slot, run->clients.keys[i].hash);
@@ -78,7 +78,7 @@ static bool shares_keys_with_a_loss(struct run *run, const struct member *member
     for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
         const struct henge_ring *ring = observer_ring(&run->cluster, which);
         const uint32_t slot = henge_ring_slot_of(ring, member->name);
-        for (uint32_t i = 0; i < run->clients.keys_count; i++) {
+        for (uint32_t i = run->clients.large_count; i < run->clients.keys_count; i++) {
             const uint64_t hash = run->clients.keys[i].hash;
             if (observer_is_owner(ring, slot, hash) &&
                 observer_owners_retired(&run->cluster, ring, hash) > 0) {
@@ -152,7 +152,7 @@ static void add_loss_rows(const struct churn *churn) {
 static void run_faults(struct churn *churn) {
     struct run *run = churn->run;
     const uint64_t began_ns = run->cluster.now_ns, reboots = run->reboots;
-    const uint32_t deleted = run->clients.keys_count / DELETED_SHARE;
+    const uint32_t deleted = run->clients.large_count / DELETED_SHARE;
     run_set_reboots(run, true);
     for (uint32_t i = 0; i < 2 * run->options->churn_length; i++) {
         replace_one(churn);

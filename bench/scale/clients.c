@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { IN_FLIGHT_MAX = 16384, WRONG_READS_SHOWN = 5 };
+enum { SMALL_VALUE_BYTES = 16, LARGE_WRITES_SHARE = 32, WRONG_READS_SHOWN = 5 };
 #define RETRY_NS (20 * NS_PER_MS)
 #define AUDIT_NS (100 * NS_PER_MS)
 
@@ -17,7 +17,7 @@ enum { IN_FLIGHT_MAX = 16384, WRONG_READS_SHOWN = 5 };
 static const uint8_t *value_of(const struct key *key, uint32_t write) {
     const struct clients *clients = key->clients;
     const uint64_t pattern = hash64_pair(key->id, write);
-    memset(clients->value, (uint8_t)pattern, clients->cluster->options->value_bytes);
+    memset(clients->value, (uint8_t)pattern, key->value_bytes);
     memcpy(clients->value, &write, sizeof(write));
     memcpy(clients->value + sizeof(write), &pattern, sizeof(pattern));
     return clients->value;
@@ -36,7 +36,7 @@ static void doubt(struct key *key) {
 
 static void check_read(struct key *key, const struct henge_result *result) {
     struct clients *clients = key->clients;
-    const size_t bytes = clients->cluster->options->value_bytes;
+    const size_t bytes = key->value_bytes;
     uint32_t write = 0;
     bool is_intact = result->value == NULL;
     if (result->value != NULL && result->value_bytes == bytes) {
@@ -154,7 +154,7 @@ static void submit(struct key *key) {
                                         .context = key};
     if (key->kind == HENGE_OP_PUT) {
         operation.value = value_of(key, ++key->writes);
-        operation.value_bytes = cluster->options->value_bytes;
+        operation.value_bytes = key->value_bytes;
     }
     key->since_ns = key->since_ns != 0 ? key->since_ns : cluster->now_ns + cluster->tick_ns;
     key->gateway = pick_gateway(clients);
@@ -182,8 +182,8 @@ void clients_probe(struct clients *clients, struct key *key, enum henge_operatio
     }
 }
 
-void clients_probe_all(struct clients *clients, enum henge_operation_kind kind) {
-    for (uint32_t i = 0; i < clients->keys_count; i++) {
+void clients_probe_from(struct clients *clients, uint32_t first, enum henge_operation_kind kind) {
+    for (uint32_t i = first; i < clients->keys_count; i++) {
         clients_probe(clients, &clients->keys[i], kind);
     }
 }
@@ -221,9 +221,12 @@ static void generate(struct clients *clients) {
     struct random *random = &clients->cluster->random;
     clients->credit += clients->rate * clients->cluster->options->latency_ms;
     for (; clients->credit >= 1000; clients->credit -= 1000) {
-        struct key *key = &clients->keys[random_below(random, clients->keys_count)];
+        const bool writes = random_below(random, 2) == 0;
+        const uint32_t first =
+            writes && random_below(random, LARGE_WRITES_SHARE) != 0 ? clients->large_count : 0;
+        struct key *key = &clients->keys[first + random_below(random, clients->keys_count - first)];
         if (is_idle(key)) {
-            begin(key, random_below(random, 2) == 0 ? HENGE_OP_PUT : HENGE_OP_GET);
+            begin(key, writes ? HENGE_OP_PUT : HENGE_OP_GET);
         }
     }
 }
@@ -247,26 +250,46 @@ void clients_step(struct clients *clients) {
         }
         submit(key);
     }
-    while (!list_is_empty(&clients->waiting) && clients->in_flight_count < IN_FLIGHT_MAX) {
+    while (!list_is_empty(&clients->waiting) && clients->in_flight_count < clients->in_flight_max) {
         submit(LIST_ITEM(clients->waiting.next, struct key, link));
     }
 }
 
 void clients_init(struct clients *clients, struct cluster *cluster) {
     const struct options *options = cluster->options;
-    const uint32_t count = options->members * options->keys;
     *clients = (struct clients){.cluster = cluster,
-                                .keys = process_allocate(count, sizeof(struct key)),
-                                .keys_count = count,
                                 .gateways = options->gateways,
+                                .in_flight_max = UINT32_MAX,
                                 .value = process_allocate(options->value_bytes, 1)};
     list_init(&clients->waiting);
     list_init(&clients->retrying);
     list_init(&clients->in_flight);
-    for (uint64_t id = 0; id < count; id++) {
-        struct key *key = &clients->keys[id];
-        *key = (struct key){.clients = clients, .id = id, .hash = henge_ring_hash(&id, sizeof(id))};
-        list_init(&key->link);
+}
+
+static void key_init(struct clients *clients, struct key *key, uint64_t id, uint32_t value_bytes) {
+    *key = (struct key){.clients = clients,
+                        .id = id,
+                        .hash = henge_ring_hash(&id, sizeof(id)),
+                        .value_bytes = value_bytes};
+    list_init(&key->link);
+}
+
+void clients_create_keys(struct clients *clients, uint32_t partitions) {
+    const struct options *options = clients->cluster->options;
+    uint64_t id = 0;
+    clients->large_count = options->members * options->keys;
+    clients->keys_count = clients->large_count + partitions;
+    clients->keys = process_allocate(clients->keys_count, sizeof(struct key));
+    for (; id < clients->large_count; id++) {
+        key_init(clients, &clients->keys[id], id, options->value_bytes);
+    }
+    for (uint32_t missing = partitions; missing > 0; id++) {
+        const uint64_t partition = (henge_ring_hash(&id, sizeof(id)) >> 32) * partitions >> 32;
+        struct key *key = &clients->keys[clients->large_count + partition];
+        if (key->clients == NULL) {
+            key_init(clients, key, id, SMALL_VALUE_BYTES);
+            missing--;
+        }
     }
 }
 

@@ -1,5 +1,9 @@
 /* bench/scale/clients.h - the load, and the check of every result.
  *
+ * Large keys provide the volume of data. Each partition also has a small key, which takes most of
+ * the writes, so that the load is as light compared with the budget for copying as in a real
+ * cluster.
+ *
  * A key has one operation at a time, which is retried until it succeeds. So a read must return the
  * last acknowledged write, or one whose outcome was in doubt. */
 #ifndef BENCH_SCALE_CLIENTS_H
@@ -15,6 +19,7 @@ struct key {
     struct clients *clients;
     struct list_link link; /* in a list of struct clients, while it has an operation */
     uint64_t id, hash;
+    uint32_t value_bytes;
     uint32_t writes;       /* attempted so far. A value holds the number of its write; 0: absent */
     uint32_t acknowledged; /* the number of the last such write */
     uint32_t *doubts, doubts_count;
@@ -29,16 +34,17 @@ struct key {
 struct client_counts {
     uint64_t done, latency_ns; /* the sum */
     uint64_t failed, last_failure_ns;
-    uint64_t unavailable; /* operations that exceeded UNAVAILABLE_NS, although they had a quorum */
+    uint64_t unavailable;       /* operations that exceeded UNAVAILABLE_NS with a quorum */
     uint64_t longest_outage_ns; /* of an operation, not counting the time without a quorum */
 };
 
 struct clients {
     struct cluster *cluster;
     struct key *keys;
-    uint32_t keys_count;
-    uint64_t rate; /* operations per second */
+    uint32_t keys_count, large_count; /* the large keys come first */
+    uint64_t rate;                    /* operations per second */
     uint32_t gateways;
+    uint32_t in_flight_max;
     uint32_t probes; /* that have not succeeded yet */
     struct client_counts counts;
     uint64_t writes_acknowledged, wrong_reads;
@@ -49,7 +55,10 @@ struct clients {
     uint8_t *value;
 };
 
+/* It has no keys at first. */
 void clients_init(struct clients *clients, struct cluster *cluster);
+/* `partitions` is a power of two. */
+void clients_create_keys(struct clients *clients, uint32_t partitions);
 /* Destroy the cluster first. */
 void clients_deinit(struct clients *clients);
 /* Call it before each tick. */
@@ -57,6 +66,7 @@ void clients_step(struct clients *clients);
 /* Requests an operation on the key, after the one in flight. A deleted key stays deleted, so a put
  * becomes a get. */
 void clients_probe(struct clients *clients, struct key *key, enum henge_operation_kind kind);
-void clients_probe_all(struct clients *clients, enum henge_operation_kind kind);
+/* Probes the keys from index `first` on. */
+void clients_probe_from(struct clients *clients, uint32_t first, enum henge_operation_kind kind);
 
 #endif

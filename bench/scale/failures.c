@@ -47,7 +47,7 @@ void scenario_zone(struct run *run) {
             member_kill(member, MEMBER_POWERLESS, TIME_NEVER);
         }
     }
-    clients_probe_all(&run->clients, HENGE_OP_PUT);
+    clients_probe_from(&run->clients, run->clients.large_count, HENGE_OP_PUT);
     await_failover(run);
     recover(run);
 }

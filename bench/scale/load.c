@@ -3,6 +3,8 @@
 #include "bench/scale/run.h"
 
 #define STEADY_NS (10 * NS_PER_S)
+/* Connections from before, such as those of the initial token ring, close after 30 idle seconds. */
+#define IDLE_NS (35 * NS_PER_S)
 #define CONNECTIONS_NS NS_PER_S
 
 /* The sum over all members, except that `connections_max` is the most on one. */
@@ -55,6 +57,8 @@ void scenario_connections(struct run *run) {
     enum { OPERATIONS_PER_ROUTE = 4 };
     const uint64_t members = run_count_running(run);
     const uint64_t operations = OPERATIONS_PER_ROUTE * members * members * run->options->shards;
+    run->clients.rate = 0;
+    run_for(run, IDLE_NS);
     /* Most keys have to be idle, since each takes one operation at a time. */
     run->clients.rate =
         time_earlier(operations * NS_PER_S / CONNECTIONS_NS,

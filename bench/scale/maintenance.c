@@ -95,21 +95,40 @@ static uint32_t smallest_zone(const struct cluster *cluster) {
     return smallest;
 }
 
+static bool has_moved(struct run *run) {
+    return observer_has_moved(&run->cluster);
+}
+
 /* Returns how long it took, or 0 if it did not end. */
 static uint64_t add_members(struct run *run, uint32_t count) {
     const uint64_t began_ns = run->cluster.now_ns;
     for (uint32_t i = 0; i < count; i++) {
         (void)cluster_add(&run->cluster, smallest_zone(&run->cluster));
     }
-    return run_until(run, run_is_settled, "time until the change has ended", began_ns)
+    return run_until(run, has_moved, "time until the change has ended", began_ns)
                ? run->cluster.now_ns - began_ns
                : 0;
 }
 
+static bool have_members_changed(struct run *run) {
+    return observer_count_unsettled(&run->cluster) == 0;
+}
+
+/* A rebalancing may follow, which has to wait if it gives ranges to the member that is down. */
+static void await_change_without(struct run *run, struct member *down) {
+    if (run_until(run, have_members_changed, "time until the change has ended",
+                  run->cluster.now_ns)) {
+        run_for(run, NS_PER_S);
+        results_add(&run->results, "further changes that follow it",
+                    observer_status(&run->cluster).change_epoch != 0, "");
+    }
+    bring_back(run, down);
+}
+
 void scenario_join(struct run *run) {
     struct member *down = take_one_down(run);
-    (void)add_members(run, 1);
-    bring_back(run, down);
+    (void)cluster_add(&run->cluster, smallest_zone(&run->cluster));
+    await_change_without(run, down);
 }
 
 void scenario_drain(struct run *run) {
@@ -122,8 +141,7 @@ void scenario_drain(struct run *run) {
         process_fail("%s cannot begin to drain", member->name);
     }
     member_wake(member, 0);
-    (void)run_until(run, run_is_settled, "time until the change has ended", run->cluster.now_ns);
-    bring_back(run, down);
+    await_change_without(run, down);
 }
 
 void scenario_grow(struct run *run) {

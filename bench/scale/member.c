@@ -2,6 +2,7 @@
 #include "bench/scale/cluster.h"
 #include "bench/scale/meter.h"
 #include "bench/scale/process.h"
+#include "bench/scale/wakeups.h"
 #include "core/threads/app_loop.h"
 #include <stdio.h>
 #include <sys/stat.h>
@@ -115,7 +116,8 @@ static void start_replica(struct member *member) {
                                                     .init_members = given->members,
                                                     .replicas = REPLICAS,
                                                     .out_after_ms = given->out_after_s * 1000,
-                                                    .placement = HENGE_PLACEMENT_PARTITIONS};
+                                                    .placement = HENGE_PLACEMENT_PARTITIONS,
+                                                    .partitions_max = given->partitions_max};
     const struct henge_replica_options options = {.size_bytes = sizeof(options),
                                                   .storages = storages,
                                                   .shards = given->shards,
@@ -236,10 +238,10 @@ static uint64_t poll_process(struct member *member) {
         member->maintain_ns = cluster->now_ns + MAINTAIN_NS;
         require(member, henge_node_maintain(member->node), "");
     }
-    member->shards_ns[0] = 0; /* nothing watches the topology's descriptor */
     for (uint32_t round = 0; round < ROUNDS_MAX; round++) {
         next_ns = poll_runtime(member);
         const bool has_input = next_ns <= cluster->now_ns;
+        member->shards_ns[0] = wakeups_has_events(member->node) ? 0 : member->shards_ns[0];
         if (!poll_shards(member, has_input) && !has_input) {
             break;
         }

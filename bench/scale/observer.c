@@ -91,7 +91,7 @@ static bool will_run(const struct member *member) {
     return member->runtime != NULL || member->restart_ns != TIME_NEVER;
 }
 
-uint32_t observer_count_unsettled(struct cluster *cluster) {
+static uint32_t count_unsettled(struct cluster *cluster, bool needs_up) {
     struct henge_roster_member entry = {.size_bytes = sizeof(entry)};
     uint32_t unsettled = 0;
     FOR_EACH_MEMBER(member, cluster) {
@@ -103,17 +103,29 @@ uint32_t observer_count_unsettled(struct cluster *cluster) {
         if (member->is_retired) {
             unsettled += entry.weight != 0;
         } else if (entry.weight != 0) {
-            unsettled -=
-                !will_run(member) || (member->state == MEMBER_RUNNING && is_up(member, &entry));
+            unsettled -= !needs_up || !will_run(member) ||
+                         (member->state == MEMBER_RUNNING && is_up(member, &entry));
         }
     }
     return unsettled;
 }
 
-bool observer_is_settled(struct cluster *cluster) {
+uint32_t observer_count_unsettled(struct cluster *cluster) {
+    return count_unsettled(cluster, true);
+}
+
+static bool is_idle(struct cluster *cluster, bool needs_up) {
     const struct henge_topology_status status = observer_status(cluster);
     return status.epoch != 0 && status.change_epoch == 0 && status.queued == 0 &&
-           observer_count_unsettled(cluster) == 0;
+           count_unsettled(cluster, needs_up) == 0;
+}
+
+bool observer_has_moved(struct cluster *cluster) {
+    return is_idle(cluster, false);
+}
+
+bool observer_is_settled(struct cluster *cluster) {
+    return is_idle(cluster, true);
 }
 
 void observer_log_epochs(struct cluster *cluster, uint64_t *epoch) {

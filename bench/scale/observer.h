@@ -1,5 +1,5 @@
-/* bench/scale/observer.h - what the latest epoch says, as its coordinator sees it. Results are valid
- * until the time advances. */
+/* bench/scale/observer.h - what the latest epoch says, as its coordinator sees it. Results are
+ * valid until the time advances. */
 #ifndef BENCH_SCALE_OBSERVER_H
 #define BENCH_SCALE_OBSERVER_H
 
@@ -20,6 +20,8 @@ bool observer_is_owner(const struct henge_ring *ring, uint32_t slot, uint64_t ha
 /* The members that the topology is still waiting for: those that should have ranges and have none
  * or the reverse, and those that are running but have not caught up. */
 uint32_t observer_count_unsettled(struct cluster *cluster);
+/* No change is pending, and the right members have ranges, whether or not they are up. */
+bool observer_has_moved(struct cluster *cluster);
 /* No member is unsettled, and no change is pending. Members may be down. */
 bool observer_is_settled(struct cluster *cluster);
 /* Logs the epochs after *epoch, and advances it. */

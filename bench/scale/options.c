@@ -34,15 +34,18 @@ static const char help[] =
     "Options:\n"
     "  --members N       Members at the start (30)\n"
     "  --shards N        Shards per member (1)\n"
-    "  --keys N          Keys per member (64, or 8 per shard if that is more)\n"
-    "  --value-bytes N   Size of a value (1024)\n"
+    "  --keys N          Keys per member (48, or 8 per shard if that is more). Each partition\n"
+    "                    also has a key with a small value, which takes most of the writes\n"
+    "  --partitions N    At most this many partitions, a power of two. Fewer are faster to run\n"
+    "                    (as many as the topology chooses)\n"
+    "  --value-bytes N   Size of a value (4096)\n"
     "  --rate N          Operations per second in the whole cluster, half of them writes\n"
-    "                    (one per member, and at most 300)\n"
+    "                    (one per member, and at most 100)\n"
     "  --gateways N      Members that accept the clients' operations (6)\n"
     "  --copy-s N        T in seconds, which sets stream_bytes_per_s (120)\n"
     "  --out-after-s N   topology.out_after_s (T/2, and at least 10)\n"
     "  --churn-length N  Duration of churn, in multiples of T (5)\n"
-    "  --latency-ms N    One-way latency, and the resolution of time. More is faster to run (2)\n"
+    "  --latency-ms N    One-way latency, and the resolution of time. More is faster to run (5)\n"
     "  --limit-s N       Simulated seconds to wait for each goal (10 T, and at least 300)\n"
     "  --seed N          The same seed and options repeat a run, except for CPU and memory (1)\n"
     "  --lose-a-write    Erase an acknowledged write at the end, to see that it is detected\n"
@@ -61,6 +64,7 @@ static const struct number numbers[] = {
     {"members", offsetof(struct options, members), 2 * ZONES, 4000},
     {"shards", offsetof(struct options, shards), 1, HENGE_SHARDS_MAX},
     {"keys", offsetof(struct options, keys), 8, 100000},
+    {"partitions", offsetof(struct options, partitions_max), 16, 65536},
     {"value-bytes", offsetof(struct options, value_bytes), 16, 1 << 20},
     {"rate", offsetof(struct options, rate), 0, 10000000},
     {"gateways", offsetof(struct options, gateways), 1, 4000},
@@ -109,14 +113,14 @@ static uint32_t larger(uint32_t one, uint32_t other) {
 
 /* Fills in the defaults that depend on other options. */
 static void complete(struct options *options) {
-    enum { RECORD_OVERHEAD_BYTES = 32, SHARD_BYTES_PER_S_MIN = 1024, RATE_MAX = 300 };
+    enum { RECORD_OVERHEAD_BYTES = 32, SHARD_BYTES_PER_S_MIN = 1024, RATE_MAX = 100 };
     static const enum scenario standard[] = {SCENARIO_STEADY, SCENARIO_CRASH, SCENARIO_POWER,
                                              SCENARIO_ZONE, SCENARIO_JOIN};
     if (options->scenarios_count == 0) {
         memcpy(options->scenarios, standard, sizeof(standard));
         options->scenarios_count = sizeof(standard) / sizeof(standard[0]);
     }
-    options->keys = options->keys != 0 ? options->keys : larger(64, 8 * options->shards);
+    options->keys = options->keys != 0 ? options->keys : larger(48, 8 * options->shards);
     if (options->rate == UINT32_MAX) {
         options->rate = options->members < RATE_MAX ? options->members : RATE_MAX;
     }
@@ -150,12 +154,12 @@ int options_parse(int argc, char **argv, struct options *options) {
     }
     *options = (struct options){.members = 30,
                                 .shards = 1,
-                                .value_bytes = 1024,
+                                .value_bytes = 4096,
                                 .rate = UINT32_MAX,
                                 .gateways = 2 * ZONES,
                                 .copy_s = 120,
                                 .churn_length = 5,
-                                .latency_ms = 2,
+                                .latency_ms = 5,
                                 .seed = 1};
     int key;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread */
@@ -176,6 +180,11 @@ int options_parse(int argc, char **argv, struct options *options) {
         if (!take_scenario(argv[i], options)) {
             return 2;
         }
+    }
+    if ((options->partitions_max & (options->partitions_max - 1)) != 0) {
+        fprintf(stderr, "henge bench store: --partitions: %u is not a power of two\n",
+                options->partitions_max);
+        return 2;
     }
     complete(options);
     return -1;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <ftw.h>
 #include <limits.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -90,6 +91,17 @@ uint64_t process_resident_bytes(void) {
     return proc_bytes("/proc/self/status", "VmRSS:");
 }
 
+/* henge's large tables are sparse. They stay out of the heap, so that they never become
+ * resident. */
+static void tune_malloc(void) {
+#ifdef M_MMAP_THRESHOLD
+    /* NOLINTBEGIN(concurrency-mt-unsafe): there is no other thread */
+    (void)mallopt(M_MMAP_THRESHOLD, 512 << 10);
+    (void)mallopt(M_TRIM_THRESHOLD, 64 << 20);
+    /* NOLINTEND(concurrency-mt-unsafe) */
+#endif
+}
+
 /* The estimate is a lower bound, so that it rejects only runs that cannot succeed. */
 static void check_memory(const struct options *options, uint32_t members) {
     enum { MEMBER_BYTES = 512 << 10, PEER_BYTES = 1 << 10, SHARD_BYTES = 64 << 10 };
@@ -146,4 +158,5 @@ void process_begin(const struct options *options, uint32_t members_max) {
         }
     }
     create_directory();
+    tune_malloc();
 }

@@ -12,11 +12,11 @@ void results_begin(struct results *results, const struct options *options) {
     if (!options->is_json) {
         (void)setvbuf(stdout, NULL, _IOLBF, 0);
         report_print_heading("store");
-        printf("%u members of %u shard%s, %u keys, %u operations/s, T = %u s, out_after_s = %u, "
-               "seed %u\nTimes are simulated, except those of the CPU.\n",
-               options->members, options->shards, options->shards == 1 ? "" : "s",
-               options->members * options->keys, options->rate, options->copy_s,
-               options->out_after_s, options->seed);
+        printf(
+            "%u members of %u shard%s, %u keys each, %u operations/s, T = %u s, out_after_s = %u, "
+            "seed %u\nTimes are simulated, except those of the CPU.\n",
+            options->members, options->shards, options->shards == 1 ? "" : "s", options->keys,
+            options->rate, options->copy_s, options->out_after_s, options->seed);
     }
 }
 

@@ -6,6 +6,9 @@
 
 #define GOAL_CHECK_NS (100 * NS_PER_MS)
 #define PROGRESS_NS (15 * NS_PER_S)
+/* While a cluster forms, every member has input in every tick, so longer ticks are much faster. */
+#define FORMING_TICK_NS (20 * NS_PER_MS)
+#define WARM_UP_NS (5 * NS_PER_S)
 #define REBOOT_NS (3 * NS_PER_S)
 
 /* --- Time --- */
@@ -26,7 +29,7 @@ static void show_progress(struct run *run) {
 void run_probe_member(struct run *run, const struct member *member) {
     const struct henge_ring *ring = observer_ring(&run->cluster, HENGE_RING_CURRENT);
     const uint32_t slot = henge_ring_slot_of(ring, member->name);
-    for (uint32_t i = 0; i < run->clients.keys_count; i++) {
+    for (uint32_t i = run->clients.large_count; i < run->clients.keys_count; i++) {
         if (observer_is_owner(ring, slot, run->clients.keys[i].hash)) {
             clients_probe(&run->clients, &run->clients.keys[i], HENGE_OP_PUT);
         }
@@ -67,11 +70,16 @@ bool run_until(struct run *run, bool (*is_reached)(struct run *run), const char 
     const uint64_t end_ns = cluster->now_ns + run->options->limit_s * NS_PER_S;
     while (!is_reached(run)) {
         if (cluster->now_ns >= end_ns) {
-            const char *advice = observer_status(cluster).advice;
+            const struct henge_topology_status status = observer_status(cluster);
+            const char *advice = status.advice;
             fprintf(stderr, "henge bench store: %s: not reached within %u s (--limit-s): %s%s%s\n",
                     run->results.section, run->options->limit_s, goal,
                     advice[0] != '\0' ? ". The topology's advice: " : "", advice);
             results_add(&run->results, "goals not reached", 1, "");
+            results_add(&run->results, "changes in progress or queued",
+                        (status.change_epoch != 0) + status.queued, "");
+            results_add(&run->results, "members that are not settled",
+                        observer_count_unsettled(cluster), "");
             run->has_failed = true;
             return false;
         }
@@ -130,6 +138,32 @@ void run_end_section(struct run *run) {
 
 /* --- The cluster --- */
 
+/* A larger burst would leave the members with larger buffers than the load needs. */
+static void visit_every_key(struct run *run, enum henge_operation_kind kind, const char *goal) {
+    run->clients.in_flight_max = 4 * run->options->members + run->clients.keys_count / 1024;
+    clients_probe_from(&run->clients, 0, kind);
+    (void)run_until(run, run_has_probed, goal, TIME_NEVER);
+    run->clients.in_flight_max = UINT32_MAX;
+}
+
+/* A large cluster keeps retransmitting its members' first reports, which would delay a failover. */
+static void await_quiet_gossip(struct run *run) {
+    enum { SECONDS_MAX = 120, QUIET_BYTES_PER_S = 2000 };
+    const struct simnet *network = run->cluster.network;
+    uint64_t sent = 0;
+    for (uint32_t i = 0; i < SECONDS_MAX; i++) {
+        const uint64_t before = sent;
+        sent = 0;
+        FOR_EACH_MEMBER(member, &run->cluster) {
+            sent += simnet_usage(network, member->index).datagram_bytes;
+        }
+        if (i > 0 && sent - before < (uint64_t)QUIET_BYTES_PER_S * run->cluster.count) {
+            return;
+        }
+        run_for(run, NS_PER_S);
+    }
+}
+
 void run_form(struct run *run) {
     struct cluster *cluster = &run->cluster;
     cluster_init(cluster, run->options, run->capacity);
@@ -138,16 +172,21 @@ void run_form(struct run *run) {
     run->reboot_ns = TIME_NEVER;
     run->logged_epoch = 0;
     run_begin_section(run, "start");
+    cluster->tick_ns = FORMING_TICK_NS;
     while (cluster->count < run->options->members) {
         (void)cluster_add(cluster, cluster->count % ZONES);
         process_check_signals();
     }
-    if (run_until(run, run_is_settled, "time until the topology is formed", run->baseline.now_ns)) {
-        results_add(&run->results, "partitions", observer_status(cluster).partitions, "");
-        clients_probe_all(&run->clients, HENGE_OP_PUT);
-        (void)run_until(run, run_has_probed, "time until every key is written", TIME_NEVER);
+    if (run_until(run, run_is_settled, "time until the topology is formed", TIME_NEVER)) {
+        const uint32_t partitions = observer_status(cluster).partitions;
+        results_add(&run->results, "partitions", partitions, "");
+        clients_create_keys(&run->clients, partitions);
+        visit_every_key(run, HENGE_OP_PUT, "time until every key is written");
+        await_quiet_gossip(run);
+        run->clients.rate = run->options->rate;
     }
-    run->clients.rate = run->options->rate;
+    cluster->tick_ns = run->options->latency_ms * NS_PER_MS;
+    run_for(run, WARM_UP_NS);
 }
 
 /* Erases the last key on every disk. That one is never deleted. */
@@ -167,14 +206,11 @@ void run_verify(struct run *run) {
     struct clients *clients = &run->clients;
     run_begin_section(run, "verification");
     clients->rate = 0;
-    if (run->options->loses_a_write) {
+    if (run->options->loses_a_write && clients->keys_count != 0) {
         run_for(run, NS_PER_S);
         lose_a_write(run);
     }
-    if (run->cluster.epochs != 0) {
-        clients_probe_all(clients, HENGE_OP_GET);
-        (void)run_until(run, run_has_probed, "time until every key is read", TIME_NEVER);
-    }
+    visit_every_key(run, HENGE_OP_GET, "time until every key is read");
     results_add(&run->results, "acknowledged writes", (double)clients->writes_acknowledged, "");
     results_add(&run->results, "unreadable keys", clients->probes, "");
     results_add(&run->results, "reads that found a lost write", (double)clients->wrong_reads, "");

@@ -55,7 +55,7 @@ bool run_has_probed(struct run *run);
 
 /* From now on, a random member crashes every T/10, and restarts three seconds later. */
 void run_set_reboots(struct run *run, bool is_on);
-/* Writes the keys that the member owns. */
+/* Writes a key in each partition that the member owns. */
 void run_probe_member(struct run *run, const struct member *member);
 uint32_t run_count_running(const struct run *run);
 

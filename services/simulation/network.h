@@ -54,8 +54,9 @@ struct simnet_options {
     /* Optional. A blocking henge call runs every runtime of its thread. A host receives input only
      * while this returns true, so that a paused process stays paused. */
     bool (*is_scheduled)(void *context, uint32_t host);
-    /* Optional, for an event-driven simulation: the host has to be polled at that time. The adapters
-     * then report which streams are ready, so every change of a link needs simnet_links_changed. */
+    /* Optional, for an event-driven simulation: the host has to be polled at that time. The
+     * adapters then report which streams are ready, so every change of a link needs
+     * simnet_links_changed. */
     void (*on_input)(void *context, uint32_t host, uint64_t at_ns);
     bool reports_closed_ports; /* to the sender of a datagram, as ICMP does */
 };

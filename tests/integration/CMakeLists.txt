@@ -34,7 +34,7 @@ henge_daemon_test(test_isolation)
 henge_daemon_test(test_commands)
 # henge bench runs them.
 add_dependencies(integration_tests bench_cluster bench_lookup bench_messages bench_ring_change bench_swap
-    bench_topology bench_failover)
+    bench_topology bench_failover bench_store)
 henge_daemon_test(test_verbs)
 henge_daemon_test(test_status)
 henge_daemon_test(test_lives)
@@ -127,6 +127,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_waits(20 chaos page_tutorial page_operations page_ring)
 endif()
 henge_integration_test(bench_limits SCRIPT bench_limits.sh)
+henge_integration_test(bench_store_scenarios SCRIPT bench_store.sh)
 henge_integration_test(bench_messages_lose_none SCRIPT bench_messages.sh)
 add_test(NAME bench_fanout COMMAND bench_fanout --members 200)
 henge_register_test(bench_fanout integration 300)

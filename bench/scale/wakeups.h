@@ -1,0 +1,11 @@
+/* bench/scale/wakeups.h - reads from memory what a member's event loop would learn from polling its
+ * descriptors, which saves a system call each time that it runs. */
+#ifndef BENCH_SCALE_WAKEUPS_H
+#define BENCH_SCALE_WAKEUPS_H
+
+#include "henge/node.h"
+
+/* Whether shard 0 has to be polled for the topology, which is the node's only subscriber. */
+bool wakeups_has_events(const struct henge_node *node);
+
+#endif
