@@ -233,7 +233,9 @@ static void write_record(struct engine *engine, const struct henge_record *recor
         struct copy *first = &first_copies[copy.value];
         *first = first->counter == 0 || copy_is_newer(*first, copy) ? copy : *first;
     }
-    if (is_merge && record->is_newest && !copy_is_newer(copy, stored)) {
+    /* To the older release, the hint is padding. */
+    if (is_merge && !world.members[engine->member].is_older && record->is_newest &&
+        !copy_is_newer(copy, stored)) {
         fail(FAILURE_API, "m%u merges an old record of key %u as the newest", engine->member, key);
     }
     if (is_merge ? !copy_is_newer(copy, stored)
