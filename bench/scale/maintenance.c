@@ -73,7 +73,7 @@ void scenario_restart(struct run *run) {
         member_restart(run->candidate);
         (void)run_until(run, run_is_settled, "time until it has caught up", TIME_NEVER);
     }
-    if (!run->has_failed) {
+    if (restarted == RESTARTS) {
         results_add_seconds(&run->results, "time per restart",
                             (run->cluster.now_ns - began_ns) / restarted);
     }
