@@ -53,7 +53,7 @@ struct henge_scan;
 struct henge_page {
     /* A page that has failed has no entries, and may be requested again.
      *   HENGE_TIMEOUT      No primary or no quorum could be reached in time.
-     *   HENGE_UNSUPPORTED  The primary's storage lacks scan_group, or an owner's release is too old.
+     *   HENGE_UNSUPPORTED  The primary's storage lacks scan_group, or an owner needs an upgrade.
      *   HENGE_FULL         There is no memory for the page.
      *   HENGE_SYSTEM       The primary's storage has failed.
      *   HENGE_INVALID      A bound exceeds the primary's limits.

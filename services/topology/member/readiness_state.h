@@ -74,7 +74,7 @@ struct readiness {
 };
 
 /* Returns true while a new identity is on its way to the disk. Neither the coordinators nor the
- * application's storage may learn of it earlier, because a crash would make the member forget it. */
+ * application's storage may learn of it earlier, because the member would forget it in a crash. */
 static inline bool readiness_is_saving_identity(const struct readiness *readiness) {
     return readiness->file == MEMBER_FILE_OUTDATED && readiness->save.offload.is_pending;
 }
