@@ -48,17 +48,28 @@ static bool map_ids(const struct topology_record *record, uint16_t *index_of_id)
     return replaced > 0 && changed == 2 * replaced;
 }
 
+/* Earlier steps may have given a successor a partition that its predecessor still has. */
+static bool is_last_owner_valid(const struct topology_record *record, const uint16_t *row,
+                                size_t last) {
+    bool is_valid = record->members[row[last]].next_weight != 0;
+    for (size_t rank = 0; rank < last; rank++) {
+        is_valid &= row[rank] != row[last];
+    }
+    return is_valid;
+}
+
 static enum henge_status fill(struct memory *memory, const struct topology_record *record,
                               struct workspace *work, const struct topology_table *next) {
     const struct topology_table *current = &record->tables[HENGE_RING_CURRENT];
     const size_t replicas = record->replicas;
-    const bool is_replacement = map_ids(record, work->index_of_id);
+    bool is_replacement = map_ids(record, work->index_of_id);
     _Static_assert(PARTITION_NO_OWNER == 0xffff, "can be written with memset");
     memset(work->rows, 0xff, next->partitions * replicas * sizeof(*work->rows));
     for (size_t partition = 0; partition < current->partitions; partition++) {
         for (size_t rank = 0; rank < current->width; rank++) {
             work->rows[partition * replicas + rank] =
                 work->index_of_id[current->ids[partition * current->width + rank]];
+            is_replacement &= is_last_owner_valid(record, work->rows + partition * replicas, rank);
         }
     }
     if (current->partitions != 0 && current->partitions < next->partitions) {

@@ -148,7 +148,7 @@ static enum henge_status check_replacement(const struct draft *draft,
                             "%s owns no ranges any more, so there is nothing to take over",
                             old->name);
     }
-    if (member != NULL && member->weight != 0) {
+    if (member != NULL && member->weight != 0 && !member_is_joining(member)) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "%s already owns ranges; drain it first, or request the replacement "
                             "before starting it",
@@ -164,6 +164,22 @@ static enum henge_status check_replacement(const struct draft *draft,
     return HENGE_OK;
 }
 
+static void take_place(const struct draft *draft, struct topology_member *member,
+                       const struct topology_member *old) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    member->region = old->region;
+    member->role = old->role;
+    if (peer_follows(peer, draft->base)) {
+        member_describe(member, peer);
+        member->asked_weight = peer_request(peer);
+    }
+    member->zone = old->zone;
+    member->token_name = old->token_name;
+    member->vnodes = old->vnodes;
+    member->choices = old->choices;
+    member->choices_bytes = old->choices_bytes;
+}
+
 static enum henge_status replace(struct draft *draft, struct topology_member *leaving,
                                  const char *new_name) {
     const enum henge_status status = check_replacement(draft, leaving, new_name);
@@ -172,28 +188,21 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
     }
     const struct topology_member old = *leaving;
     struct topology_member *earlier = token_holder(&draft->record, leaving, old.token_name);
-    if (earlier != NULL) {
+    struct topology_member *member = topology_record_find(&draft->record, new_name);
+    if (earlier != NULL && earlier != member) {
         moves_change_role(draft, earlier, ROLE_EVICT, 0); /* a replacement that has not arrived */
     }
     moves_change_role(draft, leaving, ROLE_EVICT, 0);
-    const struct peer *peer = survey_find(draft->situation->survey, new_name);
-    struct topology_member *member = topology_record_find(&draft->record, new_name);
     if (member == NULL) {
+        const struct peer *peer = survey_find(draft->situation->survey, new_name);
         member = draft_add(draft, new_name);
         member_change_status(member, peer_follows(peer, draft->base) ? TOPOLOGY_UP : TOPOLOGY_DOWN,
                              draft->record.epoch, 0);
     }
-    member->region = old.region;
-    member->role = old.role;
-    if (peer_follows(peer, draft->base)) {
-        member_describe(member, peer);
-        member->asked_weight = peer_request(peer);
+    /* A joiner to which steps have already given partitions continues its join as it is. */
+    if (member->weight == 0) {
+        take_place(draft, member, &old);
     }
-    member->zone = old.zone;
-    member->token_name = old.token_name;
-    member->vnodes = old.vnodes;
-    member->choices = old.choices;
-    member->choices_bytes = old.choices_bytes;
     member_change_role(member, ROLE_ADMIT, old.next_weight != 0 ? old.next_weight : old.weight);
     draft->has_moved = true;
     draft_note(draft, "replace", old.name);

@@ -116,9 +116,10 @@ static void take_out(const struct policy *policy, struct draft *draft) {
         if (member->status != TOPOLOGY_DOWN || member->next_weight == 0) {
             continue;
         }
-        const uint64_t down_ns = watches_find(draft->situation->watches, member->name)->down_ns;
-        if (down_ns == TIME_NEVER ||
-            !draft_is_due(draft, down_ns + policy->out_after_ms * NS_PER_MS)) {
+        /* A replacement that this draft has added has no watch yet. */
+        const struct watch *watch = watches_find(draft->situation->watches, member->name);
+        if (watch == NULL || watch->down_ns == TIME_NEVER ||
+            !draft_is_due(draft, watch->down_ns + policy->out_after_ms * NS_PER_MS)) {
             continue;
         }
         const char *obstacle = out_obstacle(record, &limits, member);

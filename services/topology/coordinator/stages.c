@@ -193,7 +193,7 @@ static bool interferes(const struct draft *draft, const struct topology_queued *
     }
     const struct topology_member *joiner = topology_record_find(&draft->record, change->new_name);
     return (member != NULL && member->weight != 0 && member->next_weight == 0) ||
-           (joiner != NULL && joiner->weight == 0 && joiner->next_weight != 0);
+           (joiner != NULL && member_is_joining(joiner));
 }
 
 bool stages_is_preempted(const struct draft *draft, struct batch batch) {
