@@ -44,7 +44,9 @@ void pace_observe(struct pace *pace, struct step_clock *clock, double amount, ui
         return;
     }
     pace->has_arrived = has_arrived;
-    pace->is_late = !has_arrived && now_ns >= step_clock_deadline_ns(clock);
+    /* Until one has arrived, the partitions may simply be large, or their sources busy. */
+    pace->is_late =
+        !has_arrived && clock->slowest_ns[0] != 0 && now_ns >= step_clock_deadline_ns(clock);
     /* The time of a receiver that has restarted says nothing about its speed. */
     if ((has_arrived || pace->is_late) && run == pace->run) {
         pace->amount = amount;

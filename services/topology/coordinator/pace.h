@@ -31,7 +31,8 @@ struct step_clock {
 /* Returns true if the step belongs to a new change, to which earlier paces do not apply. */
 bool step_clock_follow(struct step_clock *clock, uint64_t change_epoch, uint64_t step_epoch,
                        uint64_t now_ns);
-/* Returns when a receiver that has not arrived is late. */
+/* Returns when the step may be cut short. From then on, a receiver that has not arrived is late if
+ * another one has. */
 uint64_t step_clock_deadline_ns(const struct step_clock *clock);
 
 /* Records that a receiver, whose process is `run`, has `amount` to copy in the clock's step. */

@@ -69,11 +69,11 @@ static void observe_receivers(const struct step_rows *rows, struct step_state *s
                          (double)party->gains / record->tables[HENGE_RING_NEXT].partitions,
                          record->members[i].run, party->has_arrived, now_ns);
             /* One that has restarted has begun again, and would double the step. */
-            state->is_running |= !party->has_arrived && !party->is_blocked && !pace->is_late &&
-                                 pace->run == record->members[i].run;
+            state->is_running |=
+                !party->has_arrived && !party->is_blocked && pace->run == record->members[i].run;
         }
     }
-    (void)draft_is_due(draft, step_clock_deadline_ns(&watches->step_clock));
+    state->is_running &= !draft_is_due(draft, step_clock_deadline_ns(&watches->step_clock));
 }
 
 static bool open_step(struct step_rows *rows, const struct draft *draft) {

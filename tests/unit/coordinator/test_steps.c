@@ -130,6 +130,20 @@ Test(steps, a_receiver_that_is_stuck_or_down_delays_no_other) {
     expect_share('g', 7);
 }
 
+/* With terabytes on each member, a single partition takes several minutes. */
+Test(steps, receivers_that_are_all_slow_keep_their_step) {
+    begin_partitioned(NODES_MAX, 1);
+    for (int i = 0; i < NODES_MAX; i++) {
+        world.nodes[i].is_slow = true;
+    }
+    node_kill('j');
+    world_run(2000);
+    cr_assert(change('a', "out:j") == HENGE_OK);
+    const uint64_t step_epoch = latest()->change_epoch;
+    world_run(150000);
+    cr_assert(step_epoch != 0u && latest()->change_epoch == step_epoch, "%s", summary());
+}
+
 static uint32_t count_shared(char one, char other) {
     const struct topology_table *table = &latest()->tables[HENGE_RING_CURRENT];
     uint32_t shared = 0;
@@ -204,6 +218,39 @@ Test(steps, a_replacement_gets_exactly_the_old_partitions) {
     node_start('f');
     world_settle();
     cr_assert(load_of('f') == load && load_of('a') == other && load_of('e') == 0u);
+}
+
+Test(steps, a_queued_replacement_need_not_have_started) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    cr_assert(change('a', "replace:e:g") == HENGE_OK && latest()->queue_count == 1u);
+    node_of('f')->is_slow = false;
+    AWAIT(entry('g') != NULL);
+    node_start('g');
+    world_settle();
+    expect_share('g', 6);
+}
+
+Test(steps, a_replacement_can_be_replaced_during_a_drain) {
+    begin_partitioned(6, 1);
+    cr_assert(change('a', "replace:e:g drain:d") == HENGE_OK);
+    join_partly('g');
+    cr_assert(change('a', "replace:e:h") == HENGE_OK, "%s", world.reason);
+    node_start('h');
+    world_settle();
+    cr_assert(load_of('d') + load_of('e') + load_of('g') == 0u);
+    expect_share('h', 5);
+}
+
+Test(steps, a_replacement_may_be_requested_after_it_has_started) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    cr_assert(change('a', "replace:e:f") == HENGE_OK, "%s", world.reason);
+    cr_assert(change('a', "replace:e:f") == HENGE_OK, "%s", world.reason);
+    node_of('f')->is_slow = false;
+    world_settle();
+    cr_assert(load_of('e') == 0u);
+    expect_share('f', 5);
 }
 
 Test(steps, an_older_release_gets_a_single_step) {
