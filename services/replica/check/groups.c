@@ -40,7 +40,7 @@ static void expect_group(struct driver *driver, struct henge_group_range range, 
         }
         const struct henge_record *found = taken < scan->found_count ? &scan->found[taken++] : NULL;
         expected.value_bytes = range.needs_values ? expected.value_bytes : 0;
-        if (!record_matches(found, &expected) || !has_same_key(found, &expected) ||
+        if (found == NULL || !record_matches(found, &expected) || !has_same_key(found, &expected) ||
             found->hash != range.hash) {
             fail_scan(driver, &range, found, &expected);
             return;

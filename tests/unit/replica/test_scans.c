@@ -333,6 +333,10 @@ Test(scans, a_large_directory_survives_a_join_and_a_failover) {
     const uint64_t lost = ordered_lose(engine_of(joiner, group), 997);
     const struct henge_replica_stats before = replicas_stats(joiner);
     henge_replica_repair(replicas.members[joiner].replica);
+    /* The simulation polls so rarely that a pass reads only a few values per millisecond. */
+    for (uint32_t ms = 0; ms < entries && replicas_stats(joiner).repairs_pending > 0; ms += 100) {
+        replicas_run(100);
+    }
     REPLICAS_AWAIT(replicas_stats(joiner).repairs_pending == 0);
     cr_expect_eq(replicas_stats(joiner).records_repaired - before.records_repaired, lost);
     cr_expect_geq(replicas_stats(joiner).records_verified - before.records_verified,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FIRST_GROUPED_KEY = MANAGED_KEYS / 2 };
+enum { FIRST_GROUPED_KEY = MANAGED_KEYS / 2, GROUPS_MAX = 4 };
 
 static uint32_t keys_by_hash[KEYS_MAX];
 
@@ -16,13 +16,15 @@ uint64_t real_hash(const void *bytes, size_t size) __asm__("__real_henge_ring_ha
 uint64_t grouping_hash(const void *bytes, size_t size) __asm__("__wrap_henge_ring_hash");
 
 /* Replaces henge_ring_hash, because a custom hash would rule out a ring of tokens. Some checks need
- * a key on each member, so the first keys stay apart. */
+ * a key on each member, so the first keys stay apart. Each group takes several listings, so
+ * there are only a few. */
 uint64_t grouping_hash(const void *bytes, size_t size) {
     struct key_bytes key = {0};
     if (shape.group_keys > 1 && size == sizeof(key)) {
         memcpy(&key, bytes, size);
     }
-    if (key.seed != world.seed || key.key < FIRST_GROUPED_KEY) {
+    if (key.seed != world.seed || key.key < FIRST_GROUPED_KEY ||
+        key.key >= FIRST_GROUPED_KEY + GROUPS_MAX * shape.group_keys) {
         return real_hash(bytes, size);
     }
     key.key -= (key.key - FIRST_GROUPED_KEY) % shape.group_keys;

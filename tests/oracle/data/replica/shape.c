@@ -152,7 +152,7 @@ void shape_choose_scans(bool may_have_groups) {
     }
     if (has_groups) {
         tally("shapes", "groups");
-        shape.listed_records = 2 + draw(DICE_SCANS, 3) + model.keys / 128;
+        shape.listed_records = 2 + draw(DICE_SCANS, 3) + model.keys / 32;
         shape.group_keys = shape.listed_records + draw(DICE_SCANS, 12);
         memset(shape.list_entries, 0, sizeof(shape.list_entries));
         records_init();
