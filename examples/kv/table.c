@@ -10,7 +10,7 @@
 #include <string.h>
 
 enum { CHAIN_MAX = 16, BRANCH_BITS = 4, FANOUT = 1 << BRANCH_BITS };
-enum { AHEAD_BUCKETS = 16, LINE_BYTES = 64, PREFETCH_LINES = 6 };
+enum { AHEAD_BUCKETS = 16, SCAN_AHEAD_BUCKETS = 32, LINE_BYTES = 64, PREFETCH_LINES = 6 };
 
 struct branch {
     struct entry header; /* must be first; its `next` points to itself */
@@ -213,6 +213,12 @@ const struct entry *table_next(struct table *table, const struct entry *entry) {
 bool table_scan(struct table *table, struct table *older, uint64_t first, uint64_t last,
                 store_visitor visit, void *context) {
     for (uint64_t i = first >> STORE_SHIFT; i <= last >> STORE_SHIFT; i++) {
+        /* Entries are scattered in memory, so a scan would otherwise wait for each one. */
+        const uint64_t ahead = i + SCAN_AHEAD_BUCKETS;
+        if (ahead <= last >> STORE_SHIFT && table->buckets[ahead] != NULL) {
+            prefetch(table->buckets[ahead]);
+            prefetch((const char *)table->buckets[ahead] + LINE_BYTES);
+        }
         const uint64_t from = i == first >> STORE_SHIFT ? first : i << STORE_SHIFT;
         const struct entry *own = table->buckets[i] != NULL ? table_seek(table, from) : NULL;
         const struct entry *old =
