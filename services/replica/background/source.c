@@ -208,12 +208,17 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
  * because it restores a missing copy. */
 static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    if (member == NULL || (member->weight != 0 &&
-                           (member->status != TOPOLOGY_CATCHING_UP || member_is_empty(member)))) {
+    if (member == NULL) {
+        return false;
+    }
+    /* Each step of a join can have new sources. */
+    const bool is_new =
+        member->weight == 0 || (member_is_joining(member) && !member_is_empty(member));
+    if (!is_new && (member->status != TOPOLOGY_CATCHING_UP || member_is_empty(member))) {
         return false;
     }
     const uint64_t epoch =
-        member->weight == 0 ? shard->view->topology->record.change_epoch : member->status_epoch;
+        time_later(is_new ? shard->view->topology->record.change_epoch : 0, member->status_epoch);
     /* Replication will need the connection to this shard anyway. */
     struct peer_link *link =
         link_for(shard, slot, lane_of(shard->index, shard->replica->options.shards).first);
