@@ -59,7 +59,7 @@ static uint64_t last_hash(const struct gather *gather) {
 }
 
 static void shares_free(struct henge_shard *shard, struct gather *gather) {
-    for (uint32_t i = 0; i < gather->shares_count; i++) {
+    for (uint32_t i = 0; gather->shares != NULL && i < gather->shares_count; i++) {
         byte_buffer_free(&shard->blocks, &gather->shares[i].bytes);
     }
     blocks_release(&shard->blocks, gather->shares, gather->shares_capacity * sizeof(struct share));

@@ -337,9 +337,11 @@ struct value {
 static inline struct value value_in(const struct byte_buffer *buffer) {
     struct henge_record record = record_in(buffer);
     const uint64_t expires_ms = record_take_expiry(&record);
-    return record.is_deleted ? (struct value){0}
-                             : (struct value){record.value, record.value_bytes, expires_ms,
-                                              version_public(record.version), false};
+    if (record.is_deleted) {
+        return (struct value){0};
+    }
+    return (struct value){record.value, record.value_bytes, expires_ms,
+                          version_public(record.version), false};
 }
 
 enum effect {
