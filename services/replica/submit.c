@@ -93,7 +93,7 @@ bool terms_read(const struct henge_operation *operation, const struct henge_term
 enum henge_status operation_start(struct henge_shard *shard,
                                   const struct henge_operation *operation,
                                   const struct henge_terms *terms) {
-    if (shard->is_stopping) {
+    if (shard->is_closed) {
         return HENGE_STOPPED;
     }
     /* One reading of the clock serves all operations until the next poll. */

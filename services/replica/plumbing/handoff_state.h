@@ -19,7 +19,7 @@ struct parcels {
 /* Any thread may write to this. */
 struct handoff {
     struct mailbox parcels;
-    struct memory bodies; /* that do not fit in this shard's own parcels */
+    struct memory bodies; /* that are too large for the parcels on their way to this shard */
 
     /* intake.c */
     struct mailbox submissions;

@@ -4,8 +4,8 @@
 enum { INLINE_BYTES = PARCEL_BYTES - sizeof(struct parcel) };
 _Static_assert(sizeof(struct parcel) <= PARCEL_BYTES * 5 / 8, "small operations must fit");
 
-/* Bodies are admitted until they occupy this fraction of memory_bytes_max. Answers get more, so
- * that requests which are stuck do not block them. */
+/* Bodies are admitted until those for one recipient occupy this fraction of memory_bytes_max, so a
+ * blocked shard delays only its own. Answers get more, so that requests do not block them. */
 enum { REQUESTS_DIVISOR = 16, ANSWERS_DIVISOR = 8 };
 
 void parcels_init(struct henge_shard *shard) {
@@ -20,13 +20,14 @@ void parcels_init(struct henge_shard *shard) {
 
 /* Makes the parcel keep a body, and redirects the pointers to that. A large body is not copied.
  * Returns false if there is no capacity. */
-static bool keep_body(struct parcel *parcel, const void **body, size_t bytes,
-                      struct shared_bytes **shared, uint32_t divisor) {
-    struct memory *memory = &parcel->origin->handoff.bodies;
+static bool keep_body(struct parcel *parcel, struct henge_shard *recipient, const void **body,
+                      size_t bytes, struct shared_bytes **shared) {
+    const uint32_t divisor = recipient == parcel->origin ? ANSWERS_DIVISOR : REQUESTS_DIVISOR;
+    struct memory *memory = &recipient->handoff.bodies;
     uint8_t *copy = parcel->bytes;
     if (bytes > INLINE_BYTES) {
         if (atomic_load_explicit(&memory->held_bytes[HENGE_MEMORY_NET], memory_order_relaxed) >=
-            parcel->origin->replica->options.memory_bytes_max / divisor) {
+            recipient->replica->options.memory_bytes_max / divisor) {
             return false;
         }
         if (*shared != NULL) {
@@ -50,7 +51,7 @@ static void parcel_free(struct henge_shard *shard, struct parcel *parcel) {
     struct blocks *pool = &shard->parcels.pool;
     list_remove(&parcel->call.link);
     budget_release(&shard->budgets, &parcel->charge);
-    shared_bytes_release(&shard->handoff.bodies, parcel->held, HENGE_MEMORY_NET);
+    shared_bytes_release(&parcel->recipient->handoff.bodies, parcel->held, HENGE_MEMORY_NET);
     const pthread_t outer = blocks_enter(pool);
     blocks_release(pool, parcel, PARCEL_BYTES);
     blocks_leave(pool, outer);
@@ -76,8 +77,8 @@ struct parcel *parcel_send(struct henge_shard *shard, uint32_t index, uint32_t u
                               .sent_ns = shard->now_ns,
                               .request = *request};
     list_insert_last(&shard->parcels.own, &parcel->call.link);
-    if (!keep_body(parcel, &parcel->request.body, request->body_bytes, &parcel->request.shared,
-                   REQUESTS_DIVISOR)) {
+    if (!keep_body(parcel, parcel->recipient, &parcel->request.body, request->body_bytes,
+                   &parcel->request.shared)) {
         parcel_free(shard, parcel);
         return NULL;
     }
@@ -91,7 +92,7 @@ bool parcel_reply(struct henge_shard *shard, struct parcel *parcel, const struct
     if (shard->is_closed) { /* the origin may have been destroyed, and the parcel with it */
         return true;
     }
-    if (!keep_body(parcel, &body, answer->body_bytes, &shared, ANSWERS_DIVISOR)) {
+    if (!keep_body(parcel, parcel->origin, &body, answer->body_bytes, &shared)) {
         shard->parcels.has_unsent = true;
         return false;
     }
@@ -127,7 +128,9 @@ void parcels_post(struct henge_shard *shard) {
 
 void parcels_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->parcels.own) {
-        parcel_free(shard, LIST_ITEM(link, struct parcel, call.link));
+        struct parcel *parcel = LIST_ITEM(link, struct parcel, call.link);
+        parcel->recipient = shard; /* the other one may have been destroyed */
+        parcel_free(shard, parcel);
     }
     blocks_deinit(&shard->parcels.pool);
     ASSERT(blocks_held(&shard->parcels.pool) == 0);

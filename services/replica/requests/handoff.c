@@ -19,7 +19,7 @@ static void serve_parcel(struct henge_shard *shard, struct parcel *parcel) {
     } else {
         gateway_send(shard, &request, respondent);
     }
-    shared_bytes_release(&parcel->origin->handoff.bodies, held, HENGE_MEMORY_NET);
+    shared_bytes_release(&shard->handoff.bodies, held, HENGE_MEMORY_NET);
 }
 
 void handoff_receive(struct henge_shard *shard) {

@@ -215,3 +215,79 @@ Test(handoff, destroying_a_replica_runs_no_callback) {
     replicas_close(&replicas.members[0]);
     cr_expect_eq(in_flight, BURST * KEYS);
 }
+
+static void post_and_stop(void *context, const struct henge_result *result) {
+    ended(context, result);
+    post_updates();
+    henge_replica_stop(replicas.members[0].replica, 10000);
+}
+
+/* The callback stands for another thread that does this while the shard is being polled. */
+Test(handoff, a_stop_during_a_poll_does_not_overtake_earlier_operations) {
+    form(3, (uint32_t[]){1, 1, 1}, false);
+    replicas.members[0].may_end = true;
+    in_flight++;
+    const struct henge_operation get = {
+        .size_bytes = sizeof(get), .timeout_ms = 1, .done = post_and_stop};
+    replicas.members[0].is_blocked = true;
+    cr_assert_eq(henge_replica_submit(replicas.members[0].replica, &get), HENGE_OK);
+    replicas_run(300); /* after a pause, the shard takes its submissions only once per poll */
+    replicas.members[0].is_blocked = false;
+    REPLICAS_AWAIT(replicas.members[0].status == HENGE_STOPPED);
+    cr_expect_eq(in_flight, 0);
+}
+
+/* --- Isolation --- */
+
+static uint32_t done_count;
+
+static void tally(void *context, const struct henge_result *result) {
+    (void)context;
+    done_count += result->outcome == HENGE_DONE;
+}
+
+static enum henge_status put_on_first_shard(uint32_t key, size_t value_bytes) {
+    static const char value[MIB];
+    const struct henge_operation put = {.size_bytes = sizeof(put),
+                                        .kind = HENGE_OP_PUT,
+                                        .key = &key,
+                                        .key_bytes = sizeof(key),
+                                        .value = value,
+                                        .value_bytes = value_bytes,
+                                        .done = tally};
+    return henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &put);
+}
+
+/* Returns the next key that this shard of three stores, and whose primary is another member. */
+static uint32_t next_key_of(uint32_t index) {
+    static uint32_t key;
+    do {
+        key++;
+    } while (henge_shard_of(henge_ring_hash(&key, sizeof(key)), 3) != index ||
+             replicas_primary(&key, sizeof(key)) == 0);
+    return key;
+}
+
+static void run_without_the_last_shard(uint32_t ms) {
+    replicas.members[0].is_blocked = true;
+    for (uint32_t i = 0; i < ms / 10 * 2; i++) {
+        uint64_t next_ns;
+        cr_assert_eq(henge_shard_poll(henge_replica_shard(replicas.members[0].replica, i % 2),
+                                      replicas.now_ms * NS_PER_MS, &next_ns),
+                     HENGE_OK);
+        replicas_run(i % 2 * 10);
+    }
+    replicas.members[0].is_blocked = false;
+}
+
+Test(handoff, a_blocked_shard_does_not_delay_the_values_for_another) {
+    form(3, (uint32_t[]){3, 3, 3}, false);
+    for (uint32_t i = 0; i < 8; i++) {
+        cr_assert_eq(put_on_first_shard(next_key_of(2), MIB / 4), HENGE_OK);
+    }
+    run_without_the_last_shard(20);
+    cr_assert_eq(put_on_first_shard(next_key_of(1), 1000), HENGE_OK);
+    run_without_the_last_shard(500);
+    cr_expect_eq(done_count, 1);
+    REPLICAS_AWAIT(done_count == 9);
+}
