@@ -100,6 +100,7 @@ static void take_digest(struct henge_replica *replica, const struct order *order
     struct existing_records records = order->question;
     records.contents = atomic_load_explicit(&order->contents, memory_order_relaxed);
     records.balance = atomic_load_explicit(&order->balance, memory_order_relaxed);
+    records.is_empty = records.contents == 0;
     records.is_in_use = serves_in_gossip_mode(replica);
     records.may_be_leftovers = replica->options.messenger != NULL;
     if (!atomic_load_explicit(&order->has_failed, memory_order_relaxed)) {

@@ -207,16 +207,17 @@ static enum henge_status adopt_existing(struct draft *draft) {
     return HENGE_OK;
 }
 
-/* An owner may have stored keys in gossip mode, and nothing proves that it has not. So the first
- * epoch keeps the ring and starts a conversion, unless no owner stores data at all. */
+/* An owner may have stored keys in gossip mode. So the first epoch keeps the ring and starts a
+ * conversion, unless every owner is known to have none. That matters in a large cluster, because a
+ * conversion connects each shard to nearly every member. */
 static enum henge_status start_partitions(struct draft *draft) {
     const struct topology_record *record = &draft->record;
     bool may_have_data = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct peer *peer = peer_of(draft, i);
-        may_have_data |=
-            record->members[i].weight != 0 &&
-            (!peer->report.has_no_data || peer->gossip.has_transfers || peer->report.digest != 0);
+        may_have_data |= record->members[i].weight != 0 &&
+                         (!(peer->report.has_no_data || peer->report.is_blank) ||
+                          peer->gossip.has_transfers || peer->report.digest != 0);
     }
     enum henge_status status = assignment_convert(draft);
     if (status == HENGE_OK && !may_have_data) {

@@ -8,7 +8,7 @@
 
 enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4, FLAG_READS_FAULTS = 8 };
 enum { FLAG_HAS_NO_DATA = 1 << 8, FLAG_HAS_OLD_RECORDS = 1 << 9, FLAG_LACKS_SPACE = 1 << 10 };
-enum { FLAG_KNOWS_STEPS = 1 << 11 };
+enum { FLAG_KNOWS_STEPS = 1 << 11, FLAG_IS_BLANK = 1 << 16 };
 enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
 enum { REPLICAS_SHIFT = 12, REPLICAS_MASK = 15 };
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
@@ -60,7 +60,7 @@ void topology_report_write(const struct topology_report *report,
         (report->has_no_data ? FLAG_HAS_NO_DATA : 0u) |
         (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) |
         (report->lacks_space ? FLAG_LACKS_SPACE : 0u) |
-        (report->knows_steps ? FLAG_KNOWS_STEPS : 0u) |
+        (report->knows_steps ? FLAG_KNOWS_STEPS : 0u) | (report->is_blank ? FLAG_IS_BLANK : 0u) |
         (unsigned)report->replicas << REPLICAS_SHIFT;
     char fork[DIGITS_MAX + 2] = "";
     if (report->fork_epoch != 0) {
@@ -131,6 +131,7 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     report.has_old_records = (flags & FLAG_HAS_OLD_RECORDS) != 0;
     report.lacks_space = (flags & FLAG_LACKS_SPACE) != 0;
     report.knows_steps = (flags & FLAG_KNOWS_STEPS) != 0;
+    report.is_blank = (flags & FLAG_IS_BLANK) != 0;
     report.has_store = (flags & FLAG_HAS_STORE) != 0;
     report.ignores_faults = report.has_store && (flags & FLAG_READS_FAULTS) == 0;
     report.may_propose = (flags & FLAG_MAY_PROPOSE) != 0;

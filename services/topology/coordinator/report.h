@@ -50,6 +50,7 @@ struct topology_report {
     uint8_t replicas; /* in gossip mode: the application's option, or 0 */
     uint8_t progress; /* of its fetches, 0..100 */
     bool is_moving;   /* in gossip mode: it still moves or examines its data */
+    bool is_blank;    /* in gossip mode: a replica of a new cluster, whose storage is empty */
     bool has_store;
     bool has_no_data;              /* as in its options */
     bool has_old_records;          /* its disk is new to the topology, but may not be blank */

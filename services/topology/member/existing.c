@@ -71,6 +71,7 @@ void existing_describe(struct henge_topology *topology) {
         existing->state = EXISTING_UNKNOWN;
     }
     report->replicas = !is_placed && records->contents == 0 && is_new ? 0 : report->replicas;
+    report->is_blank = !is_placed && records->is_empty && is_new;
 }
 
 /* An owner with a new disk is left to the refill, which keeps old records too. */

@@ -42,6 +42,7 @@ struct existing_records {
     uint64_t contents; /* a digest of the keys, versions and values; 0: none */
     uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
     uint64_t asked_ns, recheck_ns; /* for the topology's use */
+    bool is_empty;                 /* a scan has found no record */
     bool is_in_use;                /* the application serves in gossip mode */
     /* It has a gossip mode, so a joiner's records are copies that were left over from that. */
     bool may_be_leftovers;

@@ -286,6 +286,7 @@ bool placement_step(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     char text[HENGE_REASON_BYTES];
     topology->report.digest = topology->report.replicas = 0;
+    topology->report.is_blank = false;
     if (placement->state == PLACEMENT_UNCHECKED) {
         placement->state = check(topology);
     }

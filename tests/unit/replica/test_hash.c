@@ -85,13 +85,25 @@ Test(hash, a_join_moves_whole_groups) {
     }
 }
 
+/* A conversion would connect each shard to nearly every member. */
+Test(hash, empty_members_have_partitions_from_the_first_epoch) {
+    use_hash(7);
+    replicas_form(5, (uint32_t[]){2, 2, 2, 2, 2});
+    cr_expect_eq(status_of(0).partitions, 1 << GROUP_BITS);
+    for (uint32_t i = 0; i < 5; i++) {
+        cr_expect_eq(replicas_stats(i).fetches_full, 0);
+    }
+    run_on_all_keys(0, HENGE_OP_PUT);
+    run_on_all_keys(4, HENGE_OP_EXISTS);
+}
+
 /* A record without partitions has no key hash, so every member would reject it. */
 Test(hash, the_initial_conversion_cannot_be_aborted) {
     const struct henge_change change = {.size_bytes = sizeof(change), .kind = HENGE_CHANGE_ABORT};
     uint64_t id;
     use_hash(7);
-    replicas.init_members = 5;
     for (uint32_t i = 0; i < 5; i++) {
+        replicas.init_members = i < 4 ? 5 : 0; /* the last one might have been loaded just now */
         cr_assert_eq(replicas_open(replicas_add(i, 1), 1), HENGE_OK);
         replicas_run(i < 4 ? 100 : 0);                   /* in which it finds its storage empty */
         replicas.members[i].tables->fails_scans = i < 4; /* stalls the conversion */
