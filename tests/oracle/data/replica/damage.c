@@ -8,6 +8,7 @@
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
@@ -88,12 +89,26 @@ void damage_tick(void) {
     }
 }
 
-bool damage_is_restored(void) {
-    uint32_t keys = 0;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        keys += model.hosts[i].hurt_keys.count;
+/* An unreadable range can extend to hashes for which the member neither has nor needs a record. */
+static bool has_only_unused_damage(const struct member *member) {
+    bool is_unused =
+        member->is_open && has_damaged_copy(member) && process_stats(member).ranges_damaged == 0;
+    for (uint32_t key = 0; is_unused && key < model.keys; key++) {
+        const struct copy *copy = &host_of(member)->disk[key];
+        is_unused =
+            copy->damage.kind == DAMAGE_NONE ||
+            (copy->counter == 0 && !set_has(view_owners(member, key).current, member->index));
     }
-    return keys == 0;
+    return is_unused;
+}
+
+bool damage_is_restored(void) {
+    bool is_restored = true;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        is_restored &=
+            model.hosts[i].hurt_keys.count == 0 || has_only_unused_damage(&world.members[i]);
+    }
+    return is_restored;
 }
 
 /* --- Directed scenarios --- */
