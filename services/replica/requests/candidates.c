@@ -32,8 +32,12 @@ static void vouch(struct henge_shard *shard, struct candidate *candidate,
                   struct henge_record record, const struct listing *listing) {
     const bool needs_value = listing->scan.wants_values || version_has_expiry(record.version);
     const uint64_t expires_ms = record_take_expiry(&record);
-    if ((needs_value && !listing->has_values) ||
-        (expires_ms != 0 && is_expired(expires_ms, shard_wall_ms(shard)))) {
+    if (needs_value && !listing->has_values) {
+        return;
+    }
+    if (expires_ms != 0 && is_expired(expires_ms, shard_wall_ms(shard)) &&
+        !MUTANT(PAGE_RETURNS_EXPIRED)) {
+        candidate->state = MUTANT(PAGE_OMITS_EXPIRED) ? CANDIDATE_ABSENT : CANDIDATE_UNKNOWN;
         return;
     }
     candidate->state = CANDIDATE_PRESENT;

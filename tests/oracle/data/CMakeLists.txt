@@ -248,6 +248,7 @@ if(TARGET mutant_protocol)
         PAGE_IGNORES_DAMAGE:damaged_page PAGE_TRUSTS_GAP:page_in_gap
         PAGE_OMITS_LISTED:page_of_listed_key PAGE_FORGETS_DROPPED:settled_during_page
         PAGE_RETURNS_TOMBSTONES:tombstone_in_page SURVEY_IGNORES_KEYS:page_without_list
+        PAGE_RETURNS_EXPIRED:expired_in_page PAGE_OMITS_EXPIRED:expired_in_page
         # A cursor passes only what one primary has listed on all of its shards, also within a group.
         PAGE_CROSSES_RANGES=scans,faults_join PAGE_PASSES_SLOW_LANE=scans SLICE_ENDS_GROUP=groups
         COPY_SKIPS_REST=groups,wipe_disk

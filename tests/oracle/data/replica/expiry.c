@@ -7,6 +7,7 @@
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
@@ -286,6 +287,24 @@ static void clock_returns(void) {
     }
 }
 
+/* The same, but it is a page that finds the key expired. */
+static void expired_in_page(void) {
+    directed_ttl_ms = 20000;
+    stage_execute(stage.first, ACTION_PUT, 0);
+    world_run(1000); /* in which it is settled */
+    stage.first->clock_ahead_ms += (int64_t)directed_ttl_ms;
+    fire_timers();
+    const struct client_operation *page = scans_read_group(stage.first, STAGE_KEY);
+    AWAIT(!scans_are_waiting());
+    PRECONDITION(page->outcome == HENGE_DONE);
+    stage.first->clock_ahead_ms -= (int64_t)directed_ttl_ms;
+    const struct client_operation *read = stage_submit(stage.first, ACTION_GET, 0);
+    AWAIT(read->ended != 0);
+    if (page->seen != 0 || (read->outcome == HENGE_DONE && read->seen != 0)) {
+        fail(FAILURE_HISTORY, "a page has returned an expired key, or has not deleted it");
+    }
+}
+
 /* An owner misses a put that expires, so the primary rewrites it. */
 static void missed_expiry(void) {
     directed_ttl_ms = 20000;
@@ -302,6 +321,7 @@ static void missed_expiry(void) {
 
 const struct directed expiry_scenarios[] = {
     SCENARIO(clock_returns, 3),
+    SCENARIO(expired_in_page, 3),
     SCENARIO(missed_expiry, 3),
     {.name = NULL},
 };

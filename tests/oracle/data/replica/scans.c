@@ -225,6 +225,18 @@ void scans_read(struct member *member, uint32_t key, uint32_t timeout_ms) {
     request_page(member, 0);
 }
 
+const struct client_operation *scans_read_group(struct member *member, uint32_t key) {
+    scanner.scan = (struct henge_scan){.kind = HENGE_SCAN_GROUP,
+                                       .hash = world.keys[key].hash,
+                                       .wants_values = true,
+                                       .keys_max = 1,
+                                       .timeout_ms = DEFAULT_TIMEOUT_MS};
+    scanner.is_one_page = true;
+    request_page(member, 0);
+    require(scanner.member != NULL ? HENGE_OK : HENGE_STOPPED, "a directed scan");
+    return scanner.reads[0];
+}
+
 bool scans_are_waiting(void) {
     return scanner.member != NULL;
 }

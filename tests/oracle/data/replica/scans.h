@@ -6,12 +6,14 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_SCANS_H
 #define TESTS_ORACLE_DATA_REPLICA_SCANS_H
 
-#include "tests/oracle/data/managed/model.h"
+#include "tests/oracle/data/managed/history.h"
 
 /* Occasionally begins a random scan while the clients run, and continues it on random members. */
 void scans_tick(void);
 /* Requests one page, without values, of just this key's hash. */
 void scans_read(struct member *member, uint32_t key, uint32_t timeout_ms);
+/* The same for its group, with values. The result is in the operation that it returns. */
+const struct client_operation *scans_read_group(struct member *member, uint32_t key);
 bool scans_are_waiting(void); /* for a page */
 enum henge_status scans_last_status(void);
 /* Checks that a scan of all keys succeeds in a healthy cluster. */
