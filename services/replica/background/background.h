@@ -21,6 +21,12 @@ static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_
     return (uint32_t)time_earlier(time_later(bytes, PAGE_BYTES_MIN), bytes_max);
 }
 
+/* Returns the length of a scan that is charged to the budget. Tasks take turns by the page, so it
+ * has to shrink with the pages of values, or it would take most of a small budget from them. */
+static inline uint32_t page_records_paced(const struct henge_shard *shard) {
+    return page_bytes_paced(shard, PAGE_BYTES_MAX) / (PAGE_BYTES_MAX / PAGE_RECORDS);
+}
+
 /* --- source.c --- */
 
 /* Handles a COMPARE, COMPARE_SLICE or COPY. */

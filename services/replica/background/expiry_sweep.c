@@ -99,7 +99,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     const struct scan scan =
-        cursor_scan(&shard->expiry.cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
+        cursor_scan(&shard->expiry.cursor, UINT64_MAX, page_records_paced(shard));
     if (fence_ready_epoch(shard) == 0 || shard->is_stopping ||
         storage_scan(shard, &scan, 0, scanned, &shard->expiry) == NULL) {
         task_schedule(shard, task, shard->now_ns + PASS_PAUSE_NS);

@@ -102,7 +102,7 @@ static void run(struct henge_shard *shard, struct task *task) {
                                flushed, rescan) != NULL;
     } else {
         const struct scan scan =
-            cursor_scan(&rescan->cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
+            cursor_scan(&rescan->cursor, UINT64_MAX, page_records_paced(shard));
         rescan->failures = shard->commit.failures;
         is_begun = storage_scan(shard, &scan, 0, scanned, rescan) != NULL;
     }

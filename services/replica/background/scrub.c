@@ -190,7 +190,7 @@ static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
 static bool list_piece(struct henge_shard *shard) {
     struct piece *piece = &shard->scrub.piece;
     const struct cursor cursor = {piece->walk->now.first, piece->rest};
-    const struct scan scan = cursor_scan(&cursor, piece->last, page_scaled(shard, PAGE_RECORDS));
+    const struct scan scan = cursor_scan(&cursor, piece->last, page_records_paced(shard));
     return storage_scan(shard, &scan, 0, listed, piece) != NULL;
 }
 

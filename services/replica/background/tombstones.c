@@ -13,6 +13,8 @@
 #include "services/replica/background/background.h"
 
 enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
+/* While the shard is fetching, a sweep takes at most one part in this many of its budget. */
+enum { BUDGET_PARTS = 8 };
 
 struct expiry {
     struct turn turn; /* must be first */
@@ -29,12 +31,21 @@ static uint64_t age_ns(const struct henge_shard *shard) {
     return (shard->space.is_scarce ? time_earlier(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
 }
 
+/* Fetches are more urgent, unless they are waiting for the space that the sweep frees. */
+static uint64_t rest_ns(const struct henge_shard *shard) {
+    const uint64_t bytes = (uint64_t)page_records_paced(shard) * SCAN_COST_BYTES;
+    return counter_get(STAT(shard, fetches_running)) == 0 || shard->space.is_scarce
+               ? 0
+               : (BUDGET_PARTS - 1) * bytes * NS_PER_S / pacer_rate(shard);
+}
+
 static void schedule_next(struct henge_shard *shard) {
     struct sweep *sweep = &shard->sweep;
     if (list_is_empty(&sweep->expiries)) {
         /* Even a new sweep waits for the budget, since frequent sweeps would otherwise starve the
          * fetches. */
-        const uint64_t pause_ns = sweep->is_running ? 0 : age_ns(shard) / SWEEPS_PER_AGE;
+        const uint64_t pause_ns =
+            sweep->is_running ? rest_ns(shard) : age_ns(shard) / SWEEPS_PER_AGE;
         task_schedule_paced(shard, &sweep->task, shard->now_ns + pause_ns, &shard->receiving, 0);
     }
 }
@@ -208,8 +219,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct sweep *sweep = &shard->sweep;
-    const struct scan scan =
-        cursor_scan(&sweep->cursor, UINT64_MAX, page_scaled(shard, PAGE_RECORDS));
+    const struct scan scan = cursor_scan(&sweep->cursor, UINT64_MAX, page_records_paced(shard));
     (void)task;
     const bool is_first = cursor_is_at_start(&sweep->cursor);
     const bool is_needed = !is_first || shard->commit.may_have_tombstones;

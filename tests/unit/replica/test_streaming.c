@@ -161,6 +161,29 @@ Test(streaming, a_join_follows_the_budget) {
     REPLICAS_AWAIT(replicas_are_settled() && count_all() == UINT64_C(3) * KEYS);
 }
 
+/* Only the joiner sweeps, so it never runs out of tombstones. */
+Test(streaming, sweeps_leave_most_of_a_small_budget_to_a_join) {
+    enum { KEYS = 8000, TOMBSTONES = 400, BUDGET = 50000 };
+    replicas.options.tombstone_age_s = UINT32_MAX;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    load(KEYS, 1000);
+    for (uint32_t i = 0; i < 3 * TOMBSTONES; i++) {
+        const uint32_t key = KEYS + i / 3;
+        replicas_store(i % 3, (struct henge_record){.version = {1, 1},
+                                                    .key = &key,
+                                                    .key_bytes = sizeof(key),
+                                                    .is_deleted = true});
+    }
+    replicas.options.tombstone_age_s = 6;
+    replicas.options.stream_bytes_per_s = 10 * BUDGET;
+    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
+    REPLICAS_AWAIT(replicas_count(3) > KEYS / 4);
+    for (uint32_t i = 0; i < 3; i++) {
+        const uint64_t rate = measure_rate(BUDGET);
+        cr_expect(rate >= BUDGET * 2 / 3, "%" PRIu64, rate);
+    }
+}
+
 Test(streaming, a_source_follows_its_budget) {
     enum { KEYS = 4000, BUDGET = 500000 };
     replicas.copies = 2;
