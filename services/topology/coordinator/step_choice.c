@@ -56,12 +56,32 @@ static void count_moves(const struct chooser *chooser) {
     }
 }
 
-/* Adds the move to the step, unless a receiver has enough to do or the outlook is worse. */
+/* Returns the owner from which a receiver will copy the values, as member/fetches.c ranks them. It
+ * only compares its copy with the others. */
+static struct party *source_of(const struct chooser *chooser, const struct row_move *move,
+                               uint16_t receiver) {
+    const struct topology_member *members = chooser->record->members;
+    const struct owner_list *owners = &move->owners[HENGE_RING_CURRENT];
+    uint32_t best = 0, best_rank = UINT32_MAX;
+    for (uint32_t i = 0; i < owners->count; i++) {
+        const struct topology_member *owner = &members[owners->indexes[i]];
+        const uint32_t rank =
+            2u * owner->status + (strcmp(owner->zone, members[receiver].zone) != 0);
+        best = rank < best_rank ? owners->indexes[i] : best;
+        best_rank = rank < best_rank ? rank : best_rank;
+    }
+    return &chooser->rows->parties[best];
+}
+
+/* Adds the move to the step, unless a receiver or its source has enough to do, or the outlook is
+ * worse. A source sends no faster than a receiver copies, so the same quota applies to it. */
 static bool take(const struct chooser *chooser, uint32_t partition, const struct row_move *move,
                  enum row_outlook worst) {
     struct party *parties = chooser->rows->parties;
     for (uint32_t i = 0; i < move->gainers.count; i++) {
-        if (parties[move->gainers.indexes[i]].taken >= parties[move->gainers.indexes[i]].quota) {
+        const uint16_t index = move->gainers.indexes[i];
+        if (parties[index].taken >= parties[index].quota ||
+            source_of(chooser, move, index)->served >= parties[index].quota) {
             return false;
         }
     }
@@ -71,6 +91,7 @@ static bool take(const struct chooser *chooser, uint32_t partition, const struct
     for (uint32_t i = 0; i < move->gainers.count; i++) {
         struct party *party = &parties[move->gainers.indexes[i]];
         party->taken++;
+        source_of(chooser, move, move->gainers.indexes[i])->served++;
         chooser->choice->has_new_receiver |= party->watch == NULL || !party->watch->is_gainer;
     }
     uint16_t *row = table_row(chooser->choice->table, partition, chooser->target->partitions);

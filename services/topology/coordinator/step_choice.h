@@ -1,6 +1,7 @@
 /* services/topology/coordinator/step_choice.h - chooses the partitions that the next step moves.
  *
- * A step has the first of these kinds of moves that exists, up to each receiver's quota (pace.h):
+ * A step has the first of these kinds of moves that exists, up to each receiver's quota (pace.h),
+ * which also limits its sources:
  *
  *   1. Repairs, which replace an owner that has failed. The fewest live copies go first.
  *   2. Other moves toward the target that can proceed.

@@ -17,6 +17,7 @@ struct party {
     /* Zero at first, for the caller's use. */
     uint32_t gains, losses; /* partitions */
     uint32_t quota, taken;  /* partitions */
+    uint32_t served;        /* partitions that others copy from it */
     bool has_arrived, is_blocked, is_vacating, may_stand_in;
 };
 
