@@ -2,6 +2,7 @@
 #include "bench/scale/process.h"
 #include "bench/scale/run.h"
 #include <stdlib.h>
+#include <string.h>
 
 #define WATCH_NS (250 * NS_PER_MS)
 enum { DELETED_SHARE = 16 };
@@ -38,7 +39,19 @@ static bool watch_steps(struct churn *churn) {
     return has_changed;
 }
 
-/* Re-replication has begun once the next ring gives one of its keys to another member. */
+static bool is_taken_out(struct cluster *cluster, const struct member *member) {
+    struct henge_roster_member entry = {.size_bytes = sizeof(entry)};
+    for (size_t i = 0; henge_topology_member_at(observer_topology(cluster), i, &entry) == HENGE_OK;
+         i++) {
+        if (strcmp(entry.name, member->name) == 0) {
+            return entry.next_weight == 0;
+        }
+    }
+    return true;
+}
+
+/* Re-replication has begun once the next ring gives one of its keys to another member. A join can
+ * do that by chance, so the member must also have been taken out. */
 static void watch_loss(struct run *run, struct loss *loss) {
     const struct henge_ring *current = observer_ring(&run->cluster, HENGE_RING_CURRENT);
     const struct henge_ring *next = observer_ring(&run->cluster, HENGE_RING_NEXT);
@@ -51,7 +64,8 @@ static void watch_loss(struct run *run, struct loss *loss) {
             moving += !observer_is_owner(next, next_slot, run->clients.keys[i].hash);
         }
     }
-    if (loss->began_ns == 0 && (moving > 0 || owned == 0)) {
+    if (loss->began_ns == 0 && (moving > 0 || owned == 0) &&
+        is_taken_out(&run->cluster, loss->member)) {
         loss->began_ns = run->cluster.now_ns;
         cluster_log(&run->cluster, "the re-replication of %s has begun", loss->member->name);
     }

@@ -274,23 +274,31 @@ static void key_init(struct clients *clients, struct key *key, uint64_t id, uint
     list_init(&key->link);
 }
 
+/* A real partition has so many keys that all are about equally large. A few random keys would make
+ * some much larger, so each key gets its own part of the hash space. Returns the next unused ID. */
+static uint64_t create_evenly(struct clients *clients, struct key *keys, uint32_t count,
+                              uint64_t id, uint32_t value_bytes) {
+    bool *is_taken = process_allocate(count, sizeof(bool));
+    for (uint32_t created = 0; created < count; id++) {
+        const uint64_t part = (henge_ring_hash(&id, sizeof(id)) >> 32) * count >> 32;
+        if (!is_taken[part]) {
+            is_taken[part] = true;
+            key_init(clients, &keys[created++], id, value_bytes);
+        }
+    }
+    free(is_taken);
+    return id;
+}
+
 void clients_create_keys(struct clients *clients, uint32_t partitions) {
     const struct options *options = clients->cluster->options;
-    uint64_t id = 0;
     clients->large_count = options->members * options->keys;
     clients->keys_count = clients->large_count + partitions;
     clients->keys = process_allocate(clients->keys_count, sizeof(struct key));
-    for (; id < clients->large_count; id++) {
-        key_init(clients, &clients->keys[id], id, options->value_bytes);
-    }
-    for (uint32_t missing = partitions; missing > 0; id++) {
-        const uint64_t partition = (henge_ring_hash(&id, sizeof(id)) >> 32) * partitions >> 32;
-        struct key *key = &clients->keys[clients->large_count + partition];
-        if (key->clients == NULL) {
-            key_init(clients, key, id, SMALL_VALUE_BYTES);
-            missing--;
-        }
-    }
+    const uint64_t id =
+        create_evenly(clients, clients->keys, clients->large_count, 0, options->value_bytes);
+    (void)create_evenly(clients, clients->keys + clients->large_count, partitions, id,
+                        SMALL_VALUE_BYTES);
 }
 
 void clients_deinit(struct clients *clients) {
