@@ -264,8 +264,10 @@ void relay_receive(struct henge_shard *shard, uint32_t sender, const struct requ
 /* --- The target --- */
 
 /* Returns whether a tombstone that superseded the write may have been collected since, by this
- * process or by an earlier one. */
-static bool may_be_superseded(const struct henge_shard *shard, const struct request *write) {
+ * process or by an earlier one. Only the sender's tombstones matter, because the fence rejects the
+ * write once the key has another primary, and other members' clocks may be ahead. */
+static bool may_be_superseded(const struct henge_shard *shard, uint32_t sender,
+                              const struct request *write) {
     struct bytes_reader reader = bytes_reader_of(write->body, write->body_bytes);
     struct henge_record record;
     const uint64_t run_epoch =
@@ -273,14 +275,15 @@ static bool may_be_superseded(const struct henge_shard *shard, const struct requ
     return !wire_get_record(&reader, &record) ||
            ((run_epoch == 0 || version_epoch(record.version) < run_epoch) &&
             !MUTANT(RELAY_OUTLIVES_RUN)) ||
-           (!henge_record_version_is_newer(record.version, shard->relaying.forgotten) &&
+           (!henge_record_version_is_newer(record.version,
+                                           shard->relaying.forgotten[sender % BUDGET_IDS]) &&
             !MUTANT(RELAY_OUTLIVES_TOMBSTONE));
 }
 
 uint32_t relay_unwrap(const struct henge_shard *shard, struct request *request) {
     uint32_t index;
     const uint32_t sender = open_envelope(shard, request, &index);
-    return request->kind == REQUEST_WRITE && may_be_superseded(shard, request)
+    return request->kind == REQUEST_WRITE && may_be_superseded(shard, sender, request)
                ? (uint32_t)HENGE_NO_SLOT
                : sender;
 }

@@ -133,7 +133,8 @@ struct peers {
 struct relaying {
     struct list_link calls;
     uint64_t write_epoch; /* in which this shard last sent a write through a relay */
-    struct henge_record_version forgotten; /* the newest tombstone that it was asked to remove */
+    /* The newest tombstone that it was asked to remove, by the sender's slot modulo the size. */
+    struct henge_record_version forgotten[BUDGET_IDS];
 };
 
 struct storage {

@@ -201,9 +201,8 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
         is_begun = space_accept_write(shard, sender, &hashed) &&
                    begin_write(shard, epoch, request, &hashed, respondent);
     } else if (epoch != 0 && (!is_being_pulled(shard, hash) || MUTANT(FORGETS_DURING_COPY))) {
-        if (henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
-            shard->relaying.forgotten = record->version;
-        }
+        struct henge_record_version *forgotten = &shard->relaying.forgotten[sender % BUDGET_IDS];
+        *forgotten = version_newer(*forgotten, record->version);
         struct batch *batch = commit_open(shard, BATCH_REMOVE, epoch);
         is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
                    commit_wait(shard, batch, respondent);
