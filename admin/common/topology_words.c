@@ -54,6 +54,9 @@ static const char *estimate_text(int64_t ms, char text_out[QUANTITY_BYTES]) {
 const char *topology_member_movement(const json_t *member) {
     const int64_t weight = json_number(member, "weight", 0);
     const int64_t next = json_number(member, "next_weight", 0);
+    if (json_flag(member, "is_joining")) {
+        return "joining";
+    }
     if (weight == next) {
         return weight == 0 ? "out" : NULL;
     }

@@ -56,10 +56,11 @@ static uint8_t transit_of(const struct topology_member *member) {
     if (member->next_weight == 0) {
         return member->weight != 0 ? TRANSIT_LEAVING : TRANSIT_NONE;
     }
-    return member_is_joining(member) ? TRANSIT_JOINING : TRANSIT_RESIZING;
+    return member_is_joining(member) || member->is_withdrawn ? TRANSIT_JOINING : TRANSIT_RESIZING;
 }
 
 void member_change_role(struct topology_member *member, enum role_event event, uint16_t weight) {
+    const bool is_new = member->transit == TRANSIT_JOINING || member->is_withdrawn;
     switch (event) {
     case ROLE_ADMIT:
         member->next_weight = weight;
@@ -90,4 +91,5 @@ void member_change_role(struct topology_member *member, enum role_event event, u
         break;
     }
     member->transit = member->transit != TRANSIT_NONE ? transit_of(member) : TRANSIT_NONE;
+    member->is_withdrawn = is_new && member->transit == TRANSIT_LEAVING;
 }

@@ -67,6 +67,7 @@ struct topology_member {
     /* These determine member_role. */
     uint16_t weight, next_weight; /* now, and after the change in progress; 0: not in the ring */
     uint8_t transit;              /* enum topology_transit */
+    bool is_withdrawn;            /* it is TRANSIT_LEAVING, and its join has never ended */
     bool is_excluded;
     uint16_t asked_weight; /* its last request that was granted or overruled */
 

@@ -51,6 +51,7 @@ struct topology_steps {
     uint64_t copied_bytes;    /* by earlier steps, as far as their receivers have counted */
     uint64_t copied;          /* by earlier steps, in copy units */
     uint32_t remaining;       /* after the current step, in copy units */
+    bool has_joined;          /* some member's join has ended during this change */
 };
 
 struct topology_record {

@@ -6,7 +6,7 @@
  *     the totals       DRAIN of "*steps", in the batch steps.epoch. new_name has the other fields
  *                      of struct topology_steps in hexadecimal.
  *     each member      JOIN, WEIGHT or DRAIN, in batch 0 and in name order, for every member that
- *                      is in transit
+ *                      is in transit. new_name is "joiner" if it is withdrawn.
  *
  * A leaving member is encoded with its current weight as its next one, because the step's next ring
  * still has it. An older coordinator switches the step, drops the totals because no member has that
@@ -20,6 +20,8 @@
 #include <string.h>
 
 #define TOTALS_NAME "*steps"
+#define WITHDRAWN_NAME "joiner"
+enum { FLAG_HAS_JOINED = 1 };
 
 uint32_t topology_steps_entries(const struct topology_record *record) {
     uint32_t count = record->steps.epoch != 0;
@@ -31,8 +33,10 @@ uint32_t topology_steps_entries(const struct topology_record *record) {
 
 struct topology_queued topology_steps_totals(const struct topology_steps *steps,
                                              char text[HENGE_NAME_BYTES]) {
-    (void)snprintf(text, HENGE_NAME_BYTES, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32,
-                   steps->begun_ms, steps->copied_bytes, steps->copied, steps->remaining);
+    const unsigned flags = steps->has_joined ? FLAG_HAS_JOINED : 0u;
+    (void)snprintf(text, HENGE_NAME_BYTES, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 "%s%.0x",
+                   steps->begun_ms, steps->copied_bytes, steps->copied, steps->remaining,
+                   flags != 0 ? " " : "", flags);
     return (struct topology_queued){
         .batch = steps->epoch, .kind = HENGE_CHANGE_DRAIN, .name = TOTALS_NAME, .new_name = text};
 }
@@ -44,7 +48,7 @@ struct topology_queued topology_steps_marker(const struct topology_member *membe
                                                       : HENGE_CHANGE_DRAIN,
         .weight = member->transit == TRANSIT_RESIZING ? member->next_weight : 0,
         .name = member->name,
-        .new_name = ""};
+        .new_name = member->is_withdrawn ? WITHDRAWN_NAME : ""};
 }
 
 static bool entries_are_equal(struct topology_queued one, const struct topology_queued *other) {
@@ -58,7 +62,9 @@ static bool read_totals(const struct topology_queued *entry, struct topology_ste
     steps_out->begun_ms = strtoull(entry->new_name, &end, 16);
     steps_out->copied_bytes = strtoull(end, &end, 16);
     steps_out->copied = strtoull(end, &end, 16);
-    steps_out->remaining = (uint32_t)strtoul(end, NULL, 16);
+    steps_out->remaining = (uint32_t)strtoul(end, &end, 16);
+    const unsigned long flags = strtoul(end, NULL, 16);
+    steps_out->has_joined = (flags & FLAG_HAS_JOINED) != 0;
     return entry->batch != 0 && entries_are_equal(topology_steps_totals(steps_out, text), entry);
 }
 
@@ -79,6 +85,7 @@ static bool read_marker(const struct topology_queued *entry, struct topology_mem
             return false;
         }
         member->next_weight = 0;
+        member->is_withdrawn = entry->new_name[0] != '\0';
     }
     return transit_fits(member) && entries_are_equal(topology_steps_marker(member), entry);
 }

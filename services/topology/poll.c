@@ -131,7 +131,9 @@ static void report_jobs(struct henge_topology *topology) {
 
 static void drain_check(struct henge_topology *topology) {
     struct henge_member self;
+    /* A joiner may own nothing in this step, and still get partitions in the next one. */
     const bool is_drained =
+        (topology->self == NULL || !member_is_in_a_ring(topology->self)) &&
         topology->holdings.owned.count == 0 && holdings_are_quiesced(topology) &&
         henge_members_by_slot(topology->view, henge_view_self(topology->view), &self) == HENGE_OK &&
         self.ring_state == HENGE_RING_DRAINING;

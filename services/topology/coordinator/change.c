@@ -29,7 +29,7 @@ void coordinator_start_deferred_change(struct coordinator *coordinator) {
     coordinator->deferred.copy = (struct request_copy){.block = NULL};
     change->if_epoch = coordinator->deferred.if_epoch;
     change->timeout_ms = coordinator->deferred.timeout_ms;
-    change->deadline_ns = 0;
+    change->deadline_ns = change->recorded_epoch = 0;
     change->proposal = random_u64(&coordinator->random);
     change->is_recovery = batch_has(change->copy.batch, HENGE_CHANGE_RECOVER, NULL);
     change->is_swapping = change->is_in_doubt = false;
@@ -83,11 +83,29 @@ static void end(struct coordinator *coordinator, const struct round *round,
     round->output->change_epoch = epoch;
     round->output->change_reason = change->reason;
     request_copy_release(coordinator->memory, &change->copy);
+    withdrawal_release(&change->withdrawal, coordinator->memory);
     /* A recovery's census does not count for ordinary proposals. */
     if (change->is_recovery) {
         coordinator->census.stage = CENSUS_NONE;
     }
     change->is_swapping = change->is_recovery = false;
+}
+
+/* A request has succeeded once it is recorded, except for an abort (withdrawal.h). */
+static void settle_recorded(struct coordinator *coordinator, struct round *round,
+                            const struct topology_record *stored) {
+    struct change *change = &coordinator->change;
+    change->is_swapping = change->is_in_doubt = false;
+    const enum henge_status status =
+        stored != NULL && stored->epoch >= change->recorded_epoch
+            ? withdrawal_check(&change->withdrawal, stored, change->reason)
+            : HENGE_BUSY;
+    if (status == HENGE_BUSY && round->situation.now_ns < change->deadline_ns) {
+        round->situation.next_ns = time_earlier(round->situation.next_ns, change->deadline_ns);
+    } else {
+        end(coordinator, round, status == HENGE_OK ? HENGE_OK : HENGE_TIMEOUT,
+            change->recorded_epoch);
+    }
 }
 
 void change_settle(struct coordinator *coordinator, struct round *round) {
@@ -103,9 +121,11 @@ void change_settle(struct coordinator *coordinator, struct round *round) {
         change->is_in_doubt |= round->outcome == OUTCOME_AMBIGUOUS;
     }
     const struct topology_record *stored = store_session_record(session);
-    const uint64_t epoch = stored == NULL ? 0 : record_epoch_of_proposal(stored, change->proposal);
-    if (epoch != 0) {
-        end(coordinator, round, HENGE_OK, epoch);
+    if (change->recorded_epoch == 0 && stored != NULL) {
+        change->recorded_epoch = record_epoch_of_proposal(stored, change->proposal);
+    }
+    if (change->recorded_epoch != 0) {
+        settle_recorded(coordinator, round, stored);
         return;
     }
     /* Once the store has moved on, a swap with an unknown outcome can no longer be applied. Whether
@@ -210,9 +230,8 @@ static enum decision check(struct coordinator *coordinator, const struct round *
 }
 
 static enum henge_status compose(struct coordinator *coordinator, struct draft *draft) {
-    const struct change *change = &coordinator->change;
-    const enum henge_status status =
-        requests_check_base(draft, change->copy.batch, change->if_epoch);
+    struct change *change = &coordinator->change;
+    enum henge_status status = requests_check_base(draft, change->copy.batch, change->if_epoch);
     if (status != HENGE_OK) {
         return status;
     }
@@ -225,12 +244,17 @@ static enum henge_status compose(struct coordinator *coordinator, struct draft *
         draft->record.epoch += RECOVERY_JUMP + change->proposal % RECOVERY_JUMP;
     }
     checkpoints_carry(draft, false);
-    return requests_apply(draft, change->copy.batch, NULL);
+    status = requests_apply(draft, change->copy.batch, NULL);
+    if (status == HENGE_OK && batch_has(change->copy.batch, HENGE_CHANGE_ABORT, NULL) &&
+        !withdrawal_begin(&change->withdrawal, coordinator->memory, draft->base, &draft->record)) {
+        return HENGE_NO_MEMORY;
+    }
+    return status;
 }
 
 void change_advance(struct coordinator *coordinator, struct round *round) {
     struct change *change = &coordinator->change;
-    const enum decision decision = check(coordinator, round);
+    const enum decision decision = change->recorded_epoch != 0 ? WAIT : check(coordinator, round);
     if (decision == REFUSE) {
         end(coordinator, round, HENGE_REFUSED, 0);
     }

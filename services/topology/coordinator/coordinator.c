@@ -49,6 +49,7 @@ void coordinator_destroy(struct coordinator *coordinator) {
     if (coordinator != NULL) {
         deactivate(coordinator);
         request_copy_release(coordinator->memory, &coordinator->change.copy);
+        withdrawal_release(&coordinator->change.withdrawal, coordinator->memory);
         request_copy_release(coordinator->memory, &coordinator->deferred.copy);
         memory_release(coordinator->memory, coordinator, sizeof(*coordinator), HENGE_MEMORY_RING);
     }

@@ -7,6 +7,7 @@
 #include "services/topology/coordinator/census.h"
 #include "services/topology/coordinator/election.h"
 #include "services/topology/coordinator/store_session.h"
+#include "services/topology/coordinator/withdrawal.h"
 
 /* A change request. All its swaps carry the same proposal ID and are conditional on a record that
  * lacks that ID, so it takes effect at most once, however late a swap is applied. */
@@ -20,6 +21,8 @@ struct change {
     bool is_swapping;                /* the swap in flight is this request's */
     bool is_in_doubt;                /* an earlier swap may have been, or may yet be, applied */
     uint64_t doubt_epoch;            /* the store's epoch when the last swap started */
+    uint64_t recorded_epoch;         /* 0 until the store has shown it */
+    struct withdrawal withdrawal;    /* what the last swap leaves to wait for */
     char reason[HENGE_REASON_BYTES]; /* what it is waiting for, and then its result */
 };
 

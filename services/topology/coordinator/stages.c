@@ -55,6 +55,8 @@ void stages_switch_member(struct draft *draft, struct topology_member *member) {
                : member->next_weight == 0 ? "removed"
                                           : "reweighted",
                member->name);
+    draft->record.steps.has_joined |=
+        member->transit == TRANSIT_JOINING && draft->record.steps.epoch != 0;
     member_change_role(member, ROLE_SWITCH, 0);
     if (member->weight == 0) {
         member->asked_weight = 0; /* unless it is excluded, asking for a weight rejoins it */
@@ -103,7 +105,7 @@ static void drop_first_batch(struct draft *draft) {
 /* Gives a member its former weight back. If steps have already moved partitions, further ones move
  * them back, except to a member that is down. */
 static void revert(struct draft *draft, struct topology_member *member) {
-    const bool is_joiner = member_is_joining(member);
+    const bool is_joiner = member_is_joining(member) || member->is_withdrawn;
     const bool keeps_partitions =
         !is_joiner && (member->weight == member->next_weight || member->status == TOPOLOGY_DOWN);
     member_change_role(member, is_joiner && member->run != 0 ? ROLE_EVICT : ROLE_ADMIT,
@@ -134,6 +136,20 @@ static enum henge_status end_aborted(struct draft *draft) {
     return stages_publish(draft);
 }
 
+/* Returns true if the change only undoes joins that were aborted before. */
+static bool is_undoing_joins(const struct topology_record *record) {
+    bool has_joiners = false;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->is_withdrawn && member_is_excluded(member)) {
+            has_joiners = true;
+        } else if (member->weight != member->next_weight || member_is_joining(member)) {
+            return false;
+        }
+    }
+    return has_joiners;
+}
+
 enum henge_status stages_abort(struct draft *draft) {
     struct topology_record *record = &draft->record;
     if (record->change_epoch == 0 && record->queue_count > 0) {
@@ -148,14 +164,19 @@ enum henge_status stages_abort(struct draft *draft) {
                             "the conversion cannot be aborted, because the application's key hash "
                             "needs partitions; keep the members running until it completes");
     }
+    /* A caller that repeats its request after each timeout must not keep restarting the step. */
+    if (is_undoing_joins(record)) {
+        draft_note(draft, "abort", NULL);
+        return HENGE_OK;
+    }
     /* An automatic change must not restart. asked_weight prevents that for drains and weights, an
      * exclusion for joins, and a hold for members that were being taken out. */
     bool must_hold = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
         struct topology_member *member = &record->members[i];
         if (member_is_changing(member)) {
-            must_hold |=
-                member_role(member) == TOPOLOGY_ROLE_LEAVING && member->status == TOPOLOGY_DOWN;
+            must_hold |= member_role(member) == TOPOLOGY_ROLE_LEAVING &&
+                         member->status == TOPOLOGY_DOWN && !member->is_withdrawn;
             revert(draft, member);
         }
     }

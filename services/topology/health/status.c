@@ -266,7 +266,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .name = recorded->name,
         .zone = recorded->zone,
         .tokens_of = recorded->token_name[0] != '\0' ? recorded->token_name : recorded->name,
-        .weight = member_is_joining(recorded) ? 0 : recorded->weight,
+        .weight = recorded->weight,
         .next_weight = recorded->next_weight,
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
@@ -276,6 +276,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .progress = is_in_steps ? survey->status.progress : surveyed->progress,
         .presence = surveyed->presence,
         .is_in_other_zone = surveyed->is_in_other_zone,
+        .is_joining = member_is_joining(recorded),
         .fetched_bytes = surveyed->is_fetching && !is_in_steps
                              ? surveyed->gained_bytes + surveyed->recovered_bytes
                              : 0};

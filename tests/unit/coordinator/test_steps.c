@@ -179,32 +179,73 @@ Test(steps, a_partition_without_sources_delays_no_other) {
     cr_assert(load_of('h') == 0u);
 }
 
+static void set_slow(const char *letters, bool is_slow) {
+    for (; *letters != '\0'; letters++) {
+        node_of(*letters)->is_slow = is_slow;
+    }
+}
+
 Test(steps, an_abort_moves_the_partitions_back) {
     begin_partitioned(5, 1);
     join_partly('f');
-    cr_assert(change('a', "abort") == HENGE_OK);
+    cr_assert(change('a', "abort") == HENGE_OK, "%s", world.reason);
+    cr_assert(load_of('f') == 0u);
     world_settle();
     cr_assert(member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
 
     const uint32_t load = load_of('e');
     cr_assert(change('a', "drain:e") == HENGE_OK);
     AWAIT(load_of('e') < load * 9 / 10);
-    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
-        node_of(*letter)->is_slow = true;
-    }
+    set_slow("abcd", true);
     cr_assert(change('a', "abort") == HENGE_OK);
-    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
-        node_of(*letter)->is_slow = false;
-    }
+    set_slow("abcd", false);
     world_settle();
     expect_share('e', 5);
 }
 
+Test(steps, an_abort_does_not_succeed_while_a_joiner_owns_partitions) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    set_slow("abcde", true);
+    cr_assert(change('a', "abort") == HENGE_TIMEOUT);
+    expect_text(world.reason, "f still owns keys");
+    cr_assert(load_of('f') > 0u && count_epochs("abort", 0) == 1u);
+
+    const uint64_t step_epoch = latest()->change_epoch;
+    cr_assert(change('b', "abort") == HENGE_TIMEOUT);
+    cr_assert(entry('f')->next_weight == 0u && latest()->change_epoch == step_epoch);
+
+    cr_assert(change_begin('c', "abort", 0) == HENGE_OK);
+    world_run(2000);
+    set_slow("abcde", false);
+    cr_assert(change_wait() == HENGE_OK, "%s", world.reason);
+    cr_assert(load_of('f') == 0u && member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
+}
+
+Test(steps, an_abort_does_not_admit_a_joiner_that_was_being_taken_out) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    set_slow("abcde", true);
+    node_kill('f');
+    AWAIT(entry('f')->next_weight == 0);
+    cr_assert(change('a', "abort") == HENGE_TIMEOUT);
+    cr_assert(member_role(entry('f')) == TOPOLOGY_ROLE_EVICTING && !latest()->is_held);
+}
+
+Test(steps, an_abort_does_not_succeed_if_a_join_has_already_ended) {
+    begin_partitioned(6, 1);
+    join_partly('g');
+    node_start('h');
+    AWAIT(entry('h') != NULL && load_of('h') > 0 && entry('h')->transit == TRANSIT_NONE);
+    cr_assert(change('a', "abort") == HENGE_TIMEOUT);
+    expect_text(world.reason, "already finished joining");
+    world_settle();
+    cr_assert(load_of('g') == 0u && load_of('h') > 0u);
+}
+
 Test(steps, an_abort_of_the_first_step_is_immediate) {
     begin_partitioned(5, 1);
-    for (const char *letter = "abcd"; *letter != '\0'; letter++) {
-        node_of(*letter)->is_slow = true;
-    }
+    set_slow("abcd", true);
     cr_assert(change('a', "drain:e") == HENGE_OK);
     cr_assert(change('a', "abort") == HENGE_OK);
     cr_assert(latest()->change_epoch == 0u && member_role(entry('e')) == TOPOLOGY_ROLE_OWNER);

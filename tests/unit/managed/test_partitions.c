@@ -44,6 +44,18 @@ Test(partitions, keys_follow_joins_drains_and_failures) {
     fleet_destroy(fleet);
 }
 
+Test(partitions, a_joiner_has_its_weight_as_soon_as_it_owns_keys) {
+    struct fleet *fleet = partitioned(4);
+    fleet_start(fleet, 4);
+    FLEET_AWAIT(fleet, fleet_roster(fleet, 0, 4).weight != 0);
+    cr_expect(fleet_roster(fleet, 0, 4).is_joining);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_ABORT, NULL, NULL) == HENGE_OK);
+    cr_expect(fleet_roster(fleet, 0, 4).weight == 0 && !fleet_roster(fleet, 0, 4).is_joining);
+    fleet_settle(fleet, 4);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
 Test(partitions, a_replacement_moves_data_only_to_the_new_member) {
     struct fleet *fleet = partitioned(5);
     fleet_kill(fleet, 4);

@@ -113,8 +113,9 @@ static const struct change {
      "Gives the tokens of OLD to NEW, which must be in the same zone, so that data moves only to "
      "NEW. Run this before starting NEW, which otherwise joins with its own tokens."},
     {"abort", NOTHING,
-     "Cancels the change in progress. Partitions that have already moved are moved back, so keep an "
-     "aborted joiner running until 'henge wait --drained' succeeds for it."},
+     "Cancels the change in progress. Partitions that have already moved are moved back, and the command "
+     "succeeds only once the joiners own nothing. If it times out, keep each joiner running until "
+     "'henge wait --drained' succeeds for it."},
     {"lost", NAMES,
      "Declares that members or their disks are gone for good, so that transfers stop waiting for "
      "them, and takes out those that are down. This is needed only if a range has lost a majority "

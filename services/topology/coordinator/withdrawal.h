@@ -1,0 +1,30 @@
+/* services/topology/coordinator/withdrawal.h - decides when an abort has succeeded.
+ *
+ * Callers may destroy the joiners as soon as an abort succeeds. But steps may already have given
+ * them partitions, so the request lasts until those have moved back. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_WITHDRAWAL_H
+#define SERVICES_TOPOLOGY_COORDINATOR_WITHDRAWAL_H
+
+#include "core/record/topology_record.h"
+#include "henge/topology.h"
+
+/* All zero if the request has nothing to wait for. */
+struct withdrawal {
+    char (*joiners)[HENGE_NAME_BYTES]; /* that own partitions in the abort's epoch */
+    uint32_t count;
+    bool has_joined; /* some join had already ended, which the abort does not undo */
+};
+
+/* Replaces the withdrawal with that of an abort, which turns `before` into `after`. Returns false,
+ * and leaves it unchanged, if out of memory. */
+bool withdrawal_begin(struct withdrawal *withdrawal, struct memory *memory,
+                      const struct topology_record *before, const struct topology_record *after);
+void withdrawal_release(struct withdrawal *withdrawal, struct memory *memory);
+
+/* `record` is the abort's epoch or a later one. Returns HENGE_OK if no joiner owns anything there.
+ * Otherwise it writes the reason, and returns HENGE_BUSY, or HENGE_TIMEOUT if waiting is futile. */
+enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
+                                   const struct topology_record *record,
+                                   char reason_out[HENGE_REASON_BYTES]);
+
+#endif
