@@ -196,6 +196,7 @@ static const struct phrase {
     {"all data lost", "all data was lost, because %", ""},
     {"partition", "the conversion to partitions began", ""},
     {"partitioned", "the conversion to partitions completed", ""},
+    {"pause", "a hold was set, and the change was paused until its release", ""},
     {"hold", "a hold was set, so no member is taken out automatically", ""},
     {"release", "the hold was released", ""},
     {"recover", "the record in the topology store was recovered", ""},

@@ -52,6 +52,7 @@ struct topology_steps {
     uint64_t copied;          /* by earlier steps, in copy units */
     uint32_t remaining;       /* after the current step, in copy units */
     bool has_joined;          /* some member's join has ended during this change */
+    bool is_paused;           /* the current step is empty, and does not end */
 };
 
 struct topology_record {

@@ -21,7 +21,7 @@
 
 #define TOTALS_NAME "*steps"
 #define WITHDRAWN_NAME "joiner"
-enum { FLAG_HAS_JOINED = 1 };
+enum { FLAG_HAS_JOINED = 1, FLAG_IS_PAUSED = 2 };
 
 uint32_t topology_steps_entries(const struct topology_record *record) {
     uint32_t count = record->steps.epoch != 0;
@@ -33,7 +33,8 @@ uint32_t topology_steps_entries(const struct topology_record *record) {
 
 struct topology_queued topology_steps_totals(const struct topology_steps *steps,
                                              char text[HENGE_NAME_BYTES]) {
-    const unsigned flags = steps->has_joined ? FLAG_HAS_JOINED : 0u;
+    const unsigned flags =
+        (steps->has_joined ? FLAG_HAS_JOINED : 0u) | (steps->is_paused ? FLAG_IS_PAUSED : 0u);
     (void)snprintf(text, HENGE_NAME_BYTES, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 "%s%.0x",
                    steps->begun_ms, steps->copied_bytes, steps->copied, steps->remaining,
                    flags != 0 ? " " : "", flags);
@@ -65,6 +66,7 @@ static bool read_totals(const struct topology_queued *entry, struct topology_ste
     steps_out->remaining = (uint32_t)strtoul(end, &end, 16);
     const unsigned long flags = strtoul(end, NULL, 16);
     steps_out->has_joined = (flags & FLAG_HAS_JOINED) != 0;
+    steps_out->is_paused = (flags & FLAG_IS_PAUSED) != 0;
     return entry->batch != 0 && entries_are_equal(topology_steps_totals(steps_out, text), entry);
 }
 

@@ -235,7 +235,10 @@ enum henge_change_kind {
     HENGE_CHANGE_LOST,
     /* Convert the placement from a ring to partitions, which moves most of the data. It can be
      * aborted while it is in progress, but not undone afterwards. */
-    HENGE_CHANGE_PARTITION
+    HENGE_CHANGE_PARTITION,
+    /* Like HOLD, but also keeps a change of partitions that is in progress from taking further
+     * steps, as a backup requires. That lasts until RELEASE, ABORT or RECOVER. */
+    HENGE_CHANGE_PAUSE
 };
 
 /* As the `name` of HENGE_CHANGE_LOST: every member that is_empty. */

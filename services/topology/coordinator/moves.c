@@ -16,6 +16,7 @@ bool change_moves_data(unsigned kind) {
     case HENGE_CHANGE_INIT:
     case HENGE_CHANGE_ABORT:
     case HENGE_CHANGE_HOLD:
+    case HENGE_CHANGE_PAUSE:
     case HENGE_CHANGE_RELEASE:
     case HENGE_CHANGE_RECOVER:
     case HENGE_CHANGE_LOST:
@@ -260,6 +261,7 @@ static enum henge_status apply_one(struct draft *draft, const struct topology_qu
     case HENGE_CHANGE_INIT: /* these move no data */
     case HENGE_CHANGE_ABORT:
     case HENGE_CHANGE_HOLD:
+    case HENGE_CHANGE_PAUSE:
     case HENGE_CHANGE_RELEASE:
     case HENGE_CHANGE_RECOVER:
     case HENGE_CHANGE_LOST:

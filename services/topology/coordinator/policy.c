@@ -317,7 +317,7 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     if (is_changing) {
         policy->asked_ns = TIME_NEVER;
         if (draft->record.steps.epoch != 0) {
-            return advance_steps(policy, draft);
+            return draft->record.steps.is_paused ? HENGE_OK : advance_steps(policy, draft);
         }
         if (stages_switch(draft)) {
             return HENGE_OK;

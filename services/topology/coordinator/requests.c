@@ -23,7 +23,7 @@ static bool names_a_member(unsigned kind) {
 }
 
 static const char *change_problem(const struct henge_change *change, size_t count) {
-    if ((unsigned)change->kind > HENGE_CHANGE_PARTITION) {
+    if ((unsigned)change->kind > HENGE_CHANGE_PAUSE) {
         return "its kind is unknown";
     }
     if (change->kind == HENGE_CHANGE_INIT && count > 1) {
@@ -297,6 +297,7 @@ static enum henge_status dry_run(const struct draft *draft, struct batch batch, 
 static void recover(struct draft *draft) {
     struct topology_record *record = &draft->record;
     draft->is_recovery = true;
+    record->steps.is_paused = false; /* a restored cluster has to settle */
     record->rings_epoch = record->epoch;
     record->change_epoch = record->change_epoch != 0 ? record->epoch : 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
@@ -316,9 +317,13 @@ static enum henge_status apply_control(struct draft *draft, const struct topolog
     case HENGE_CHANGE_RECOVER:
         recover(draft);
         return HENGE_OK;
+    case HENGE_CHANGE_PAUSE:
+        stages_pause(draft);
+        return HENGE_OK;
     case HENGE_CHANGE_HOLD:
     case HENGE_CHANGE_RELEASE:
         draft->record.is_held = change->kind == HENGE_CHANGE_HOLD;
+        draft->record.steps.is_paused &= draft->record.is_held;
         draft_note(draft, draft->record.is_held ? "hold" : "release", NULL);
         return HENGE_OK;
     case HENGE_CHANGE_INIT: /* requests_check_base has refused it */

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/step_choice.h"
+#include "services/topology/coordinator/table_rows.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
@@ -164,6 +165,7 @@ enum henge_status stages_abort(struct draft *draft) {
                             "the conversion cannot be aborted, because the application's key hash "
                             "needs partitions; keep the members running until it completes");
     }
+    record->steps.is_paused = false;
     /* A caller that repeats its request after each timeout must not keep restarting the step. */
     if (is_undoing_joins(record)) {
         draft_note(draft, "abort", NULL);
@@ -189,6 +191,24 @@ enum henge_status stages_abort(struct draft *draft) {
         draft_note(draft, "hold", NULL);
     }
     return end_aborted(draft);
+}
+
+/* A step that stayed published would keep its joint quorums, which a failure could make harmful. */
+void stages_pause(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    struct topology_table *tables = record->tables;
+    record->is_held = true;
+    draft_note(draft, record->steps.epoch != 0 ? "pause" : "hold", NULL);
+    if (record->steps.epoch == 0 || record->steps.is_paused) {
+        return;
+    }
+    /* Otherwise the empty step could count as the last one. */
+    FOR_EACH_DIFFERENCE(partition, &tables[HENGE_RING_CURRENT], &tables[HENGE_RING_NEXT]) {
+        record->steps.remaining += TOPOLOGY_COPY_UNITS / tables[HENGE_RING_NEXT].partitions;
+    }
+    tables[HENGE_RING_NEXT] = tables[HENGE_RING_CURRENT];
+    record->change_epoch = record->rings_epoch = record->epoch;
+    record->steps.is_paused = true;
 }
 
 bool stages_is_stalled(const struct draft *draft) {
@@ -219,6 +239,9 @@ static bool interferes(const struct draft *draft, const struct topology_queued *
 
 bool stages_is_preempted(const struct draft *draft, struct batch batch) {
     bool is_urgent = false;
+    if (draft->record.steps.is_paused) {
+        return false;
+    }
     for (uint32_t i = 0; i < batch.count; i++) {
         const struct topology_queued *change = &batch.all[i];
         /* Without a spare owner, the member that has stalled the change cannot be taken out. */

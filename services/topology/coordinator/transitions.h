@@ -126,6 +126,8 @@ void stages_end(struct draft *draft);
 /* Returns false while a member has yet to receive its new ranges. */
 bool stages_switch(struct draft *draft);
 enum henge_status stages_abort(struct draft *draft);
+/* Sets the hold. If a change runs in steps, also drops the current one and starts no other. */
+void stages_pause(struct draft *draft);
 /* Returns true if the change in progress is waiting for a member that is down. */
 bool stages_is_stalled(const struct draft *draft);
 /* Returns true if the batch need not wait, because it amends the change in progress or, if there is

@@ -251,6 +251,39 @@ Test(steps, an_abort_of_the_first_step_is_immediate) {
     cr_assert(latest()->change_epoch == 0u && member_role(entry('e')) == TOPOLOGY_ROLE_OWNER);
 }
 
+Test(steps, a_pause_keeps_all_owners_until_the_release) {
+    begin_partitioned(6, 1);
+    join_partly('g');
+    cr_assert(change('a', "pause") == HENGE_OK, "%s", world.reason);
+    const uint64_t rings_epoch = latest()->rings_epoch;
+    const uint32_t load = load_of('g');
+    cr_assert(latest()->is_held && load_in('g', HENGE_RING_NEXT) == load);
+    node_of('g')->is_slow = false;
+    node_kill('f');
+    node_start('a');
+    world_run(2 * OUT_AFTER_MS);
+    cr_assert(change('b', "hold out:f") == HENGE_OK, "%s", world.reason);
+    world_run(5000);
+    cr_assert(latest()->rings_epoch == rings_epoch && load_of('g') == load);
+    cr_assert(entry('f')->status == TOPOLOGY_DOWN);
+    cr_assert(change('b', "release") == HENGE_OK);
+    world_settle();
+    expect_share('g', 6);
+}
+
+Test(steps, a_pause_of_the_last_step_skips_no_move) {
+    begin_partitioned(5, 1);
+    cr_assert(change('a', "drain:e") == HENGE_OK);
+    AWAIT(latest()->steps.remaining == 0);
+    set_slow("abcd", true);
+    cr_assert(change('a', "pause") == HENGE_OK && latest()->steps.is_paused);
+    set_slow("abcd", false);
+    cr_assert(change('a', "release") == HENGE_OK);
+    world_settle();
+    cr_assert(load_of('e') == 0u);
+    expect_share('a', 4);
+}
+
 Test(steps, a_replacement_gets_exactly_the_old_partitions) {
     begin_partitioned(5, 1);
     const uint32_t load = load_of('e'), other = load_of('a');

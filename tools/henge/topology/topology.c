@@ -96,8 +96,11 @@ static const struct change {
     {"hold", NOTHING,
      "Stops members that are down from being taken out automatically, until 'henge topology "
      "release'. Use it for maintenance longer than topology.out_after_s. Failover continues."},
+    {"pause", NOTHING,
+     "Sets a hold, and also pauses a change of partitions that is in progress, so that a backup "
+     "can be taken. No data is re-replicated until 'henge topology release'. Failover continues."},
     {"release", NOTHING,
-     "Ends a hold. Members that have been down for topology.out_after_s are then taken out."},
+     "Ends a hold or a pause. Members that have been down for topology.out_after_s are then taken out."},
     {"drain", NAMES,
      "Moves the ranges of running members to the others, after any change in progress. They stay "
      "out until 'henge topology in'."},
@@ -322,7 +325,8 @@ static const struct verb verbs[] = {
     {"init", "", "convert the cluster to a managed topology", topology_change},
     {"partition", "", "convert the placement from a ring to partitions", topology_change},
     {"hold", "", "stop taking down members out automatically", topology_change},
-    {"release", "", "end a hold", topology_change},
+    {"pause", "", "hold, and pause a change of partitions for a backup", topology_change},
+    {"release", "", "end a hold or a pause", topology_change},
     {"drain", "NAME...", "move the ranges of running members to the others", topology_change},
     {"weight", "NAME N", "change a member's share of the ring", topology_change},
     {"out", "NAME...", "re-replicate the ranges of failed members now", topology_change},
