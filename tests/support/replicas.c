@@ -208,7 +208,7 @@ static void finish_sync_if_due(struct table *table) {
     struct henge_storage_call *call = table->held_sync;
     if (call != NULL && !table->holds_syncs && table->sync_due_ms <= replicas.now_ms) {
         table->held_sync = NULL;
-        henge_storage_done(call, HENGE_OK);
+        henge_storage_done(call, table->fails_syncs ? HENGE_SYSTEM : HENGE_OK);
     }
 }
 

@@ -18,7 +18,7 @@ struct row {
 /* One shard's storage. It completes every call immediately, unless it holds syncs or is slow. */
 struct table {
     struct henge_storage_state state;
-    bool is_full, holds_syncs, fails_scans, fails_gets, ignores_discards;
+    bool is_full, holds_syncs, fails_scans, fails_gets, fails_syncs, ignores_discards;
     struct henge_storage_call *held_sync;
     uint32_t get_ms;    /* for which a get blocks the thread */
     uint32_t load_ms;   /* after which a get completes, without blocking */

@@ -150,6 +150,8 @@ struct storage {
     struct log_pace error_log, damage_log;
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
+    bool awaits_write_probe;
+    struct task write_probe;
 
     /* Damage is discarded one range at a time, while the calls that have found some are parked. */
     enum { DISCARD_NONE = 0, DISCARD_SAVING, DISCARD_DUE, DISCARD_RUNNING } discard;

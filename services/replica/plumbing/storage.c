@@ -243,7 +243,7 @@ static void report_error(struct henge_shard *shard, const struct henge_storage_c
 }
 
 /* A member that is set aside gets few reads, so the absence of read errors would not show that it
- * has recovered. It therefore retries a key that it could not read. Writes keep arriving anyway. */
+ * has recovered. It therefore retries a key that it could not read. */
 static void probe_ended(struct henge_shard *shard, struct henge_storage_call *call) {
     if (call->status == HENGE_OK) {
         byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
@@ -267,6 +267,25 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
         byte_buffer_append(&shard->blocks, &storage->unreadable, key->key, key->key_bytes)) {
         task_init(&storage->probe, probe);
         task_schedule(shard, &storage->probe, shard->now_ns + PROBE_NS);
+    }
+}
+
+/* A member that was taken out gets no writes at all. So each failed write or sync is followed by a
+ * save and a sync, whose failure renews the fault and schedules the next one. */
+static void probe_writes(struct henge_shard *shard, struct task *task) {
+    if (shard->is_stopping || (shard->is_open && commit_save(shard, true) != NULL)) {
+        shard->storage.awaits_write_probe = false;
+    } else {
+        task_schedule(shard, task, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void write_probe_begin(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    if (!storage->awaits_write_probe) {
+        storage->awaits_write_probe = true;
+        task_init(&storage->write_probe, probe_writes);
+        task_schedule(shard, &storage->write_probe, shard->now_ns + PROBE_NS);
     }
 }
 
@@ -334,6 +353,8 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
         report_error(shard, call);
         if (call->kind == STORAGE_GET) {
             probe_begin(shard, &call->key);
+        } else if (call->kind >= STORAGE_SYNC && call->status != HENGE_FULL) {
+            write_probe_begin(shard); /* a full member stays an owner, and keeps getting writes */
         }
     }
     if (call->kind == STORAGE_SCAN) {

@@ -83,6 +83,18 @@ Test(conditions, full_disks) {
                    !has(2, "operations_failing", ""));
 }
 
+Test(conditions, a_write_fault_lasts_without_writes_until_the_storage_works) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    replicas.members[1].tables[0].fails_syncs = true;
+    write_for(2);
+    for (uint32_t seconds = 0; seconds < 60; seconds++) {
+        replicas_run(1000);
+        cr_assert(has(0, "storage_failing", "m1"), "it cleared after %u s", seconds);
+    }
+    replicas.members[1].tables[0].fails_syncs = false;
+    REPLICAS_AWAIT(!has(0, "storage_failing", "") && replicas_are_settled());
+}
+
 Test(conditions, a_client_that_waits_for_each_timeout) {
     const struct henge_operation put = {
         .size_bytes = sizeof(put), .kind = HENGE_OP_PUT, .done = ignore};
