@@ -56,6 +56,23 @@ Test(partitions, a_joiner_has_its_weight_as_soon_as_it_owns_keys) {
     fleet_destroy(fleet);
 }
 
+Test(partitions, a_joiner_is_not_drained_while_a_later_step_may_give_it_keys) {
+    struct fleet *fleet = partitioned(4);
+    fleet_start(fleet, 4);
+    pause_fetches(fleet, true);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).change_epoch != 0);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_PAUSE, NULL, NULL) == HENGE_OK);
+    cr_assert(henge_node_set_ring_state(fleet->members[4].node, HENGE_RING_DRAINING) == HENGE_OK);
+    fleet_run(fleet, 5000);
+    cr_assert(fleet_roster(fleet, 0, 4).weight == 0 && fleet->members[4].counts.drained == 0);
+    pause_fetches(fleet, false);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_RELEASE, NULL, NULL) == HENGE_OK);
+    FLEET_AWAIT(fleet, fleet->members[4].counts.drained > 0);
+    fleet_settle(fleet, 4);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
 Test(partitions, a_replacement_moves_data_only_to_the_new_member) {
     struct fleet *fleet = partitioned(5);
     fleet_kill(fleet, 4);
