@@ -258,7 +258,8 @@ bool slowness_rotates(void) {
         is_any_aside |= up_ms[i] != world.now_ms;
         have_returned &= up_ms[i] + RECENT_MS > world.now_ms;
     }
-    if (observer != NULL && has_cause(observer, "links_failing", "answered late")) {
+    if (observer != NULL && (has_cause(observer, "links_failing", "answered late") ||
+                             has_cause(observer, "links_failing", "answered much later"))) {
         lagging_ms = world.now_ms;
     }
     return is_any_aside && have_returned && lagging_ms + RECENT_MS > world.now_ms;

@@ -15,9 +15,9 @@ void distant_member(void);
 void saturating_keys(void);
 void saturating_reads(void);
 
-/* An overload may saturate only some disks, whose members are then set aside for lagging, recover,
- * and return, for as long as it lasts. Returns whether that explains every member that is not up.
- * It must be polled. */
+/* An overload may saturate only some disks or links, whose members are then set aside for lagging,
+ * recover, and return, for as long as it lasts. Returns whether that explains every member that is
+ * not up. It must be polled. */
 bool slowness_rotates(void);
 
 #endif
