@@ -12,6 +12,9 @@
 #include "services/replica/background/background.h"
 
 enum { DIGEST_GETS = 16 }; /* in flight */
+/* A source rejects requests until it has adopted the change's epoch and reached the receiver. The
+ * first one is the nearest, and the one that the step was planned for, so it gets this long. */
+#define FIRST_SOURCE_NS NS_PER_S
 
 /* The page that a DIGEST is reading. */
 struct digest_page {
@@ -33,9 +36,10 @@ struct job {
     struct henge_storage_call *scan;
     struct purge purge;
     struct digest_page page;
-    bool reads_singly; /* a get has failed, perhaps because the values did not fit in memory */
-    uint32_t source;   /* the one that is being copied */
-    uint32_t complete; /* a bit for each source */
+    bool reads_singly;    /* a get has failed, perhaps because the values did not fit in memory */
+    uint32_t source;      /* the one that is being copied */
+    uint32_t complete;    /* a bit for each source */
+    uint64_t failover_ns; /* until then, the first source is retried */
     struct copy *copies[HENGE_ROUTE_OWNERS_MAX];
 };
 
@@ -139,7 +143,9 @@ static void fetch_continue(struct henge_shard *shard, struct task *task) {
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
     struct job *job = owner;
     job->complete |= (uint32_t)is_complete << job->source;
-    job->source = (job->source + 1) % job->order->event.sources_count;
+    if (job->complete != 0 || shard->now_ns >= job->failover_ns) {
+        job->source = (job->source + 1) % job->order->event.sources_count;
+    }
     task_schedule(shard, &job->task, is_complete ? 0 : shard->now_ns + BACKGROUND_RETRY_NS / 4);
 }
 
@@ -240,6 +246,8 @@ static void dropped(struct henge_shard *shard, struct job *job) {
         COUNT(shard, ranges_dropped, job->purge.removed > 0);
         job_finish(shard, job);
     } else {
+        const bool is_for_change = job->order->event.drop_before != 0;
+        job->failover_ns = is_for_change ? shard->now_ns + FIRST_SOURCE_NS : 0;
         job->task.run = fetch_continue;
         task_schedule(shard, &job->task, 0);
     }

@@ -184,6 +184,26 @@ Test(streaming, sweeps_leave_most_of_a_small_budget_to_a_join) {
     }
 }
 
+/* A source that lacks the latest epoch rejects requests in the same way. */
+Test(streaming, a_joiner_waits_briefly_for_the_source_in_its_zone) {
+    replicas.init_members = 3;
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)snprintf(replicas.config.zone, sizeof(replicas.config.zone), "z%u", i);
+        cr_assert_eq(replicas_open(replicas_add(i, 1), 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+    load(2000, 1000);
+    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK); /* in the zone of member 2 */
+    replicas.members[2].tables[0].fails_scans = true;
+    REPLICAS_AWAIT(replicas_stats(3).stream_bytes_sent > 0);
+    replicas_run(300);
+    replicas.members[2].tables[0].fails_scans = false;
+    REPLICAS_AWAIT(replicas_count(3) > 0 && replicas_are_settled());
+    const uint64_t near = replicas_stats(2).stream_bytes_sent;
+    const uint64_t far = replicas_stats(0).stream_bytes_sent + replicas_stats(1).stream_bytes_sent;
+    cr_expect(far < near / 30, "%" PRIu64 " and %" PRIu64, far, near);
+}
+
 Test(streaming, a_source_follows_its_budget) {
     enum { KEYS = 4000, BUDGET = 500000 };
     replicas.copies = 2;
