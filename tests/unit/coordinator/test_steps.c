@@ -77,6 +77,37 @@ Test(steps, a_join_takes_several_steps_but_begins_and_ends_once) {
     expect_share('f', 6);
 }
 
+/* Without zones, a receiver copies a partition from its first owner. */
+static void expect_spread_sources(const struct topology_record *record) {
+    const struct topology_table *current = &record->tables[HENGE_RING_CURRENT];
+    const struct topology_table *next = &record->tables[HENGE_RING_NEXT];
+    uint32_t sent[NODES_MAX] = {0}, received[NODES_MAX] = {0}, most_received = 0;
+    for (uint32_t i = 0; i < next->partitions * 3; i++) {
+        const uint16_t *row = &current->ids[3 * (i / 3 * current->partitions / next->partitions)];
+        const uint16_t id = next->ids[i];
+        if (id != row[0] && id != row[1] && id != row[2]) {
+            cr_assert(id < NODES_MAX && row[0] < NODES_MAX);
+            sent[row[0]]++;
+            most_received += ++received[id] > most_received;
+        }
+    }
+    for (uint32_t id = 0; id < NODES_MAX; id++) {
+        /* The last partition that a source is given can have three receivers. */
+        cr_assert(sent[id] <= most_received + 2, "%u of %u", sent[id], most_received);
+    }
+}
+
+Test(steps, a_source_sends_no_more_in_a_step_than_a_receiver_copies) {
+    begin_partitioned(5, 1);
+    for (const char *letter = "fghij"; *letter != '\0'; letter++) {
+        node_start(*letter);
+        node_of(*letter)->is_slow = true;
+    }
+    AWAIT(latest()->change_epoch != 0);
+    cr_assert(load_in('f', HENGE_RING_NEXT) > 0 && entry('j') != NULL);
+    expect_spread_sources(latest());
+}
+
 Test(steps, a_restart_keeps_the_earlier_steps) {
     begin_partitioned(5, 1);
     join_partly('f');
