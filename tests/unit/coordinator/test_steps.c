@@ -83,7 +83,8 @@ static void expect_spread_sources(const struct topology_record *record) {
     const struct topology_table *next = &record->tables[HENGE_RING_NEXT];
     uint32_t sent[NODES_MAX] = {0}, received[NODES_MAX] = {0}, most_received = 0;
     for (uint32_t i = 0; i < next->partitions * 3; i++) {
-        const uint16_t *row = &current->ids[3 * (i / 3 * current->partitions / next->partitions)];
+        const size_t partition = i / 3 * current->partitions / next->partitions;
+        const uint16_t *row = &current->ids[3 * partition];
         const uint16_t id = next->ids[i];
         if (id != row[0] && id != row[1] && id != row[2]) {
             cr_assert(id < NODES_MAX && row[0] < NODES_MAX);
@@ -292,7 +293,7 @@ Test(steps, a_pause_keeps_all_owners_until_the_release) {
     node_of('g')->is_slow = false;
     node_kill('f');
     node_start('a');
-    world_run(2 * OUT_AFTER_MS);
+    world_run(UINT64_C(2) * OUT_AFTER_MS);
     cr_assert(change('b', "hold out:f") == HENGE_OK, "%s", world.reason);
     world_run(5000);
     cr_assert(latest()->rings_epoch == rings_epoch && load_of('g') == load);

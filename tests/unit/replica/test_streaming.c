@@ -175,7 +175,7 @@ Test(streaming, sweeps_leave_most_of_a_small_budget_to_a_join) {
                                                     .is_deleted = true});
     }
     replicas.options.tombstone_age_s = 6;
-    replicas.options.stream_bytes_per_s = 10 * BUDGET;
+    replicas.options.stream_bytes_per_s = UINT64_C(10) * BUDGET;
     cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
     REPLICAS_AWAIT(replicas_count(3) > KEYS / 4);
     for (uint32_t i = 0; i < 3; i++) {
