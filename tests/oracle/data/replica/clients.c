@@ -13,7 +13,7 @@ enum { CODES = 6, FEW_PER_KEY = 9, FEW_PER_KEY_AND_MEMBER = 3 };
 /* More concurrent writes would make a key's history too expensive to check. */
 enum { WRITES_PER_KEY_MAX = 32 };
 /* Starting or destroying a runtime blocks, which advances the simulated clocks of all runtimes. */
-enum { CLOCK_LEAD_MS = 500 };
+enum { CLOCK_LEAD_MS = 1000 }; /* enough for a restart of all members */
 
 bool clients_expect_success;
 
