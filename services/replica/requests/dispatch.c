@@ -181,10 +181,7 @@ static void follow_epoch(struct henge_shard *shard, struct queue *queue) {
     if (is_forward && !is_responsive && forward_supersede(shard, queue)) {
         return;
     }
-    /* If the down mark came late, the attempt has already outlasted such a pause. */
-    const uint64_t end_ns =
-        is_responsive ? queue->obsolete_ns + OBSOLETE_NS
-                      : time_earlier(queue->obsolete_ns + PAUSED_NS, queue->began_ns + OBSOLETE_NS);
+    const uint64_t end_ns = queue->obsolete_ns + (is_responsive ? OBSOLETE_NS : PAUSED_NS);
     if (shard->now_ns < end_ns && may_write(queue) &&
         (is_forward || !round_is_refused(queue->round))) {
         queue_review_at(shard, queue, time_earlier(end_ns, queue->review_tick * TICK_NS));
