@@ -262,5 +262,6 @@ bool slowness_rotates(void) {
                              has_cause(observer, "links_failing", "answered much later"))) {
         lagging_ms = world.now_ms;
     }
-    return is_any_aside && have_returned && lagging_ms + RECENT_MS > world.now_ms;
+    /* With two replicas, a member that lags cannot be set aside. */
+    return have_returned && lagging_ms + (is_any_aside ? RECENT_MS : 1) > world.now_ms;
 }
