@@ -86,6 +86,7 @@ target_sources(bench_failover PRIVATE cluster/failover_member.c)
 henge_bench(scale/store LINK replica)
 target_sources(bench_store PRIVATE
     scale/churn.c scale/clients.c scale/cluster.c scale/disk.c scale/failures.c scale/load.c
+    scale/log.c
     scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.

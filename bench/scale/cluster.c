@@ -1,25 +1,11 @@
 /* bench/scale/cluster.c - see cluster.h. */
 #include "bench/scale/cluster.h"
 #include "bench/scale/process.h"
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { WINDOW_BYTES = 4 << 20 };
 #define STORE_ROUND_TRIP_NS (5 * NS_PER_MS)
-/* Stands in for TCP's timeout. A transport adapter cannot report retransmissions before that. */
-#define TCP_TIMEOUT_NS (10 * NS_PER_S)
-
-void cluster_log(const struct cluster *cluster, const char *format, ...) {
-    if (cluster->options->is_verbose) {
-        va_list arguments;
-        va_start(arguments, format);
-        fprintf(stderr, "%10.3f s  ", (double)cluster->now_ns / NS_PER_S);
-        vfprintf(stderr, format, arguments);
-        fputc('\n', stderr);
-        va_end(arguments);
-    }
-}
 
 /* --- The network and the topology store --- */
 
@@ -41,10 +27,6 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
         link.faults |= cluster->now_ns >= broken_ns + TCP_TIMEOUT_NS ? SIMNET_TIMES_OUT : 0;
     }
     return link;
-}
-
-void cluster_links_broke(struct cluster *cluster) {
-    cluster->timeout_ns = cluster->now_ns + TCP_TIMEOUT_NS;
 }
 
 void cluster_set_partition(struct cluster *cluster, bool is_partitioned) {

@@ -78,8 +78,6 @@ struct member *cluster_add(struct cluster *cluster, uint32_t zone);
 /* Returns a random member of the zone that is serving and has not retired. ZONES: any zone. */
 struct member *cluster_pick(struct cluster *cluster, uint32_t zone);
 void cluster_set_partition(struct cluster *cluster, bool is_partitioned);
-/* Call it when links have begun to drop all packets. */
-void cluster_links_broke(struct cluster *cluster);
 /* Prints a line with the simulated time, if the run is verbose. */
 __attribute__((format(printf, 2, 3))) void cluster_log(const struct cluster *cluster,
                                                        const char *format, ...);
@@ -97,6 +95,14 @@ void member_restart(struct member *member);
 
 static inline bool member_is_serving(const struct member *member) {
     return member->state == MEMBER_RUNNING && !member->disks[0].is_broken;
+}
+
+/* Stands in for TCP's timeout. A transport adapter cannot report retransmissions before that. */
+#define TCP_TIMEOUT_NS (10 * NS_PER_S)
+
+/* Call it when links have begun to drop all packets. */
+static inline void cluster_links_broke(struct cluster *cluster) {
+    cluster->timeout_ns = cluster->now_ns + TCP_TIMEOUT_NS;
 }
 
 #endif

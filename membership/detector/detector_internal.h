@@ -304,9 +304,11 @@ struct incoming {
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source);
 
-/* indirect.c */
+/* probers.c */
 /* Picks up to settings.indirect indirect probers for the peer in this slot. Returns how many. */
 uint32_t probers_choose(struct detector *detector, uint32_t target, uint32_t *slots_out);
+
+/* indirect.c */
 void indirect_ping_req(struct detector *detector, const struct incoming *incoming);
 /* Forwards an ACK to the origin. Returns false if it matches no indirect ping. */
 bool indirect_ack(struct detector *detector, const struct probe_message *ack);

@@ -96,47 +96,6 @@ uint64_t indirect_pings_deadline(const struct indirect_pings *pings) {
     return earliest;
 }
 
-/* A sample of this size all but certainly includes each of three or four zones. */
-enum { PROBER_CANDIDATES = 24 };
-
-static uint32_t zone_at(const struct peers *peers, uint32_t slot) {
-    return peers_known(peers, peers_at(peers, slot))->zone;
-}
-
-/* A prober in the target's zone may have failed with it, and its missing NACK would count against
- * this node. If two zones have lost each other, only a prober in a third one gets an answer. So
- * the probers of a member in another zone come from as many zones as possible, except that one. */
-uint32_t probers_choose(struct detector *detector, uint32_t target, uint32_t *slots_out) {
-    const struct peers *peers = &detector->peers;
-    const uint32_t wanted = detector->settings.indirect, target_zone = zone_at(peers, target);
-    if (target_zone == detector->settings.zone || wanted == 0) {
-        return peers_sample_alive(peers, &detector->random, target, slots_out, wanted);
-    }
-    uint32_t candidates[PROBER_CANDIDATES];
-    uint32_t left =
-        peers_sample_alive(peers, &detector->random, target, candidates, PROBER_CANDIDATES);
-    uint32_t count = 0;
-    for (; count < wanted && left > 0; count++) {
-        const uint32_t start = (uint32_t)random_below(&detector->random, left);
-        uint32_t best = 0, best_cost = UINT32_MAX;
-        for (uint32_t i = 0; i < left; i++) {
-            const uint32_t at = (start + i) % left, zone = zone_at(peers, candidates[at]);
-            uint32_t cost =
-                zone == target_zone ? 2 * INDIRECT_PROBERS_MAX : zone == detector->settings.zone;
-            for (uint32_t j = 0; j < count; j++) {
-                cost += zone_at(peers, slots_out[j]) == zone ? 2 : 0;
-            }
-            if (cost < best_cost) {
-                best = at;
-                best_cost = cost;
-            }
-        }
-        slots_out[count] = candidates[best];
-        candidates[best] = candidates[--left];
-    }
-    return count;
-}
-
 void indirect_ping_req(struct detector *detector, const struct incoming *incoming) {
     const struct probe_message *request = incoming->message;
     const struct packet_source *source = incoming->source;

@@ -49,6 +49,16 @@ static void lists_init(struct henge_shard *shard) {
     }
 }
 
+/* A member that was taken out gets no writes at all. So each failed write or sync is followed by a
+ * save and a sync, whose failure renews the fault and schedules the next one. */
+static void probe_writes(struct henge_shard *shard, struct task *task) {
+    if (shard->is_stopping || (shard->is_open && commit_save(shard, true) != NULL)) {
+        shard->storage.awaits_write_probe = false;
+    } else {
+        task_schedule(shard, task, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+}
+
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                                const struct henge_storage *storage) {
     struct henge_shard *shard =
@@ -83,6 +93,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     serve_init(shard);
     settle_init(shard);
     tasks_init(shard);
+    task_init(&shard->storage.write_probe, probe_writes);
     shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
     scrub_init(shard);
     sweep_init(shard);

@@ -270,21 +270,11 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
     }
 }
 
-/* A member that was taken out gets no writes at all. So each failed write or sync is followed by a
- * save and a sync, whose failure renews the fault and schedules the next one. */
-static void probe_writes(struct henge_shard *shard, struct task *task) {
-    if (shard->is_stopping || (shard->is_open && commit_save(shard, true) != NULL)) {
-        shard->storage.awaits_write_probe = false;
-    } else {
-        task_schedule(shard, task, shard->now_ns + PROBE_NS);
-    }
-}
-
+/* The task is in shard.c. */
 static void write_probe_begin(struct henge_shard *shard) {
     struct storage *storage = &shard->storage;
     if (!storage->awaits_write_probe) {
         storage->awaits_write_probe = true;
-        task_init(&storage->write_probe, probe_writes);
         task_schedule(shard, &storage->write_probe, shard->now_ns + PROBE_NS);
     }
 }

@@ -11,25 +11,6 @@
 #include "services/topology/coordinator/step_choice.h"
 #include "services/topology/coordinator/transitions.h"
 
-bool steps_are_understood(const struct draft *draft) {
-    const struct survey *survey = draft->situation->survey;
-    for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
-        if (peer_has_report(peer) && !peer->report.knows_steps && peer_is_live(peer) &&
-            !peer_is_foreign(peer, &draft->record)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool steps_are_used(const struct draft *draft) {
-    const struct topology_record *record = &draft->record;
-    /* A table that grows wider gives every partition another owner in the same epoch. */
-    return record->steps.epoch != 0 ||
-           (record->tables[HENGE_RING_CURRENT].width == record->replicas &&
-            limits_allow_steps(record) && steps_are_understood(draft));
-}
-
 /* Returns true if any member is in transit. */
 static bool begin_transits(struct topology_record *record) {
     bool has_transits = false;

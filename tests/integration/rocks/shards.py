@@ -50,6 +50,7 @@ def run(cluster):
     tight = loaded * 8 // 7
     resource.prlimit(member.child.pid, resource.RLIMIT_NOFILE, (tight, FILES_MAX))
     until(lambda: reporters(cluster, warning) < 3 and "not all members show the condition")
+    assert "descriptors_low" in member.henge("status", "--json").stdout
     member.ask.write({"key0": "second"})
     resource.prlimit(member.child.pid, resource.RLIMIT_NOFILE, (FILES_MAX, FILES_MAX))
     until(lambda: reporters(cluster, warning) > 0 and "the condition has not cleared")
