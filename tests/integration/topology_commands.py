@@ -129,7 +129,8 @@ class TopologyTest(DaemonTest):
         self.assertIn("n3", self.owners())
         self.assertIn("are down", self.fails("n1", "wait", "--settled", "--timeout", "1"))
         self.henge("n1", "wait", "--up", "n1", "n2")
-        for words, text in [(["--up", "n2", "n3"], "n3 is down"), (["--drained", "n2"], "still owns"),
+        for words, text in [(["--up", "n2", "n3"], "n3 is down"),
+                            (["--drained", "n2"], "still owns"),
                             (["--drained", "typo"], "not a member")]:
             self.assertIn(text, self.fails("n1", "wait", *words, "--timeout", "1"))
         for words in [["--up"], ["n1"], ["--up", "--drained", "n1"]]:
