@@ -144,7 +144,7 @@ static enum henge_status start_node(struct cluster *cluster, struct member *memb
 /* The intervals are short, so that a run moves ranges, repairs and collects tombstones. */
 static void member_start(struct cluster *cluster, struct member *member) {
     struct world *world = &cluster->world;
-    struct henge_storage storages[SHARDS_MAX];
+    struct henge_storage storages[SHARDS_MAX] = {{0}};
     const struct henge_topology_store store = simstore_connect(&cluster->store, member->index);
     const struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                                     .store = &store,

@@ -294,14 +294,13 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, 
     const enum effect effect = batch_apply(shard, queue, &value);
     if (effect == EFFECT_NO_MEMORY) {
         queue_retry(shard, queue);
-    } else if (effect == EFFECT_REWRITE && value.bytes == NULL && MUTANT(EXPIRY_SKIPPED_BY_LEASE) &&
-               !record_in(&queue->base).is_deleted &&
-               leases_cover(shard, &queue->quorum, queue->hash)) {
+    } else if ((MUTANT(READ_UNCONFIRMED) && effect == EFFECT_NONE) ||
+               (MUTANT(EXPIRY_SKIPPED_BY_LEASE) && effect == EFFECT_REWRITE &&
+                value.bytes == NULL && !record_in(&queue->base).is_deleted &&
+                leases_cover(shard, &queue->quorum, queue->hash))) {
         complete(shard, queue);
     } else if (effect != EFFECT_NONE) {
         write_version(shard, queue, value, effect != EFFECT_REWRITE);
-    } else if (MUTANT(READ_UNCONFIRMED)) {
-        complete(shard, queue);
     } else if (!is_trusted) {
         read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
     } else if (leases_cover(shard, &queue->quorum, queue->hash)) {
