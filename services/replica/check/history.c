@@ -75,7 +75,8 @@ static struct henge_record_version next_version(struct update_call *call) {
 }
 
 static struct value as_of(struct value value, uint64_t now_ms) {
-    return value.bytes == NULL || is_expired(value.expires_ms, now_ms) ? (struct value){0} : value;
+    const struct value absent = {0};
+    return value.bytes == NULL || is_expired(value.expires_ms, now_ms) ? absent : value;
 }
 
 static bool is_same(struct value one, struct value other) {

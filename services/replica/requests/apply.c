@@ -300,7 +300,9 @@ static void shorten_batch(struct queue *queue, struct operation *last) {
 enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
     struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
     const bool expires = has_expired(&batch, batch.value.expires_ms);
-    batch.value = expires ? (struct value){0} : batch.value;
+    if (expires) {
+        batch.value = (struct value){0};
+    }
     const void *returned = NULL;
     const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
     size_t results_bytes = 0, arguments_bytes = 0;

@@ -78,7 +78,7 @@ Test(gray, a_member_is_taken_out_only_if_its_storage_stays_broken) {
         world_run(OUT_AFTER_MS);
         cr_assert_eq(latest()->epoch, epoch, "it must not rejoin while it is broken");
         report('e', 0, "");
-        world_run(2 * LONG_MS);
+        world_run(UINT64_C(2) * LONG_MS);
         cr_assert(entry('e')->status == TOPOLOGY_UP && entry('e')->weight != 0);
     }
 }

@@ -275,7 +275,7 @@ static void run_without_the_last_shard(uint32_t ms) {
         cr_assert_eq(henge_shard_poll(henge_replica_shard(replicas.members[0].replica, i % 2),
                                       replicas.now_ms * NS_PER_MS, &next_ns),
                      HENGE_OK);
-        replicas_run(i % 2 * 10);
+        replicas_run(i % 2 * UINT64_C(10));
     }
     replicas.members[0].is_blocked = false;
 }
