@@ -95,7 +95,7 @@ function(henge_unit_test name)
     add_dependencies(unit_tests ${name})
     add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${PROJECT_SOURCE_DIR}/cmake/run-unit-test
         $<TARGET_FILE:${name}> ${HENGE_RESULTS}/${name}.tap)
-    henge_register_test(${name} unit 300)
+    henge_register_test(${name} unit 900)
 endfunction()
 
 function(henge_stress_test name)

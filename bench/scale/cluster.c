@@ -96,15 +96,6 @@ struct member *cluster_pick(struct cluster *cluster, uint32_t zone) {
 
 /* --- Time --- */
 
-void member_wake(struct member *member, uint64_t at_ns) {
-    struct cluster *cluster = member->cluster;
-    at_ns = time_later(at_ns, cluster->now_ns + cluster->tick_ns);
-    if (at_ns < member->due_ns) {
-        member->due_ns = at_ns;
-        heap_set(&cluster->timers, member->index, at_ns);
-    }
-}
-
 void cluster_tick(struct cluster *cluster) {
     cluster->now_ns += cluster->tick_ns;
     simnet_set_time(cluster->network, cluster->now_ns);

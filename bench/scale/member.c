@@ -7,6 +7,15 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+void member_wake(struct member *member, uint64_t at_ns) {
+    struct cluster *cluster = member->cluster;
+    at_ns = time_later(at_ns, cluster->now_ns + cluster->tick_ns);
+    if (at_ns < member->due_ns) {
+        member->due_ns = at_ns;
+        heap_set(&cluster->timers, member->index, at_ns);
+    }
+}
+
 enum { ROUNDS_MAX = 16, STOP_TIMEOUT_MS = 5000, SEEDS = ZONES };
 #define MAINTAIN_NS (30 * NS_PER_S)
 #define LEAVE_NS (100 * NS_PER_MS)
