@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from harness.resp import Error
 
 CLIENTS = 20
-# A long lifetime outlasts a failover, so a lock that the failover loses shows as an overlap.
+# A long-lived lock survives a failover, so one that the failover loses shows as an overlap.
 LIFETIMES_MS = [50, 200, 200, 500, 3000]
 
 

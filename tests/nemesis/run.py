@@ -51,7 +51,7 @@ def parse_arguments():
                         help="initialize the topology with partitions instead of a ring")
     parser.add_argument("--locks", action="store_true",
                         help="instead, let clients contend for a lock under kills, pauses and "
-                             "partitions, and check that no two hold it at once")
+                             "partitions, and check that no two hold it concurrently")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
