@@ -74,6 +74,19 @@ void link_got_connection(struct link_table *table, uint32_t slot) {
     counter_set(&table->connected_ns, runtime_clock_now(table->clock));
 }
 
+bool link_claim(struct link_table *table, uint32_t slot, uint16_t holder, uint64_t lease_ns) {
+    if (slot >= link_table_slots(table)) {
+        return true;
+    }
+    counter *claim = &table->parts[slot / LINK_PART_SLOTS]->claims[slot % LINK_PART_SLOTS];
+    uint64_t value = counter_get(claim);
+    const uint64_t now_ns = runtime_clock_now(table->clock);
+    return ((uint16_t)value == holder || value >> 16 <= now_ns / NS_PER_MS) &&
+           atomic_compare_exchange_strong_explicit(claim, &value,
+                                                   (now_ns + lease_ns) / NS_PER_MS << 16 | holder,
+                                                   memory_order_relaxed, memory_order_relaxed);
+}
+
 bool link_has_symptoms(const struct link_table *table, uint32_t slot) {
     counter *entries = entries_of(table, slot);
     uint64_t values = 0;

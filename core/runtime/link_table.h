@@ -54,6 +54,8 @@ enum { LINK_PART_SLOTS = 64 };
 struct link_part {
     /* The times of a series' first and last occurrence, in 32 bits of milliseconds; 0: none. */
     counter series[LINK_PART_SLOTS][SYMPTOMS];
+    /* When each link's claim ends, in milliseconds, above the 16 bits of its holder's ID. */
+    counter claims[LINK_PART_SLOTS];
 };
 
 struct link_table {
@@ -82,6 +84,10 @@ void link_symptom_gone(struct link_table *table, uint32_t slot, enum link_sympto
 void link_got_answer(struct link_table *table, uint32_t slot);
 /* Ends SYMPTOM_NO_CONNECT, and shows that this node can connect. */
 void link_got_connection(struct link_table *table, uint32_t slot);
+
+/* Tests of a link use its bandwidth, and all of the node's messengers see their results, so only
+ * one runs them. Returns true if that is `holder` for the next `lease_ns`. */
+bool link_claim(struct link_table *table, uint32_t slot, uint16_t holder, uint64_t lease_ns);
 
 /* A cheap test. If it returns false, link_read would return all zeros. */
 bool link_has_symptoms(const struct link_table *table, uint32_t slot);

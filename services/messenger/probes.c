@@ -12,11 +12,14 @@
  * (RFC 2923). Only the sender can distinguish that from a slow application, so each end reports its
  * own direction.
  *
- * A trial also ends the symptoms that a ping cannot disprove: failed connects and lost replies. */
+ * A trial also ends the symptoms that a ping cannot disprove: failed connects and lost replies.
+ * One messenger at a time runs a link's trials, or those of many shards would saturate a slow one. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
 
 #define TRIAL_NS NS_PER_S /* how long each step of a trial may take */
+/* A messenger that still needs trials renews its claim in its next check. */
+#define CLAIM_NS (LINK_CHECK_NS * 3 / 2)
 /* More than a jumbo frame, but within TCP's initial congestion window. */
 enum { TRIAL_BYTES = 10 * 1024 };
 enum { CONTROL_PEERS = 2 };
@@ -28,6 +31,7 @@ static bool is_probed(const struct henge_view *view, uint32_t slot) {
 void trial_begin(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot) {
     struct connection *trial;
     if (is_probed(view, slot) &&
+        link_claim(links_of(messenger), slot, messenger->inbox->owner_id, CLAIM_NS) &&
         connection_to(messenger, view, slot, 0, LINKS_TRIAL_SERVICE, &trial) == HENGE_OK &&
         trial->state == CONNECTION_CONNECTING) {
         trial->tried_service = messenger->sampler.probed_service;
