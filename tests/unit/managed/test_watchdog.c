@@ -388,6 +388,41 @@ Test(watchdog, a_link_keeps_failing_without_requests_until_it_answers) {
     fleet_destroy(fleet);
 }
 
+static uint32_t trials_to(struct henge_messenger *messenger, uint32_t slot) {
+    uint32_t count = 0;
+    for (struct list_link *link = messenger->live.next; link != &messenger->live;
+         link = link->next) {
+        const struct connection *connection = LIST_ITEM(link, struct connection, live);
+        count += link_is_trial(messenger, connection) && connection->slot == slot;
+    }
+    return count;
+}
+
+Test(watchdog, one_messenger_of_a_node_runs_the_trials_of_a_link) {
+    enum { MESSENGERS = 4 };
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_node *node = fleet->members[0].node;
+    const uint32_t slot = slot_of(fleet, 1);
+    struct henge_messenger *messengers[MESSENGERS];
+    const struct henge_view *view;
+    henge_reader_begin(fleet->members[0].reader, &view);
+    for (uint32_t i = 0; i < MESSENGERS; i++) {
+        cr_assert_eq(henge_messenger_create(node, NULL, &messengers[i]), HENGE_OK);
+        trial_begin(messengers[i], view, slot);
+        cr_expect_eq(trials_to(messengers[i], slot), i == 0);
+    }
+    henge_reader_end(fleet->members[0].reader);
+    fleet_run(fleet, 1000);
+    henge_reader_begin(fleet->members[0].reader, &view);
+    trial_begin(messengers[1], view, slot);
+    henge_reader_end(fleet->members[0].reader);
+    cr_expect_eq(trials_to(messengers[1], slot), 1, "another takes over from one that has stalled");
+    for (uint32_t i = 0; i < MESSENGERS; i++) {
+        henge_messenger_destroy(messengers[i]);
+    }
+    fleet_destroy(fleet);
+}
+
 Test(watchdog, the_setting_turns_the_detection_off) {
     struct fleet *fleet = fleet_settled(3);
     fleet->config.topology_stall_ms = 0;
