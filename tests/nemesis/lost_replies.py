@@ -56,7 +56,8 @@ def check_stuck_connection(cluster):
 
 
 def check_backlog(cluster, monitor):
-    """Replies arrive ever later, because a replica's link cannot keep up with the writes."""
+    """Replies arrive ever later, because a replica's link cannot keep up with the writes. If this
+    machine sends them too slowly to explain that, the replica is considered slow instead."""
     cluster.settle()
     client = cluster.members[0].client()
     keys = [key for key in cluster.keys_of_all_primaries(20)
@@ -66,10 +67,13 @@ def check_backlog(cluster, monitor):
     def problem():
         for key in keys * 3:
             client.inline(f"SET {key} {VALUE}")
-        return "links_lossy" not in (health := monitor.health()) and health
+        health = monitor.health()
+        if "links_lossy" not in health and "members_slow" not in health:
+            return health
+        answer = monitor.henge("topology", "ok-to-stop", "n2", "--json")
+        names_link = "n1" in answer.stdout or "n3" in answer.stdout
+        return (answer.returncode == 0 or not names_link) and str(answer)
     until(problem)
-    answer = monitor.henge("topology", "ok-to-stop", "n2", "--json")
-    assert answer.returncode != 0 and "n1" in answer.stdout, answer
     shell("tc qdisc del dev n3 root")
 
 
