@@ -447,11 +447,12 @@ static inline uint64_t key_hash(const struct henge_shard *shard,
     return shard->replica->options.hash(record->key, record->key_bytes);
 }
 
-/* Tables are indexed by this, because any number of keys may share the hash of a group. */
+/* Tables are indexed by this, because any number of keys may share the hash of a group. It does not
+ * mix in the application's hash, which may have been derived from the same function. */
 static inline uint64_t key_spread(const struct henge_shard *shard, uint64_t hash, const void *key,
                                   size_t key_bytes) {
     return shard->replica->options.hash_id != 0 && shard->storage.engine.scan_group != NULL
-               ? hash ^ hash64(key, key_bytes)
+               ? hash64(key, key_bytes)
                : hash;
 }
 

@@ -1,4 +1,6 @@
 /* A key hash that the application supplies. */
+#include "bench/common/ordered.h"
+#include "services/replica/requests/requests.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -147,4 +149,47 @@ Test(hash, initialization_waits_until_the_members_agree) {
     cr_assert_eq(replicas_open(&replicas.members[1], 1), HENGE_OK);
     REPLICAS_AWAIT(replicas_are_settled());
     cr_expect_eq(status_of(0).partitions, 0);
+}
+
+static uint64_t hash_of_first_byte(const void *key, size_t key_bytes) {
+    return henge_ring_hash(key, key_bytes > 0);
+}
+
+/* As in kv, the top bits come from a part of the key, and the others from all of it. */
+static uint64_t tagged_hash(const void *key, size_t key_bytes) {
+    return hash_of_first_byte(key, key_bytes) << 50 |
+           (henge_ring_hash(key, key_bytes) & UINT64_MAX >> 14);
+}
+
+static uint32_t longest_chain(const struct henge_shard *shard) {
+    uint32_t longest = 0;
+    for (size_t i = 0; i < QUEUE_BUCKETS; i++) {
+        uint32_t length = 0;
+        for (const struct queue *queue = shard->queues.buckets[i]; queue != NULL;
+             queue = queue->next_in_bucket) {
+            length++;
+        }
+        longest = length > longest ? length : longest;
+    }
+    return longest;
+}
+
+Test(hash, the_keys_in_flight_are_spread_over_their_table) {
+    uint64_t (*const hashes[])(const void *, size_t) = {hash_of_first_byte, tagged_hash,
+                                                        henge_ring_hash};
+    for (uint32_t i = 0; i < 3; i++) {
+        struct replica_member *member = replicas_add(i, 1);
+        struct ordered *engine = ordered_create();
+        member->storages[0] = ordered_storage(engine);
+        replicas.options = (struct henge_replica_options){.hash = hashes[i], .hash_id = 1};
+        cr_assert_eq(replicas_open(member, 1), HENGE_OK);
+        for (uint32_t number = 0; number < 1000; number++) {
+            const uint32_t key[] = {0, number};
+            submit_to(i, (struct henge_operation){
+                             .key = key, .key_bytes = sizeof(key), .done = count_success});
+        }
+        cr_expect_leq(longest_chain(henge_replica_shard(member->replica, 0)), 8, "hash %u", i);
+        replicas_close(member);
+        ordered_destroy(engine);
+    }
 }
