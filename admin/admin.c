@@ -1,4 +1,11 @@
-/* admin.c - henge/admin.h: runs server.h on a thread, with an application's settings. */
+/* admin.c - henge/admin.h: runs server.h on a thread, with an application's settings.
+ *
+ * The only work on an application thread is reading or changing the topology, which happens inside
+ * its poll. Those calls are paced, so a flood of requests slows down only the requests. If the
+ * application stops polling, `henge topology` fails after a second, and /readyz fails with
+ * application_not_ready. /healthz runs no callback and overtakes queued scrapes. If henge-http
+ * exits, it is restarted. A reload does not change the settings of this interface, and `join`,
+ * `http`, `events --follow` and key rotation do not work through `henge --on`. */
 #include "admin/server.h"
 #include "admin/support/log.h"
 #include "admin/common/clock.h"

@@ -1,4 +1,13 @@
-/* handlers.c - see handlers.h. */
+/* handlers.c - see handlers.h.
+ *
+ *     setting         HENGE_EVENT
+ *     on_join         member-joined, or member-updated after a quick restart
+ *     on_leave        member-left or member-evicted, or member-removed if it was dead
+ *     on_failure      member-failed
+ *     on_ring_change  topology-changed
+ *
+ * A reload also applies to the events that are queued. A full queue drops its oldest event. At
+ * shutdown, queued events get 2 seconds to finish, unless a second signal arrives. */
 #include "admin/events/handlers.h"
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"

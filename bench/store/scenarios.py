@@ -1,4 +1,47 @@
 """The scenarios of bench/store/stress. Each runs on a fresh testbed, and yields rows of a table."""
+
+# Every cluster is started afresh, with a network namespace for each server, so --jobs can run
+# several concurrently. They then compete for the CPUs, so only `slow`, whose load is light, does
+# that by default. kv and rocks use partitions, the `lan` preset, their plain ports and a one-member
+# etcd in memory as the topology store. Valkey and etcd are set up as for writes in systems.py.
+#
+# - `overload`: Pipelined SETs at 2 and 5 times the capacity, which a closed loop measures first.
+#   Result: successes per second (goodput) relative to the capacity, their p99, and the members
+#   marked down.
+# - `recovery`: SETs at 0.7 of the capacity, a tenth of them to one key, over shared or over
+#   dedicated connections. Clients have mixed timeouts, and retry twice. Result: the share of the
+#   load that succeeds `before` the fault, and the throughput in the sixth second `after` it,
+#   relative to that. `back in s` is the time from which it stayed at 0.95.
+# - `blocked`: A closed loop of SETs to the keys of the healthy members. Result: the share of their
+#   throughput that is kept during the fault.
+# - `large`: 500 small GETs and SETs per second, and then also one client that writes 16 MiB values
+#   back to back. Result: the p99 in ms without and with (`busy`) the writer. `values waited` is the
+#   increase in the puts' p99, divided by the p99 of a large write.
+# - `slow`: 50 SETs per second to the keys of one of five members, sent through another, and as many
+#   to all keys. Result: the time until the p90 of the former stays below 100 ms. If all members are
+#   slow, how many of 1,000 keys changed their primary.
+# - `growth`: The same small GETs and SETs, while three members join three that hold 2 GB. Result:
+#   the p99 before and during the join, and its duration.
+#
+# `overload` and `recovery` run kv and rocks with and without KV_DELAY_MS_MAX. Without it, pipelined
+# commands get backpressure instead of rejections, so under overload the clients' backlog, and with
+# it the latency, grows for as long as the run lasts.
+#
+# The faults:
+#
+# - `pause`, `kill`, `partition`: One server is stopped with SIGSTOP, killed and later restarted, or
+#   partitioned from the other servers but not from the clients. It is Valkey's primary, for which
+#   there is no failover, or etcd's leader.
+# - `disks`, one-syncs, all-syncs: Each sync takes 400 ms longer, through the preloaded
+#   tests/nemesis/hangs.c. That has no effect on etcd, which is left out.
+# - `hot`: Additional clients send the whole capacity to the busy key.
+# - `client`: A client pipelines 256 GETs of a 16 MiB value, and reads no reply.
+# - `member`: A member forwards 256 GETs of 2 MiB values, and its thread blocks before the answers
+#   arrive.
+# - `zone`: The disks of two of six members hang. Here and in `member`, a healthy member also
+#   receives SETs for the victims' keys.
+# - one-delay, all-delay: The round trip between members takes 500 ms longer.
+
 import argparse
 import contextlib
 import dataclasses

@@ -1,4 +1,19 @@
 """Starts the systems that the benchmarks compare, by default on loopback, and observes them."""
+
+# All run on loopback, without encryption, and with default settings except as noted. Each has three
+# processes, unless its setup says otherwise.
+#
+# - kv, rocks: Partitions and the `local` preset, on the Redis Cluster ports.
+# - kv with leases: The same, with read leases of 100 ms.
+# - kv in `forwarded`: A ring. The connections are spread over the members, so two thirds of the
+#   writes are forwarded to their primary.
+# - kv in `gossip`: No topology and no data directory. All clients connect to one member.
+# - Redis in `gossip`: One process, a cluster of three masters, and the same with a replica each.
+# - Valkey, for reads: A cluster of three masters, without persistence.
+# - Valkey, for writes: A primary and two replicas, with `appendfsync always`. `WAITAOF 1 1 0`
+#   follows the writes.
+# - etcd: Puts over gRPC to the leader, with a larger quota and request size.
+
 import binascii
 import contextlib
 import dataclasses

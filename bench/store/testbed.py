@@ -19,7 +19,7 @@ import systems
 
 ENGINES = ("kv", "rocks")
 MIB = 1 << 20
-# The documented limits of a member with one shard, in MiB. See "Memory" in README.md.
+# The documented limits of a member with one shard, in MiB. See the top of bench/store/stress.
 BUDGETS = {"buffer_bytes": 512, "replica_memory_bytes": 512}
 ENGINE_MIB = {"kv": 512, "rocks": 256 + 3 * 64}
 QUEUE_MIB = 16  # for each other member

@@ -1,4 +1,9 @@
-/* core/config/own_addresses.c - see own_addresses.h. */
+/* core/config/own_addresses.c - see own_addresses.h.
+ *
+ * If an interface or name has several addresses, henge prefers one within `networks`, then one of
+ * the other setting's family (IPv4 by default), then one that is not link-local.
+ *
+ * With a link-local address, all members must be on that link. */
 #include "core/config/own_addresses.h"
 #include "base/address.h"
 #include "base/networks.h"

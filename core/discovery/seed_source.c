@@ -1,4 +1,12 @@
-/* core/discovery/seed_source.c - see seed_source.h. */
+/* core/discovery/seed_source.c - see seed_source.h.
+ *
+ * Seed files and program output, up to 64 KiB, list addresses separated by newlines, blanks or
+ * commas. Encoding, comments and quotes work as in a config file. An invalid entry is skipped, and
+ * the log names the file, the line and the cause.
+ *
+ * Closing a node does not wait for a seed program. The program, and the thread that reads its
+ * output, can outlive henge_close until the program exits or times out, so the library must not be
+ * unloaded in the meantime. */
 #include "core/discovery/seed_source.h"
 #include "base/clock.h"
 #include "base/plain_text.h"

@@ -1,4 +1,8 @@
-/* core/discovery/seed_srv.c - see seed_srv.h. */
+/* core/discovery/seed_srv.c - see seed_srv.h.
+ *
+ * Each join attempt resolves a random sample of the targets. While no member is dead and the
+ * records are unchanged, the periodic refresh repeats only the SRV query, and resolves the targets
+ * every 30 minutes. */
 #include "core/discovery/seed_srv.h"
 #include "base/hash.h"
 #include "core/config/host_port.h"

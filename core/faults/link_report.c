@@ -1,7 +1,28 @@
 /* core/faults/link_report.c - decides which links a node reports, and how it describes them.
  *
  * A coordinator must tell a faulty peer from a faulty reporter (coordinator/blame.h), so the flags
- * also say how the node's other links are doing. */
+ * also say how the node's other links are doing.
+ *
+ * Limits:
+ *
+ * - A member reports at most eight failing links. With more unreachable joiners than that, stop
+ *   them to restore the quorums.
+ * - A link that drops large packets is noticed only once a large message is stuck on it, and only
+ *   by the sender. The test uses 10 KB, and needs the built-in transport. A link that needs
+ *   tcp_mtu_probing counts as failing.
+ * - After a link is repaired, its requests can wait for TCP's next retransmission, even if the
+ *   topology has settled. That takes a few seconds, or up to two minutes if only large packets were
+ *   dropped. Replication replaces such connections instead.
+ * - After a rate limit is lifted, TCP's BBR can keep pacing a connection at the old rate for tens
+ *   of seconds. links_failing or links_lossy reports it.
+ * - If TCP acknowledges requests but their replies are lost, only replication notices that before
+ *   they time out.
+ * - With a transport adapter, henge cannot see retransmissions. Unless the adapter fails a
+ *   connection that has stalled, only timeouts reveal it, so detection is slower and can blame the
+ *   wrong end of a link.
+ * - A member needs up to 96 bytes of free metadata to report a gray failure.
+ * - The share of the keys in keys_unavailable is only an estimate for failing links. Clients of a
+ *   member that is set aside for its links should use another member. */
 #include "core/faults/observations.h"
 
 /* Links that failed together recover one by one, as TCP retries each of them. */

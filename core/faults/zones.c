@@ -2,7 +2,12 @@
  *
  * Probes and requests find failures one member at a time, so the last of n members that fail
  * together is found about ln n times later than the first. A zone is a failure domain, so the first
- * few failures in it are taken as evidence about the rest. */
+ * few failures in it are taken as evidence about the rest.
+ *
+ * Once two members of a zone are suspected, the members of the other zones divide it among
+ * themselves, and each of its members is probed by three of them immediately. Two zones count as
+ * partitioned once four links between them fail that have no member in common, and a third zone
+ * needs at least four owners to bridge them. */
 #include "core/faults/observations.h"
 #include "core/runtime/node_hints.h"
 #include <string.h>

@@ -8,7 +8,11 @@
  *
  * The wait is bounded. If too many members join together, or if the wait ends while the number that
  * have not chosen exceeds a quarter of the owners, the node keeps the first candidate of each
- * virtual node: many concurrent choices are worse than none. */
+ * virtual node: many concurrent choices are worse than none.
+ *
+ * Choices persist in data_dir, and a seed returns them to a member that restarts within
+ * dead_shown_s. They balance primaries, but balance replicas only when the number of zones equals
+ * the number of replicas. */
 #include "base/clock.h"
 #include "core/node/gossip_node.h"
 #include "core/node/ring_policy.h"

@@ -1,4 +1,12 @@
-/* core/runtime/registry.c - see registry.h. */
+/* core/runtime/registry.c - see registry.h.
+ *
+ * The other main mutexes protect the key set, which each thread that encrypts takes once after a
+ * rotation; a node's seeds and files; every call into a custom transport; and the endpoints of the
+ * in-memory transport. Lookups and the queues between roles take none.
+ *
+ * When one runtime hosts a thousand nodes, their readers are best created after the cluster has
+ * converged, because ring builds are rate-limited. Its nodes can know at most 65,534 member names
+ * in total; beyond that, their views stop changing. */
 #include "core/runtime/registry.h"
 #include <pthread.h>
 #include <stdarg.h>

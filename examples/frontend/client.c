@@ -1,4 +1,19 @@
-/* client.c - client sockets: reads pipelined commands and sends replies, with backpressure. */
+/* client.c - client sockets: reads pipelined commands and sends replies, with backpressure.
+ *
+ * A client is not read while it has 256 commands pending, 1 MiB of replies unsent, or 32 MiB of
+ * writes and replies in flight, or while the replica has no capacity for its next command. That
+ * wait counts toward KV_TIMEOUT_MS. With KV_DELAY_MS_MAX, it may have 4,096 commands pending, and
+ * those that have waited longer than that in the socket are rejected. The time that it takes to
+ * receive a command above 512 KiB does not count.
+ *
+ * While any client waits for memory, kv disconnects stalled clients, heaviest first. A client has
+ * stalled if, for 2 s, it has sent nothing in the middle of a command, or its TCP connection has
+ * accepted no more of a reply. Time in which kv does not read from it does not count. INFO reports
+ * buffer_bytes, rejected_commands and evicted_clients.
+ *
+ * A client that exceeds the limits of a key, a value or a command (33 MiB and 262,144 arguments) is
+ * disconnected. If a client closes both sides of its connection, the first reply resets it, which
+ * discards the commands that had not reached this host yet. */
 #include "examples/frontend/routing.h"
 
 #include <errno.h>

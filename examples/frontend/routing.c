@@ -1,4 +1,29 @@
-/* routing.c - decides whether a command on the cluster port is executed or redirected. */
+/* routing.c - decides whether a command on the cluster port is executed or redirected.
+ *
+ * `CLUSTER SLOTS` and `CLUSTER SHARDS` list the cluster ports, so a library that uses them can
+ * start from either port. `CLUSTER NODES` lists the kind of port on which it was received.
+ * `redis-cli -c` fetches no table, and is redirected only if it starts from a cluster port. Each
+ * member is listed at the IP address that henge advertises, as a primary without replicas. kv also
+ * answers `CLUSTER INFO`, MYID and KEYSLOT, and accepts READONLY, READWRITE and ASKING, which have
+ * no effect.
+ *
+ * The cluster port forwards a command instead of redirecting it in these cases:
+ *
+ * - Its keys are in different slots. Redis would reply CROSSSLOT.
+ * - The primary is suspected or dead. The command waits for the new primary.
+ * - The slot's primary or owners changed in the last second or two, so other members might redirect
+ *   the client back.
+ *
+ * When a member is killed, redis-py and ioredis retry and refresh their tables, and report an error
+ * if they run out of retries before the failover ends. `redis-cli -c` reports a connection error
+ * until that member is suspected. `redis-benchmark --cluster` 7.0 exits, as it does after a join if
+ * it was started on a cluster port. With redis-py 4.3.4, one command can fail with "cannot pickle"
+ * when a startup node stops. Pipelined commands on one key can execute out of order if only the
+ * earlier one is redirected.
+ *
+ * If only some members of a new cluster set KV_CLUSTER_PORT, it does not form, and a coordinator
+ * logs that they `use different key hashes`. Empty the data directories of the members that lack
+ * the variable, and restart them with it. */
 #include "examples/frontend/routing.h"
 
 #include <arpa/inet.h>

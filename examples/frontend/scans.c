@@ -1,4 +1,7 @@
-/* scans.c - see scans.h. */
+/* scans.c - see scans.h.
+ *
+ * A COUNT is raised to 100 or lowered to 4,096. On the cluster port, a scan covers this member's
+ * slots. As in Valkey Cluster, a client can then miss the keys of a slot that moves meanwhile. */
 #include "examples/frontend/scans.h"
 
 #include "examples/frontend/routing.h"

@@ -10,7 +10,12 @@
  * An operation can take several rounds: DEL reads before it writes, a write may need a later
  * timestamp, and any round may be retried. To keep the operations on a key in order, a process
  * therefore runs only one at a time. So that a busy key is not limited to one operation per round
- * trip, the one that runs is the last of a *batch*, and its result also answers the others. */
+ * trip, the one that runs is the last of a *batch*, and its result also answers the others.
+ *
+ * Of the rules under "With quorums" in docs/transfers.md, kv implements 1 to 3, and leaves 4 to its
+ * operator. It recognizes a majority by MEMBERS, and sets no removal delay. If two or more
+ * processes are on the minority side of a partition, writes that only they hold are not visible
+ * until it heals. DEL counts the keys that existed just before it deleted them. */
 #include "examples/kv/kv.h"
 
 #include <stdlib.h>

@@ -2,7 +2,16 @@
  *
  * RocksDB cannot tell that its newest WAL was deleted or truncated. So the file SYNCED holds the
  * sequence number of a recent sync, and its complement in case one of the two is damaged. It is
- * only a lower bound, so a sync does not wait for it. */
+ * only a lower bound, so a sync does not wait for it.
+ *
+ * The block cache is divided among the shards, down to 8 MiB each, and so is the size of a
+ * memtable, within 8 to 64 MiB. A memtable can exceed its size by one batch. Writes that outrun
+ * flushes or compactions stall, and henge then applies backpressure, so memory does not grow with
+ * the load. On a disk with less than 25 GiB per shard, tables and memtables are made smaller to
+ * fit.
+ *
+ * A start replays the WALs and the manifest, and opens other tables only as they are needed. So it
+ * depends on KV_MEMTABLE_MB, but hardly on the size of the data. */
 #include "examples/rocks/database.h"
 
 #include "examples/frontend/frontend.h"

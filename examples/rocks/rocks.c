@@ -1,7 +1,15 @@
 /* rocks.c - a thread-per-core key-value store on RocksDB, replicated by henge.
  *
  * It has the command line, the environment and the signals of examples/kv under a managed topology.
- * KV_SHARDS is the number of worker threads. This file starts and stops the process. */
+ * KV_SHARDS is the number of worker threads. This file starts and stops the process.
+ *
+ * The process accepts up to 4,096 clients, while it has fewer than 4,224 descriptors open. It
+ * raises its limit on open files to the hard limit, and reports a lower limit on clients if that is
+ * still low. RocksDB then gets a quarter of the descriptors, and the clients half of the rest: 328
+ * with 1,024 descriptors and two shards. The other half is for the connections to other members.
+ *
+ * The limit on buffers, the client IDs and the client counters in INFO are per worker. The cluster
+ * fields of INFO are refreshed every 50 ms. */
 #include "examples/rocks/rocks.h"
 
 #include "examples/frontend/allocator.h"

@@ -3,7 +3,21 @@
  * Stream probes keep such a node alive, although it cannot gossip. Whichever direction is blocked,
  * its own probes are answered only over streams. A datagram reply from any member disproves the
  * diagnosis, so extra pings distinguish a blocked port from packet loss, and from a block at the
- * probed member. */
+ * probed member.
+ *
+ * Such a node raises udp_blocked and pulls the table over TCP, at most every 3 periods. Its ring
+ * lags, and it misses broadcasts and installed rings. Its own updates spread slowly: a member that
+ * probes it and sees a different fingerprint pulls its record over TCP. Before it suspects a
+ * member, it repeats the indirect probes over TCP, which takes at least another half period.
+ * Otherwise one cut link would make it declare a healthy member dead. UDP may also be blocked
+ * between only some members. A node therefore remembers which peers have answered it only over TCP,
+ * and uses TCP as well when it asks one of them for an indirect probe, or probes one on another
+ * member's behalf.
+ *
+ * A node without UDP could miss the restart of every member that it knows. So when an unknown
+ * process pings it over TCP, it pulls the table over TCP too: from that member's old address, from
+ * the next member that it probes, or from the next address that partition healing contacts. If that
+ * fails, a managed topology treats it as a gray failure. */
 #include "membership/detector/detector_internal.h"
 
 #include "henge/members.h"

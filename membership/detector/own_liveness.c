@@ -1,5 +1,9 @@
 /* membership/detector/own_liveness.c - this node's own liveness: refutes suspicions with a higher
- * version, tracks local health, and detects pauses. */
+ * version, tracks local health, and detects pauses.
+ *
+ * A node confirms no suspicion while its local health is poor. That lasts one period after a single
+ * pause, but up to 45 after frequent pauses or a partition. A pause between two timers goes
+ * unnoticed, and the refutation that follows it counts like any other. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 

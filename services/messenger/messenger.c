@@ -1,4 +1,18 @@
-/* services/messenger/messenger.c - creates and destroys a messenger. See messenger_internal.h. */
+/* services/messenger/messenger.c - creates and destroys a messenger. See messenger_internal.h.
+ *
+ * An incoming message above message_bytes_max closes its connection. With `threads = 0`, a runtime
+ * also has a limit of 16384 connections, or 32768 if nodes_max is above 1, and those within the
+ * runtime count twice.
+ *
+ * A closed connection counts until it has been read to the end, so a stalled server with a low
+ * connections_max can refuse new clients. Each connection needs about 3 KiB plus its data in
+ * flight, and each messenger pools up to 12 MiB of buffers.
+ *
+ * Requests fail with HENGE_GONE, not in doubt, if no connection is made within 5 s. A member whose
+ * release has no messenger does not answer, so requests to it time out or are refused after 10 s.
+ * With a peer whose release lacks pings, idle connections stay open and order is not preserved
+ * across reconnects. One that predates HENGE_TO_PRIMARY accepts such a message if it is one of the
+ * key's first eight owners. A custom transport must report broken streams itself. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "services/messenger/messenger_internal.h"

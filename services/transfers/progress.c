@@ -3,7 +3,10 @@
  *
  *     a JOINING member   becomes ACTIVE when all joining members have their ranges
  *     a DRAINING member  may leave when all next owners have their ranges and it owes them nothing
- *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms */
+ *     an ACTIVE member   deletes what it does not own when that has been true for keep_ms
+ *
+ * To limit gossip, marker updates are paced at 100 per second, so even an empty drain takes about
+ * 10 s among 1,000 members. */
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */

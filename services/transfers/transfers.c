@@ -1,4 +1,31 @@
-/* services/transfers/transfers.c - the functions of henge/transfers.h, except for the poll. */
+/* services/transfers/transfers.c - the functions of henge/transfers.h, except for the poll.
+ *
+ * Limits:
+ *
+ * - A member cannot know about holders that neither it nor any reachable member remembers. If a
+ *   whole cluster restarts without data_dir, the first members report their ranges complete, and
+ *   get the older data by handoff when the other members start.
+ * - A member that crashes after a ring change, but before the poll that saves it, hands off every
+ *   range at its next start. If the crash also prevents the record of that change (state_file.c),
+ *   or data_dir could not be written at all, the writes accepted for new ranges stay on that member
+ *   until it owns them again or drains.
+ * - A changed weight, zone or health takes effect in the current ring immediately, so the affected
+ *   ranges have fewer complete replicas until they are fetched. With one replica they are
+ *   incomplete meanwhile; drain the member instead.
+ * - If a holder is down and no owner is complete, for example because the last complete one has
+ *   just lost the range, the surviving data is copied, but the range stays incomplete until that
+ *   holder returns or is evicted.
+ * - Before a fill, a member asks at most 16 others. If no copy is complete and there are more
+ *   holders than that, the range can become complete before the remaining ones have handed off.
+ * - One owner that is down or behind delays DELETE on all members, as does a join or a drain.
+ * - Members of older releases neither offer nor confirm handoffs, and can still delete unsafely. A
+ *   drain towards such a member relies on its henge.arrived.
+ * - If a store may hold any key, every owner fetches all of its ranges from it once. Besides a
+ *   start without saved state, this happens when a member drains after having been restarted, and
+ *   to one that has owned the whole ring for a while.
+ * - An eviction works even after the member has dropped out of the member list, on any node whose
+ *   store is waiting for it. It spreads asynchronously, so it must be repeated if that node crashes
+ *   right after the call. */
 #include "base/caller_struct.h"
 #include "base/hash.h"
 #include "base/log.h"

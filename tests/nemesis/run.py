@@ -3,6 +3,21 @@
 history for linearizability and lost writes. The seed determines the faults, but not the timing.
 
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 network namespaces are not available."""
+
+# With --locks, twenty clients contend for a lock with `SET NX PX` and DELIFEQ, and no two may hold
+# it at the same time within their expiry times.
+#
+# --upgrade-from starts the cluster on an earlier release, whose programs are in the given
+# directory. Between the faults, it upgrades one member at a time, downgrades one, and upgrades that
+# again. While the versions are mixed, it also checks that missed writes reach members of both, that
+# tombstones are collected, and that an idle cluster stops writing. It needs the target
+# brief_tombstones, and a release that has the replica layer.
+#
+# While a gray failure persists, the test also requires every key to become available. Pass `--hangs
+# build/release/tests/nemesis/libhangs.so` to include hung disks and threads. That library blocks
+# syncs, and epoll_wait on the main thread, so an engine that waits in another way never has a hung
+# thread.
+
 import argparse
 import collections
 import contextlib

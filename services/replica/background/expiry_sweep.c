@@ -4,7 +4,10 @@
  * earliest (expiry.h), and only a record that is due takes a turn in its key's queue, where it is
  * deleted like one that a client has found expired. There is no index by time, so the sweep needs
  * no memory per key. A pass begins only once some record is due, and it rests unless it finds many,
- * so its cost follows the rate at which keys expire rather than their number. */
+ * so its cost follows the rate at which keys expire rather than their number.
+ *
+ * A shard scans up to 40,000 records a second, so a pass over a hundred million takes about 40
+ * minutes. */
 #include "services/replica/background/background.h"
 
 /* A page rests this long for each record, and one that is due pays for DUE_WEIGHT records. */

@@ -11,7 +11,13 @@
  * A requested pass runs to its end. A periodic one also pauses for repair_interval_s after each
  * minute of work, so its share of the time does not grow with the data. Work is measured from the
  * start of a step to its completion. That includes the time that the engine and the other owner
- * spend on it, but not the wait for this shard's budget. */
+ * spend on it, but not the wait for this shard's budget.
+ *
+ * A pass is charged 256 bytes for each key that it reads, which limits its use of the disk, and
+ * reading values uses at most a tenth of stream_bytes_per_s on average. Each periodic pass starts
+ * at a random hash, so frequent restarts leave no part of the data out. A pass skips the owners
+ * that are not up. A comparison that fails is retried every 5 s, and raises repair_incomplete after
+ * a minute. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 

@@ -1,4 +1,16 @@
-/* services/replica/plumbing/budgets.c - see budgets.h. */
+/* services/replica/plumbing/budgets.c - see budgets.h.
+ *
+ *     budget     holds                                  divided by  when it is used up
+ *     SUBMITTED  submitted operations                   flow        HENGE_FULL
+ *     FORWARDED  operations that others have forwarded  sender      the sender tries again
+ *     ATTEMPTS   values that a primary is working on    owners      the key waits in line
+ *     SERVED     writes that wait for the storage       sender      the primary waits or asks again
+ *     ANSWERS    answers that wait for a connection     sender      the sender learns their size
+ *     CALLS      requests in flight                     link        the request waits for the link
+ *
+ * The queues between a member's threads are outside memory_bytes_max. Each shard may use another
+ * four parts for the values that other shards are passing to it, two for its own requests to them,
+ * and two for operations from henge_replica_submit. */
 #include "services/replica/plumbing/budgets.h"
 
 static void set(struct budget *budget, uint64_t shared, uint64_t reserve) {

@@ -1,4 +1,18 @@
-/* peers.c - other shards, and the requests that are sent to them. */
+/* peers.c - other shards, and the requests that are sent to them.
+ *
+ * A member advertises `henge.replica = SHARDS+SERVICE+` in its metadata, and its shard i serves
+ * SERVICE + i. Without the second plus sign, a shard rejects a FORWARD for another shard's key
+ * instead of passing it on. With a space instead of the first, it runs a release without lists,
+ * which lacks kinds 18 and up. It appends e if its engine allows expiry, and E to ask the
+ * coordinators to enable it.
+ *
+ * Small requests may overtake large ones on a connection. The exceptions are a FORGET, and the
+ * other requests that every owner must answer: they arrive after all earlier WRITEs, which could
+ * otherwise bring a deleted key back. An empty answer means that the request's outcome is unknown.
+ * The rejection of a WRITE whose `next` is 1 promises that it was not admitted.
+ *
+ * A shard's thread still copies a value when it is submitted, forwarded or given a version. Each
+ * copy of 16 MiB delays its other operations by a few milliseconds. */
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"

@@ -2,7 +2,12 @@
  *
  * A sender finds a relay by sending barriers through a few candidates, and keeps testing it in the
  * same way while it has requests. So a relay that fails, or whose release cannot relay, needs no
- * special handling. */
+ * special handling.
+ *
+ * A relay must own keys, and its disk and threads must not be hung. If it reaches one end only over
+ * TCP, members may be marked down for the first few probe periods. Range copies, repair, leases and
+ * tombstone collection are not relayed. A forwarded write that is stuck on the failing link, or at
+ * a relay that fails, ends in doubt. Other operations are repeated on the new path. */
 #include "services/replica/plumbing/relay.h"
 #include "core/runtime/runtime_internal.h"
 #include <stdio.h>

@@ -11,7 +11,12 @@
  * baseline also follows it there, and a lasting overload does not keep the share down.
  *
  * Reads and writes have separate windows, because a delay that doubles the latency of reads can be
- * lost in that of syncs. */
+ * lost in that of syncs.
+ *
+ * The share never takes a member's budget below 1 MiB/s, and a shard that has completed no
+ * operation for a second has all of it. It cannot prevent the stalls that an engine causes long
+ * after a write, such as a checkpoint that flushes many megabytes in one sync, so an engine should
+ * keep such steps small. */
 #include "services/replica/plumbing/plumbing.h"
 
 #define WINDOW_NS (100 * NS_PER_MS)

@@ -2,7 +2,14 @@
  *
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
  * the saves, and only the checkpoint that finds no more writes has a sync of its own. The floor
- * stays a period behind, because a write below it would have to wait for an extra sync. */
+ * stays a period behind, because a write below it would have to wait for an extra sync.
+ *
+ * A storage that was restored from a copy lacks writes that no list mentions. If a peer remembers a
+ * later serial than a restarted shard has, or no peer remembers it after a crash, the member
+ * therefore compares all keys before it is up. A copy that is older than tombstone_age_s could
+ * bring back deleted keys, so the replica fails instead. The serial does not reveal a copy that
+ * lacks only the last few seconds of writes, so after any crash, the member also compares all keys
+ * in the background. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/recovery/recovery.h"
 

@@ -1,5 +1,9 @@
 /* dispatch.c - starts each attempt at a batch, locally or on another primary, and
- * enforces the deadlines. */
+ * enforces the deadlines.
+ *
+ * An operation must start before the last eighth of its timeout, or the last 250 ms if that is
+ * shorter. Otherwise it fails as not executed. That margin lets one that has started report its
+ * exact outcome. */
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/requests/requests.h"
 

@@ -1,4 +1,24 @@
-/* services/replica/requests/flows.c - see flows.h. */
+/* services/replica/requests/flows.c - see flows.h.
+ *
+ * An operation is rejected if its expected latency exceeds the lowest of these limits:
+ *
+ * - its delay_ms_max
+ * - three quarters of its timeout, once an operation of the flow has timed out
+ * - three quarters of the time that callers wait, once they have cancelled most of the flow's
+ *   operations for a while. This applies only to operations with a ticket_out, and only if callers
+ *   wait for at least 100 ms, and twice the flow's lowest latency.
+ *
+ * The estimate applies only while even the flow's fastest operations take more than a quarter of
+ * the limit. It also applies while the flow keeps rejecting, and once nothing has completed for a
+ * fifth of the timeout.
+ *
+ * An operation without delay_ms_max is not rejected, but held in the submitting shard, and starts
+ * once its flow has capacity. While new operations keep being held, only those that can still
+ * finish in time compete for that capacity. The others fail as not executed, at their timeout or
+ * when a newer operation on their key starts.
+ *
+ * The size of a read's result is unknown when it is submitted. So delay_ms_max does not bound large
+ * reads that are mixed with many small ones, and they may time out as not executed. */
 #include "services/replica/requests/flows.h"
 #include "core/runtime/runtime_internal.h"
 

@@ -1,5 +1,5 @@
 /* lag.c - notices an owner that answers much later than the others, whether the cause is its link,
- * its disk or its CPU. docs/failure-detection.md has the rules.
+ * its disk or its CPU. docs/failure-detection.md has examples.
  *
  * Client traffic alone cannot show that, because it may all concern the slow member's own keys, and
  * it changes once that member is set aside. So a slow round only raises a suspicion. The shard then
@@ -14,7 +14,31 @@
  *     answer   u64 nanoseconds that the last group commit took, u64 load per second,
  *              u64 reads per minute if that commit has queued behind them, and otherwise 0
  *
- * Earlier releases answer it as a plain barrier, which still measures their link and CPU. */
+ * Earlier releases answer it as a plain barrier, which still measures their link and CPU.
+ *
+ * The margin is a ninth of topology.stall_ms, or health.slow_ms if that is longer. A member's delay
+ * is the round trip of the probe plus the duration of its last commit, or the time that it takes to
+ * confirm a write if that is longer.
+ *
+ * - It is late if its delay exceeds that of every other probed owner, and the observer's own
+ *   commits, both by the margin and by a factor of five. So neither a cluster that is uniformly
+ *   slow or overloaded, nor a slow observer, reports anyone. Only answers count, so one long pause
+ *   is one late answer.
+ * - Its own load excuses it if it handles one and a half times as much as the observer, and at
+ *   least 4,096 operations or 64 KiB of large values and range copies per second. A hot key would
+ *   only saturate its next primary. Such load does not excuse a slow disk behind a fast round trip,
+ *   because the co-owners store the same writes.
+ * - Its own reads excuse slow commits, because a primary reads for its keys and its commits queue
+ *   behind those reads. It must complete one and a half times as many reads as the observer, have
+ *   several in flight, and take at most five times as long for a commit as for a read. So slow
+ *   syncs behind fast reads are not excused. A disk that is slow at everything is, as long as it
+ *   still completes that many more reads than the others.
+ * - Once it is set aside, it keeps lagging while its delay exceeds that of any other probed owner
+ *   by the margin and that factor. The probes continue even without client traffic, and it tests
+ *   its disk by saving its state again once a second.
+ *
+ * A member that is joining or catching up does not begin to lag. Reads from a slow disk are not
+ * measured, unless they block the shard's thread. */
 #include "base/hash.h"
 #include "core/record/fault_report.h"
 #include "core/runtime/runtime_internal.h"

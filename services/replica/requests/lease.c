@@ -5,7 +5,12 @@
  *
  * Only reads trigger requests, so an idle cluster sends none. A lease belongs to one epoch. When a
  * shard sees the next one, it releases its leases, so only a holder that has failed or is
- * partitioned makes the owners wait. */
+ * partitioned makes the owners wait.
+ *
+ * Steady reads renew a lease at 40% of its duration, so none of them waits. Each pair of members
+ * uses the shorter of their settings, or no lease if either has 0, so the setting can be changed in
+ * a rolling restart. A promise delays the owner's adoption of the whole epoch, so every key that
+ * the epoch affects may wait for up to one lease. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/requests/requests.h"
 

@@ -1,4 +1,9 @@
-/* services/replica/space/space.c - decides which values a shard stores. See space.h. */
+/* services/replica/space/space.c - decides which values a shard stores. See space.h.
+ *
+ * The puts that a full member has missed have only two copies. If another of their owners fails,
+ * reading such a key needs a third, on the full member. Once its reserve is used up, the first read
+ * of any key that depends on it times out, until keys are deleted or the owner returns. Nothing is
+ * lost. */
 #include "services/replica/space/space.h"
 #include "core/record/fault_report.h"
 #include "core/record/quorum.h"

@@ -1,4 +1,34 @@
-/* services/topology/coordinator/aside.c - see aside.h. */
+/* services/topology/coordinator/aside.c - see aside.h.
+ *
+ * A guard keeps a failover from making things worse. It looks only at the member's own ranges and
+ * co-owners, so faults elsewhere in the cluster never matter, and there is no limit on how many
+ * members are aside. A live owner counts toward a quorum unless it is hung or isolated, and it can
+ * then be the primary unless it is down.
+ *
+ * - Takeover: one of its ranges has a quorum, and another owner without storage faults that can be
+ *   the primary. Also, at most half of its group (the member and its live co-owners) is hung,
+ *   isolated or full. More than half suggests overload, which a failover would spread.
+ * - Primary: each of its ranges that has a quorum keeps another owner that can be the primary. If
+ *   only some members can be set aside, those that qualify first are, in name order.
+ * - Majority: each of its ranges has a quorum of other owners that are live, are not down and have
+ *   no cause. An owner that is being removed counts as healthy. This guard is stricter because the
+ *   member still serves most keys.
+ * - Capacity: no co-owner has lagged in the last second, and fewer than half of its group report
+ *   lossy links.
+ *
+ * A member skips its relapse delay if it asks to be drained. It returns immediately if it restarts,
+ * or if a guard to stay aside stops holding, because it is then needed. A silent member returns
+ * when fewer than two reports remain, unless it is suspected by then.
+ *
+ * Limits:
+ *
+ * - Primaries move by member, not by range. A member with storage errors therefore stays a primary
+ *   if all other owners of one of its ranges are down too.
+ * - A change that gives ranges to a member that is set aside waits until that member returns or is
+ *   taken out.
+ * - While a coordinator runs a release without fault reports, only failing health sets a member
+ *   aside. While one runs any release before 0.3, at most 12 members may be aside, and the majority
+ *   guard counts faults in the whole cluster. */
 #include "services/topology/coordinator/aside.h"
 #include "base/mutant.h"
 
@@ -20,7 +50,7 @@ struct rule {
     bool is_own_report; /* the evidence comes from the member itself */
 };
 
-/* docs/failure-detection.md has the same table. */
+/* Indexed by enum blame, in which the most severe cause that applies wins. */
 static const struct rule rules[] = {
     /* A hung or isolated member serves nothing, so no range can lose a primary. */
     [BLAME_HUNG] = {"stalled", 1000, TAKEOVER, TAKEOVER, true},

@@ -1,4 +1,16 @@
-/* services/topology/coordinator/blame.c - see blame.h. */
+/* services/topology/coordinator/blame.c - see blame.h.
+ *
+ * The first of these rules that applies to a report from A about B decides:
+ *
+ * 1. The end with more failing links is blamed. If a firewall blocks n4, it reports several members
+ *    but each of them reports only n4.
+ * 2. If only A's established connections work, and B can open new ones, A is blamed.
+ * 3. If A has no contact, neither is blamed. The same goes if several of its links have had
+ *    failures within 15 s, unless B is already down.
+ * 4. Otherwise B is blamed. So is A, if the link drops large packets or A is already down.
+ *
+ * So if two members report each other, both are blamed, and if only A reports B, normally only B
+ * is. */
 #include "services/topology/coordinator/blame.h"
 #include "base/hash.h"
 #include "base/map.h"

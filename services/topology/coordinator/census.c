@@ -1,4 +1,26 @@
-/* services/topology/coordinator/census.c - counts the answers to a census. */
+/* services/topology/coordinator/census.c - counts the answers to a census.
+ *
+ * What the census cannot prevent:
+ *
+ * - Members confirm the stored epoch before every swap, but a restore can lose an epoch that has
+ *   not reached a majority, or that was committed in the moment between another coordinator's
+ *   confirmation and its swap. A member that starts without its volume has forgotten its epochs, so
+ *   it cannot confirm the store. If a coordinator starts or reconnects while half of the owners or
+ *   more are stopped or lack their volumes, and some range needs one of them, nothing fails over
+ *   until volumes return or they are declared lost. Coordinators of 0.2.0 lack this safeguard.
+ * - If the number of a lost epoch is reused, as when members are declared lost on a restored store,
+ *   writes can be lost. When a member with a lost epoch returns, the status reports that fork, and
+ *   the topology freezes. After 64 more epochs, it is noticed only if the ring or that member's
+ *   status has not changed since the lost epoch's number. After a fork, `recover` continues from
+ *   the highest epoch, and members that it does not list rejoin without their data.
+ * - If the store was wiped or restored, and half or more of the owners lack their disks, the
+ *   remaining disks may hold an outdated ring. A recovery supersedes any later record, so its plan
+ *   reports all keys as at risk until the volumes return.
+ * - If all members start without their volumes, one coordinator with a wrong topology.store can
+ *   initialize a new, empty cluster before the others have read the right store.
+ *   coordinators_failing then names those others as `foreign`.
+ * - Only the coordinators read the store, so a wrong topology.store on another member shows only
+ *   when it becomes one. */
 #include "services/topology/coordinator/census.h"
 #include "base/clock.h"
 #include "base/hash.h"

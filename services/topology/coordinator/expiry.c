@@ -2,7 +2,10 @@
  *
  * A member that does not know expiry times would serve them as part of the values. It cannot follow
  * a record that has expiry, so from that epoch on it is never ready, and never becomes a primary or
- * gains a range. That also rules out a downgrade, which is why an upgrade alone enables nothing. */
+ * gains a range. That also rules out a downgrade, which is why an upgrade alone enables nothing.
+ *
+ * If a member is down and the others do not know its release, because they have all restarted
+ * since, the operation times out and the coordinator logs that member's name. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/transitions.h"
 

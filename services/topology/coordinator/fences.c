@@ -1,5 +1,9 @@
 /* services/topology/coordinator/fences.c - collects the affected ranges, and merges them into the
- * fences of the previous epoch. */
+ * fences of the previous epoch.
+ *
+ * A key's token changes when its owners or their disks change, and when its primary changes or
+ * restarts. Otherwise it changes only on a recovery, and when the record's table of 16,384 fences
+ * overflows. */
 #include "services/topology/coordinator/fences.h"
 #include "base/mutant.h"
 #include "core/record/range_walk.h"

@@ -1,6 +1,12 @@
 /* services/topology/coordinator/init.c - composes the first epoch. It has the owners of the ring
  * that the cluster is using, so that every key stays where gossip mode has stored it. Records
- * that were stored by other means can narrow that down to the owners that have them. */
+ * that were stored by other means can narrow that down to the owners that have them.
+ *
+ * If those members' records differ, or a member that seems empty runs a release before 0.3.0, the
+ * topology is not initialized, and the log names two members that differ. A loaded member cannot
+ * join later, except with an identical copy of the store from which the cluster was formed, and
+ * only while one of the first owners has not restarted. In an application that converts from gossip
+ * mode, a joiner's old records count as outdated copies, and are dropped. */
 #include "ring/member_list.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/salt_tag.h"

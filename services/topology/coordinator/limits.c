@@ -1,4 +1,14 @@
-/* services/topology/coordinator/limits.c - see limits.h. */
+/* services/topology/coordinator/limits.c - see limits.h.
+ *
+ * In numbers:
+ *
+ * - The topology does not grow beyond the lowest members_max, ring.points_max or
+ *   ring.installed_bytes_max of its owners and coordinators; topology_full reports that. The record
+ *   needs 2 KB plus about 100 bytes per member. With less than 200 KB to spare, tokens may change
+ *   more often, and old history entries lose their text.
+ * - Partitions add up to 6 bytes each to the record with three replicas, and a change about 6 bytes
+ *   for each one that it moves. With thousands of members, a change that moves most partitions can
+ *   be refused as too large, and so can a conversion. */
 #include "services/topology/coordinator/limits.h"
 #include "services/topology/coordinator/assignment.h"
 #include <inttypes.h>

@@ -1,4 +1,13 @@
-/* services/topology/coordinator/pace.c - see pace.h. */
+/* services/topology/coordinator/pace.c - see pace.h.
+ *
+ * A step gives each receiver about a sixteenth of its share. That is adjusted to the receiver's
+ * measured speed, so that a step lasts between 3 and 60 seconds, unless a single partition takes
+ * longer. The same limit applies to each source, so that the receivers do not all queue for one.
+ *
+ * If a receiver is down or restarts, the partitions that have arrived switch, and it repeats its
+ * part of one step. The same happens if it is stuck for two minutes, or three times as long as the
+ * others took, and its moves then run last. If no receiver has arrived, the step continues until
+ * there is other work. */
 #include "services/topology/coordinator/pace.h"
 #include "base/clock.h"
 #include <stddef.h>

@@ -1,4 +1,19 @@
-/* services/topology/coordinator/report.c - the text encoding of a member's report. */
+/* services/topology/coordinator/report.c - the text encoding of a member's report.
+ *
+ * report.h names the fields. The top 16 bits of DISK are all set if the member has no data_dir.
+ * STORE is an enum henge_store_health, and unknown values count as unreachable. A member in the
+ * roster that lacks the pair is marked down. The bits of FLAGS are:
+ *
+ *     0       it has a topology store
+ *     1       it may propose
+ *     2       its gossip-mode transfers are moving data, or its replica is scanning its storage
+ *     3       it reads henge.faults
+ *     5..7    the limit that keeps the record from growing
+ *     8       it stores no data
+ *     9       its disk is new to the topology, but may have old records
+ *     10      it holds back a change for lack of disk space
+ *     12..15  its number of replicas, in gossip mode
+ *     16      it is a replica of a new cluster, and its storage is empty */
 #include "services/topology/coordinator/report.h"
 
 #include <inttypes.h>

@@ -3,7 +3,12 @@
  *
  * Keys are spread evenly over the hashes, so a range's size follows from its share of them and from
  * what the owners report that they store. That is an estimate, and clients keep writing, so a
- * receiver also stops by itself when it runs short (services/replica/space/space.h). */
+ * receiver also stops by itself when it runs short (services/replica/space/space.h).
+ *
+ * A change must leave each receiver two reserves. An automatic one must also leave a tenth of the
+ * usable space above that, which is what the member stores plus what is free. If the estimate is
+ * too low, the change is suspended and later tried again. Members of older releases, and those with
+ * full metadata, count as having unlimited space. */
 #include "core/record/space_report.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"

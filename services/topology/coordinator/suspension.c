@@ -4,7 +4,12 @@
  * That is always safe, because every write of the change has reached a majority of the current
  * owners. Unlike an abort, it keeps the intent: members' requests are granted again, and those of
  * an operator return to the queue. They start once quorums_check_starting and space_check_gainers
- * allow it. A hold does not apply, because no current owner loses a range. */
+ * allow it. A hold does not apply, because no current owner loses a range.
+ *
+ * A change is suspended two seconds after the down mark or the report of a gray failure. Joiners
+ * that are down are withdrawn first and, if that is not enough, the rest is undone too. A switch
+ * cannot be undone, so new owners that fail in the few seconds before it, too late to be noticed,
+ * cost keys their quorum like any others. */
 #include "base/clock.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/transitions.h"

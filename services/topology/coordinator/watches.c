@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* docs/failure-detection.md has the same table. */
 static const struct backoff_policy
     /* Being set aside delays the member's return. */
     relapses = {.first_s = 2, .doublings_max = 5, .memory_s = 300},

@@ -1,7 +1,11 @@
 /* services/topology/maintenance/stop_check.c - the function of henge/maintenance.h.
  *
  * availability.c reports keys that are certainly unavailable, so it gives a member the benefit of
- * the doubt. This check errs the other way: it counts only what is known to work. */
+ * the doubt. This check errs the other way: it counts only what is known to work.
+ *
+ * Members that report lossy links, slow syncs or damaged ranges therefore count as faulty, and only
+ * coordinators that are known to work count at all, because other members have not tried the
+ * store. */
 #include "base/caller_struct.h"
 #include "services/topology/maintenance/stop_set.h"
 #include <inttypes.h>

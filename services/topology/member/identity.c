@@ -3,7 +3,21 @@
  *
  * The record contains two facts that were written to the disk before any coordinator learned of
  * them: the member's run, and an epoch that it had synced. A disk that lacks either has lost
- * writes, so it takes a new ID, with which it is recorded as empty. */
+ * writes, so it takes a new ID, with which it is recorded as empty.
+ *
+ * Limits:
+ *
+ * - A rollback goes undetected if the member has neither restarted nor adopted an epoch since the
+ *   snapshot, or if no coordinator survives to record that epoch. So does a rollback of members
+ *   together with the store, as when they share a VM, unless a running member has a later epoch. Do
+ *   not replace a stopped member after such a restore: it may have the only copy of the later
+ *   writes. If the store has lost the record and every member has restarted, the status and
+ *   `recover` therefore warn that the disks may be backups. Beyond 64 members, only epochs in which
+ *   a co-owner is down count. Coordinators of 0.2.0 record none. A member that is resumed with its
+ *   memory, or that reaches neither the store nor a member with a later epoch, votes until it
+ *   receives one.
+ * - If only a minority of the owners has a data_dir, data_dir_missing clears once the last of them
+ *   is removed. The cluster then counts as in-memory, and a full restart loses all data. */
 #include "services/topology/member/topology_internal.h"
 #include <inttypes.h>
 

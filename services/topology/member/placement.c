@@ -9,7 +9,16 @@
  * - The salt has changed. The cluster's ID reveals that (coordinator/salt_tag.h). If 0.2.0 chose
  *   the ID, NAME.salt has a hash of the first salt with which this release was recorded as a
  *   member.
- * - A 0.2.0 coordinator has converted the cluster with the wrong number of replicas. */
+ * - A 0.2.0 coordinator has converted the cluster with the wrong number of replicas.
+ *
+ * The record also has the number of replicas and each member's vnodes, token choices, zone, region
+ * and role, so those settings are ignored once it does. Another zone raises zone_mismatch. An
+ * installed ring is adopted by a conversion, and has no effect afterwards. The rings of ring.roles
+ * keep using tokens when the topology has partitions.
+ *
+ * 0.2.0 did not record the salt, so it must not change in the restart that upgrades a whole
+ * cluster. If the record does not reveal that mistake, keys read as absent until the salt is
+ * restored, although none is deleted. */
 #include "ring/owned_digest.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/member/topology_internal.h"

@@ -1,6 +1,39 @@
 /* lists.c - the list of unsettled keys, what stands in for a lost one, and how lists are exchanged.
  *
- * Invariant: a record that a shard stores is settled, listed or in the gap. */
+ * Invariant: a record that a shard stores is settled, listed or in the gap.
+ *
+ * --- Rule 4: A new primary collects lists ---
+ *
+ * The primary sends LIST, with its epoch, to each shard that shares keys with it. That shard
+ * answers only if it is in the same epoch and its member is ready in it, so not during a handover
+ * or a lease of an earlier epoch. Its pages have the entries of the keys whose primary is either of
+ * the two shards, and the receiver lists them. Each page says whether the list is complete, which
+ * that of an empty member never is. If all pages do, the link's listed epoch is set. A new epoch
+ * ends a transfer in progress.
+ *
+ * The primary is ready for a key if it forms a quorum with the owners whose listed epoch is at
+ * least the key's token. As with leases, it uses the link to the shard that stores the key, so
+ * members may have different numbers of shards. Its own list need not be complete, because the gap
+ * covers what it stores.
+ *
+ * --- Rule 6: An eviction opens a gap, and a rescan closes it ---
+ *
+ * Any entry may be evicted. That extends the gap to its `newest`, and makes the list incomplete. If
+ * the shard is the key's primary, and `newest` is not committed here, the entry may describe
+ * records that only other owners have. The shard then also raises the doubt to `newest`, clears all
+ * listed epochs, and ends the transfers in progress. Other evictions leave it ready, so reads stay
+ * cheap while an owner is down.
+ *
+ * A rescan flushes the commit queue and syncs, lists every stored record in the gap, and flushes
+ * and syncs again. Then the gap is closed and the list is complete. It starts over after an
+ * eviction or a failure of the storage.
+ *
+ * --- Rule 7: Catch up from the primaries' lists ---
+ *
+ * A page is authoritative if its sender's list is complete, and the sender is ready for all shared
+ * keys of which it is the primary. Once a shard has had only such pages from the primaries of all
+ * of its keys, its own list is complete, although its gap remains. Transfers that began before its
+ * last eviction do not count. Every write that it has missed is in those lists. */
 #include "tests/model/recovery/model.h"
 
 /* The steps of a rescan. Those in between scan one key each. */

@@ -2,7 +2,37 @@
  *
  *     recovery_model [-n RUNS] [-f FIRST_SEED] [-o OWNERS] [-v VARIANT] [-r] [-e] [-t]
  *
- * Exit codes: 0 every variant behaved as expected, 1 some did not, 2 invalid arguments. */
+ * Exit codes: 0 every variant behaved as expected, 1 some did not, 2 invalid arguments.
+ *
+ * -f sets the first seed, -r skips the scripts, and -e turns off the invariants of lists and
+ * floors. The scripts are written for three owners, so only then does every weakened rule have a
+ * counterexample.
+ *
+ * --- Terms ---
+ *
+ * - Committed: A quorum, including the primary, has acknowledged the version in a round that was
+ *   not abandoned, or a check has succeeded for it.
+ * - Orphan: A stored version that is not committed.
+ * - Fork: An orphan that is newer than some version, but was computed from an earlier value. It
+ *   would undo that version.
+ * - Settled: Committed, and every owner in both rings durably has it or something newer.
+ * - Own version: One whose epoch lies between the key's token and the primary's epoch, so that this
+ *   primary wrote it.
+ * - Reveal: To send a record, or a statement about its version, that another node will rely on.
+ *
+ * Each shard keeps the following. Only the floor and the serial are stored.
+ *
+ * - List: A bounded set of entries. An entry has a key, and the `oldest` and `newest` of its
+ *   versions that may be unsettled.
+ * - `uncommitted`: In an entry: the first version that this shard has sent since it last committed
+ *   the key, if any.
+ * - Floor: A version. Every stored record below it is settled.
+ * - Gap: The versions from the floor up to a restart or an eviction, which the list may lack.
+ * - Doubt: The newest evicted version that may be an uncommitted write of this shard.
+ * - Complete: The list has every committed, unsettled write that the shard stores.
+ * - Listed epoch: For each link to another shard: the epoch in which that shard last sent a
+ *   complete list.
+ * - Serial: A number that increases with every periodic save of the floor. */
 #include "tests/model/recovery/model.h"
 #include <inttypes.h>
 #include <stdlib.h>

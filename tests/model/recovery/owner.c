@@ -1,5 +1,13 @@
 /* owner.c - an owner's side of rounds, and the copying that repair, joins and refills share. A
- * rejected request gets no answer, which the sender cannot tell from a lost one. */
+ * rejected request gets no answer, which the sender cannot tell from a lost one.
+ *
+ * --- Rule 8: Collect only settled tombstones ---
+ *
+ * The primary sends FORGET, without writing the tombstone again, if the tombstone is settled by
+ * rule 2 and its own range is not moving or being refilled. Three rules of the library remain
+ * necessary: an owner rejects a FORGET while it is copying the key, a FORGET never overtakes a
+ * direct write on the same link, and an owner rejects a relayed write that is no newer than a
+ * tombstone it has removed, or is from before its start. */
 #include "tests/model/recovery/model.h"
 
 enum { PULL_STEPS = 60 };

@@ -1,7 +1,60 @@
 /* primary.c - executes operations on a key's primary, and settles the key.
  *
  * A key has one operation at a time in its queue. A scan page and a CHECK round run outside it. A
- * round that cannot succeed simply waits until the schedule abandons it. */
+ * round that cannot succeed simply waits until the schedule abandons it.
+ *
+ * --- Rule 1: List a version before it can be stored ---
+ *
+ * - The primary lists a version before it sends it, and sets `uncommitted` unless that is set. Its
+ *   own storage may reject or drop the write while other owners store it. A commit clears
+ *   `uncommitted`; a timeout or a cancellation does not.
+ * - An owner lists a write when it admits it.
+ * - A copied record is listed unless it is below the source's floor, which the source sends with
+ *   it. An older release has a floor of zero.
+ * - An owner reveals only durable records. It waits for a sync before it answers a COPY, a CHECK,
+ *   or a READ for which it has a newer version. It does not answer if its storage has failed since
+ *   it began to read. Otherwise a fork could spread after a check has found no trace of it.
+ *
+ * --- Rule 2: Trust a copy that is committed here, or settled ---
+ *
+ * - Committed here: it is an own version above the doubt, and `uncommitted` is unset or newer.
+ * - Settled: the primary is ready for the key (rule 4), the key is not listed, and the version is
+ *   not in the gap. An absent key is never in the gap.
+ *
+ * A trusted copy can be read after a barrier or under a lease, and is a valid base for an update.
+ * Any own version is a valid base too. Otherwise the primary reads a quorum and writes the newest
+ * value under a new version, unless the whole quorum lacks the key and the operation changes
+ * nothing.
+ *
+ * A load that overlaps a failure of the storage is repeated. So is a page of a scan. A page can
+ * vouch for a key, present or absent, only if it is settled and was not listed at any time while
+ * the page was open. It then needs one barrier or a lease, and leaves the other keys to gets.
+ *
+ * --- Rule 3: Only the primary settles a key ---
+ *
+ * To settle a version, the primary sends SETTLED to the owners. Each of them, like the primary,
+ * drops the entry if `newest` is no newer, and otherwise raises `oldest` above that version. An
+ * owner sends a REPORT of its remaining entries to the primary, which lists them. Neither message
+ * is fenced, and both may be lost.
+ *
+ * Normally a version is settled when it has committed and all owners have acknowledged it.
+ * Acknowledgments are counted for each write, and not only for the newest, or a hot key would hold
+ * the floor down. Those of an abandoned write do not count, because an owner that has a fork
+ * acknowledges it too.
+ *
+ * The library settles nothing while an owner runs on a new disk and its former one may still
+ * return, because that disk would lack the write. The model has no such disks.
+ *
+ * For an entry that remains, the primary takes a turn in the key's queue and loads its copy:
+ *
+ * 1. If `uncommitted` is set, or the doubt is from this token and no older than the copy, a failed
+ *    write may still be in flight. It rewrites the key as in rule 2.
+ * 2. Otherwise it notes the entry's `newest`, and sends a fenced CHECK to all owners in both rings.
+ *    The queue goes on meanwhile.
+ * 3. An owner rejects the CHECK from the time that it requests a copy of the key until that copy
+ *    has been merged. An older release never answers.
+ * 4. If all have the primary's version, or all lack the key, it settles that version or the noted
+ *    one, whichever is newer. If not, it rewrites the key. */
 #include "tests/model/recovery/model.h"
 
 uint32_t updated(uint32_t value, uint32_t argument) {

@@ -1,4 +1,22 @@
-/* restarts.c - how a process ends, and what its successor finds. */
+/* restarts.c - how a process ends, and what its successor finds.
+ *
+ * --- Rule 9: Notice downgrades and restored copies ---
+ *
+ * An older release keeps the stored floor without obeying it. So the floor has a stamp, which such
+ * a release must erase, durably, before it admits a request. Without the stamp, the floor and the
+ * serial are zero. A stamp that merely repeats the stored epoch is not enough, because epochs are
+ * saved in the background. The library's stamp is valid only if the previous process has vouched
+ * for it, since every release durably records a new run before it admits a request.
+ *
+ * A storage that was restored from a copy has a valid floor, but lacks settled writes. Shards
+ * therefore advertise their last synced serial, and peers remember the highest and return it with
+ * each page of a list. A shard whose serial is lower, and not zero, must be refilled. The serial
+ * advances only after one such comparison, and only once the start has been recorded. It is the
+ * pair (epoch, counter), so it keeps increasing after a downgrade or a new disk. The library
+ * instead compares only serials with the same stamp.
+ *
+ * This detection is best effort. It misses a copy that is newer than the last advertised serial, or
+ * whose peers have restarted too. The model restores only copies that it can detect. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 

@@ -1,4 +1,30 @@
-/* safety.c - the checks. They see the state of all members, which the design cannot. */
+/* safety.c - the checks. They see the state of all members, which the design cannot.
+ *
+ * Two keys have the same one to five owners, but separate primaries and tokens. A member has one or
+ * two shards, which learn of epochs separately, and one spare member can join. events.c has the
+ * faults. A third kind of run, besides random and scripted ones, puts random events between the
+ * actions of a script.
+ *
+ * These are the violations:
+ *
+ * - History: The operations on a key are not linearizable.
+ * - Trust: A primary reads, builds on or collects an uncommitted record without a round.
+ * - Forks: An owner stores a fork of the last committed version.
+ * - Lists and floors: An orphan is neither listed nor in the gap, or is below a stored floor; a
+ *   complete list lacks a missed write. A restored copy is exempt until it is detected.
+ * - Serials: An intact storage is taken for a restored copy.
+ * - Progress, after the faults: A list or a gap remains; a graceful stop needs a rescan; a hot key
+ *   holds the floor down; a read needs a round after a failover, or after an overflow with the old
+ *   primary down.
+ *
+ * The search is not exhaustive, and measures no costs. The model leaves out damaged ranges,
+ * forwarding, batches, clock drift, the repetition of a write under a new token, and the library's
+ * shortcut for deleting an absent key. It assumes that:
+ *
+ * - A joiner drops its leftovers before it answers any request for the key.
+ * - An older release's first save is not interrupted between the write and the sync.
+ * - A storage does not silently lose a record. The primary would take the key for absent, also as
+ *   the base of an update. */
 #include "tests/model/recovery/model.h"
 
 enum { DEAD_ENDS = 1 << 12 };

@@ -1,5 +1,19 @@
 /* storage.c - a shard's commit queue, and an engine that does the worst that henge/storage.h
- * allows: each unsynced record, and the unsynced state, is lost or kept independently. */
+ * allows: each unsynced record, and the unsynced state, is lost or kept independently.
+ *
+ * --- Rule 5: The floor stands in for a lost list ---
+ *
+ * - While there is no gap, periodically raise the floor to at most the `oldest` of all entries, and
+ *   save it. That needs no sync.
+ * - Admitting a listed record below the floor lowers the floor. The record is merged only once no
+ *   higher floor can be found at the next start, which takes a save and a sync.
+ * - After a start or a failure of the storage, the durable floor is unknown, so the next listed
+ *   record also waits for a save and a sync.
+ * - A shard that stops with an empty list and no gap saves an infinite floor. It then starts with a
+ *   complete list and no gap, and the first write lowers the floor.
+ * - A shard that stops with entries but no gap saves its list instead. Only the next process may
+ *   load it, and then has no gap either.
+ * - Any other start opens a gap up to the epoch that records the start. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 

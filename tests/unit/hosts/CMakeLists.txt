@@ -1,3 +1,28 @@
+# Some of the tests behind SECURITY.md follow from incidents in similar systems:
+#
+# - Redis: the sum of two lengths in a cluster bus message overflowed before the bounds check
+#   (redis/redis, pull request 15187). In henge: decoders read through a single bounds-checked
+#   cursor. Tests: extreme_values_at_every_place_of_every_message_break_nothing,
+#   tests/fuzz/fuzz_wire.c
+# - corosync: a count in a token was not checked against the size of a stack buffer
+#   (corosync/corosync, issue 778). In henge: the receive path is fuzzed and tested with corrupted
+#   packets. Tests: survive_flipped_bytes, tests/fuzz/fuzz_cluster.c
+# - memberlist: counts in a small message's header determined how much the receiver allocated
+#   (hashicorp/memberlist, pull requests 357 and 361). In henge: counts on the wire never size a
+#   buffer, and size a table only up to members_max. Tests: the_highest_counts_are_only_numbers
+# - Redis: unauthenticated clients could trigger large allocations (CVE-2021-32675; redis/redis,
+#   pull request 9588). In henge: an unauthenticated stream gets one fixed-size buffer for at most 2
+#   s. Tests: test_strangers.c
+# - Loki and Mimir: two clusters merged when a pod of one reused an address from the other
+#   (grafana/mimir, issue 6187). In henge: the cluster label is an input to key derivation. Tests:
+#   two_clusters_that_exchange_addresses_stay_apart
+# - ScyllaDB and Cassandra: after more than a year of uptime, peers rejected a restarted node's
+#   generation (scylladb/scylladb, pull request 5195). In henge: generations are validated against
+#   the clock. Tests: a_restart_after_years_of_uptime_is_believed
+# - serf: a node that was down during a key rotation could not decrypt the others' traffic
+#   afterwards (hashicorp/serf, issue 579). In henge: while the old key remains installed, members
+#   respond with it and send the node the new key. Tests: tests/integration/keys.sh
+
 # Whole nodes in simulated time: tests/support/hosts.h.
 henge_unit_test(test_hosts
     SOURCES test_keys.c test_no_memory.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c

@@ -1,4 +1,50 @@
-/* tests/oracle/data/replica/scenario.c - see scenario.h. */
+/* tests/oracle/data/replica/scenario.c - see scenario.h.
+ *
+ * With --replica, members run on a model storage that does the worst that henge/storage.h allows.
+ * Its calls are slow, complete out of order, fail and hang, and it loses unsynced writes. Its disks
+ * fill up, values and versions get flipped bits, and ranges become unreadable, but never in two
+ * copies of one key. Some writes fail after reaching a single owner. Lists overflow, engines drop
+ * the floor, clocks are set back by up to a year, and the whole cluster loses power. All faults of
+ * --managed occur too. A seed passes if:
+ *
+ * - each key's history is linearizable, each outcome is true, and every value that a client has
+ *   seen is on the disks of a quorum;
+ * - in the seeds that use expiry, where wall clocks jump by seconds, no key expires before some
+ *   clock allows it or returns afterwards, unread keys are reclaimed, versions increase, and
+ *   conditional writes find the value that they expect;
+ * - every record that some owner lacks is listed or in the gap, and not below a stored floor, as
+ *   the rules of recovery require;
+ * - the cluster recovers once the faults stop, all lists drain and all gaps close without a repair,
+ *   one repair pass makes the owners identical, and all tombstones are collected;
+ * - every damaged copy is restored without an operator;
+ * - no member exceeds memory_bytes_max or keeps its memory when idle, and a shard returns
+ *   HENGE_FULL only while it has an operation in flight;
+ * - a second after a failover, reads of settled keys need neither a write nor another owner's
+ *   storage;
+ * - no operation fails during a graceful restart or a planned change;
+ * - while a gray failure persists, such as a hung storage, a hung shard or a blocked link, the
+ *   healthy members take turns to write every key that has a healthy majority, and none of them is
+ *   marked down;
+ * - every key is available through every member while any links are cut, provided that one member
+ *   reaches all others;
+ * - keys with a healthy majority stay available while a firewall drops one member's datagrams or
+ *   new connections, in any combination of directions.
+ *
+ * The last five are checked in some of the seeds.
+ *
+ * Each seed draws its size: 3 to 12 members, up to 16 shards, 2,048 keys and 256 KiB values, and
+ * the clients' timeouts. Large sizes are rare, because they are slow to simulate. A quarter of the
+ * seeds also limit the speed of links and disks, measure the capacity that remains, and inject
+ * their faults under an open-loop load. Their clients may mix timeouts, retry, cancel operations
+ * and set delay_ms_max. The load never lets up, so the cluster has to settle under it, and must
+ * then complete at least 70% of the offered operations, or of its capacity if that is less.
+ * Timeouts are at least four times the latency at full capacity. With shorter ones, an overloaded
+ * cluster of slow disks may be unable to recover its keys after a failover until the load drops.
+ *
+ * `--only load` selects seeds at 10% to 200% of the capacity, and `--only overload` those at 125%
+ * to 500%, with large values and the least memory that henge allows. --leases adds reads on every
+ * member that considers itself a key's primary. Each clock then runs 10% fast or slow, and each
+ * process has its own lease duration, which may be 0. */
 #include "tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/faults.h"
