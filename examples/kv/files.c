@@ -1,4 +1,31 @@
-/* files.c - explains why the data directory cannot be used or written. Any thread. */
+/* files.c - explains why the data directory cannot be used or written. Any thread.
+ *
+ * A damaged page of LMDB's tree makes kv copy the intact records to a new file, during which it
+ * does not answer. It exits if that copy does not fit, and in these cases:
+ *
+ * - LMDB's header, free list or first page is damaged, or a page that a checkpoint is the first to
+ *   read.
+ * - kv.log is damaged, either file is truncated or missing, or the two do not belong together.
+ * - Under a managed topology, henge's NAME.topology is missing or does not belong with them.
+ * - The topology considers the disk empty, but it has old records: it is a backup or a snapshot, or
+ *   the member has run on another disk since. kv exits once it sees a live member that has data.
+ *   Until then it serves nothing from them. It uses them only if every other member with data is
+ *   declared lost. It must be running by then, so that they refill from it.
+ *
+ * These cases cannot be detected, and can lose acknowledged writes:
+ *
+ * - Damage to a record of an earlier version of kv, even if it has been overwritten since, before
+ *   the upgrade has added its checksums.
+ * - A write to kv.lmdb that the disk acknowledged but lost, because the page's previous contents
+ *   have valid checksums, so kv can serve old values.
+ * - Damage to the part of kv.log written just before a power failure or kernel crash (the kernel's
+ *   writeback delay, typically 30 s), if it occurs before the next start. It looks like a torn
+ *   write.
+ * - An older copy of both files, or of kv.log alone if no checkpoint has finished since it was
+ *   made, unless henge detects it (docs/guarantees.md).
+ * - A matching pair of files from another process or cluster that has never had a managed topology.
+ *   Gossip mode and `henge topology init` accept its records, and a member that joins later
+ *   discards them. */
 #include "examples/kv/tree.h"
 
 #include <errno.h>

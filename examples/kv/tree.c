@@ -3,7 +3,12 @@
  * Besides the records (chain.c), each commit stores the store's state, twice: in the form that
  * every version of kv reads, and in a summary with a checksum. The summary names its transaction,
  * so it is void once an earlier version has written to the file. The records are then migrated
- * again. */
+ * again.
+ *
+ * A migration adds 24 bytes to each record, and continues at the next start if it is interrupted. A
+ * record that no longer fits its page needs another one, so in the worst case the file doubles. It
+ * therefore starts only if five reserves and a quarter of the usable space would remain free, and
+ * stops early at four reserves or a fifth. */
 #include "examples/kv/tree.h"
 
 #include <errno.h>
@@ -229,8 +234,8 @@ int tree_discard(struct tree *tree, uint64_t first, uint64_t last) {
 }
 
 /* --- Migration --- */
-/* henge warns below 3 reserves, and rejects puts below one (docs/topology.md#disk-space). The file
- * never shrinks, so a migration must stay well above that. */
+/* henge warns below 3 reserves, and rejects puts below one (docs/operations.md#a-full-disk). The
+ * file never shrinks, so a migration must stay well above that. */
 enum {
     RESERVE_SHARE = 20,
     RESERVE_BYTES_MAX = 512 * 1024 * 1024,

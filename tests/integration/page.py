@@ -50,6 +50,7 @@ def main():
     home = tempfile.mkdtemp(prefix="henge-page.")
     os.makedirs(home + "/build")
     os.symlink(BUILD, home + "/build/release")
+    os.symlink(ROOT + "/examples", home + "/examples")
     shell = subprocess.Popen(["bash"], cwd=home, env=os.environ | {"HOME": home, "PATH": path}, text=True,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     try:
