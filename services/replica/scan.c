@@ -24,7 +24,9 @@ static bool fits_kind(const struct henge_scan *scan) {
 enum henge_status henge_shard_scan(struct henge_shard *shard, const struct henge_scan *given) {
     const struct henge_replica *replica = shard->replica;
     struct henge_scan scan = {.size_bytes = sizeof(scan)};
-    if (!caller_struct_has_size(given, FIRST_BYTES)) {
+    /* To ignore a field of a later release would run another scan. */
+    if (!caller_struct_has_size(given, FIRST_BYTES) ||
+        !caller_struct_is_known(given, FIRST_BYTES, sizeof(scan))) {
         return HENGE_INVALID;
     }
     caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given);

@@ -107,15 +107,22 @@ static void sort(struct candidates *candidates) {
     candidates->count = count;
 }
 
+static bool may_end_at(const struct candidates *candidates, size_t index) {
+    return !candidates->keeps_groups || index >= candidates->count ||
+           candidates->items[index].entry.hash != candidates->items[index - 1].entry.hash;
+}
+
 size_t candidates_boundary(const struct candidates *candidates, size_t index) {
-    while (candidates->keeps_groups && index < candidates->count &&
-           candidates->items[index].entry.hash == candidates->items[index - 1].entry.hash) {
+    while (!may_end_at(candidates, index)) {
         index++;
     }
     return index < candidates->count ? index : candidates->count;
 }
 
 void candidates_cut(struct henge_shard *shard, struct candidates *candidates, size_t index) {
+    while (!may_end_at(candidates, index)) {
+        index--;
+    }
     if (index < candidates->count) {
         candidates->is_last = false;
         candidates->next = position_between(position_at(candidates, index - 1),
@@ -124,6 +131,18 @@ void candidates_cut(struct henge_shard *shard, struct candidates *candidates, si
     while (candidates->count > index) {
         byte_buffer_free(&shard->blocks, &candidates->items[--candidates->count].value);
     }
+}
+
+static size_t answer_bytes(const struct candidate *candidate) {
+    return candidate->state == CANDIDATE_PRESENT ? part_entry_bytes(&candidate->entry) : 0;
+}
+
+void candidates_limit(struct henge_shard *shard, struct candidates *candidates, size_t bytes) {
+    size_t index = 0;
+    for (size_t size = 0; index < candidates->count && size < bytes; index++) {
+        size += answer_bytes(&candidates->items[index]);
+    }
+    candidates_cut(shard, candidates, candidates_boundary(candidates, index));
 }
 
 /* --- The object --- */
@@ -174,7 +193,7 @@ bool candidates_answer(struct henge_shard *shard, const struct candidates *candi
     const struct candidate *end = candidates->items + candidates->count;
     size_t size = 0;
     for (const struct candidate *candidate = candidates->items; candidate < end; candidate++) {
-        size += candidate->state == CANDIDATE_PRESENT ? part_entry_bytes(&candidate->entry) : 0;
+        size += answer_bytes(candidate);
     }
     uint8_t *bytes = part_put_answer(&shard->blocks, answer, &header)
                          ? byte_buffer_extend(&shard->blocks, answer, size)

@@ -42,8 +42,11 @@ bool candidates_choose(struct henge_shard *shard, struct candidates *candidates,
                        const struct part_request *request, const struct henge_quorum *quorum);
 /* Returns the first index from this one on at which the part may end. */
 size_t candidates_boundary(const struct candidates *candidates, size_t index);
-/* Leaves the candidates from this index on, which is above 0, to the next part. */
+/* Leaves the candidates from this index on to the next part, and the rest of a group that has to be
+ * kept whole. At least one must remain. */
 void candidates_cut(struct henge_shard *shard, struct candidates *candidates, size_t index);
+/* Ends the part as soon as it may, once its entries have this size. */
+void candidates_limit(struct henge_shard *shard, struct candidates *candidates, size_t bytes);
 /* Writes the answer, once no candidate is unknown. Returns false if out of memory. */
 bool candidates_answer(struct henge_shard *shard, const struct candidates *candidates,
                        struct byte_buffer *answer);

@@ -13,6 +13,8 @@
 #include "services/replica/requests/requests.h"
 
 enum { MEMORY_DIVISOR = 16, PART_BYTES_MIN = 16 << 10 };
+/* What a step keeps of its parts, unless a single one is larger. */
+enum { SHARES_BYTES_MAX = 4 * LISTING_BYTES_MAX };
 /* What an entry is expected to take. A step that needs more is followed by a larger one. */
 enum { GUESSED_KEY_BYTES = 128, GUESSED_VALUE_BYTES = 512 };
 /* A page that has advanced the cursor takes no further step after this long. */
@@ -46,6 +48,7 @@ struct gather {
     uint64_t last;
     uint32_t shards; /* if not 0, the primary has this many, whatever the view says */
     struct share *shares;
+    size_t shares_bytes;
     uint32_t shares_count, shares_capacity, pending;
     enum henge_status status;
 };
@@ -65,6 +68,7 @@ static void shares_free(struct henge_shard *shard, struct gather *gather) {
     blocks_release(&shard->blocks, gather->shares, gather->shares_capacity * sizeof(struct share));
     gather->shares = NULL;
     gather->shares_count = 0;
+    gather->shares_bytes = 0;
 }
 
 static void gather_free(struct henge_shard *shard, struct gather *gather) {
@@ -176,8 +180,7 @@ static bool merge(struct henge_shard *shard, struct gather *gather) {
             next = share->answer.next;
             has_next = true;
         }
-        bytes += bytes_left(&share->answer.entries);
-        share->has_head = part_get_entry(&share->answer.entries, &share->head);
+        bytes += share->has_head ? share->bytes.size : 0;
     }
     const size_t array_bytes = (count + bytes / PART_ENTRY_BYTES + 1) * sizeof(struct henge_entry);
     uint8_t *space = byte_buffer_extend(&shard->blocks, &gather->entries, bytes + array_bytes);
@@ -230,6 +233,25 @@ static void step_ended(struct henge_shard *shard, struct gather *gather) {
     }
 }
 
+/* Each part may have a large entry, however little was requested. So the parts that begin last are
+ * given up, as if they had ended before their first entry, and a later step reads them again. */
+static void shed_shares(struct henge_shard *shard, struct gather *gather) {
+    while (gather->shares_bytes > SHARES_BYTES_MAX) {
+        struct share *const first = first_share(gather), *last = first;
+        for (uint32_t i = 0; i < gather->shares_count; i++) {
+            struct share *share = &gather->shares[i];
+            last = share->has_head && share->head.hash > last->head.hash ? share : last;
+        }
+        if (last == first) {
+            return;
+        }
+        gather->shares_bytes -= last->bytes.size;
+        byte_buffer_free(&shard->blocks, &last->bytes);
+        last->answer = (struct part_answer){.end = PART_CONTINUES, .next.hash = last->head.hash};
+        last->has_head = false;
+    }
+}
+
 static void part_ended(void *context, const struct henge_result *result) {
     struct share *share = context;
     struct gather *gather = share->gather;
@@ -241,6 +263,10 @@ static void part_ended(void *context, const struct henge_result *result) {
         gather->status = HENGE_FULL;
     } else if (!part_get_answer(&share->bytes, &share->answer)) {
         gather->status = HENGE_CORRUPT;
+    } else {
+        share->has_head = part_get_entry(&share->answer.entries, &share->head);
+        gather->shares_bytes += share->bytes.size;
+        shed_shares(shard, gather);
     }
     if (--gather->pending == 0) {
         step_ended(shard, gather);

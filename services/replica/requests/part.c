@@ -74,8 +74,15 @@ static void complete(struct henge_shard *shard, struct queue *queue, struct byte
     byte_buffer_free(&shard->blocks, answer);
 }
 
+/* What has been read is worth returning even if it is somewhat more than was requested. An answer
+ * exceeds this by one entry at most, or by one group if they are kept whole. */
+static size_t answer_bytes_max(const struct part *part) {
+    return 2 * (size_t)part->request.bytes_max;
+}
+
 static void finish(struct henge_shard *shard, struct part *part) {
     struct byte_buffer answer = {0};
+    candidates_limit(shard, &part->candidates, answer_bytes_max(part));
     const bool is_built = candidates_answer(shard, &part->candidates, &answer);
     if (!has_flag(part, PART_IS_GROUP)) {
         pacer_settle(shard, &shard->sending, &part->task, answer.size);
@@ -87,11 +94,12 @@ static void finish(struct henge_shard *shard, struct part *part) {
 
 static void get_next(struct henge_shard *shard, struct part *part);
 
-/* Values may be much larger than the earlier ones. The first is kept, so that the scan advances. */
+/* Values may be much larger than the earlier ones. Those up to the first place at which the part may
+ * end are kept regardless, so that the scan advances. */
 static bool is_wanted(const struct part *part, const struct candidate *candidate) {
     const struct candidates *candidates = &part->candidates;
-    return part->bytes < 2 * (size_t)part->request.bytes_max || candidates->keeps_groups ||
-           candidate == &candidates->items[part->wave_first];
+    return part->bytes < answer_bytes_max(part) ||
+           candidate < &candidates->items[candidates_boundary(candidates, part->wave_first + 1)];
 }
 
 static void take(struct part *part, struct candidate *candidate,

@@ -95,6 +95,7 @@ static struct result {
     bool is_running;
     enum henge_status status;
     uint32_t keys, pages, failures, largest;
+    size_t largest_bytes;    /* of a page's values */
     uint64_t sum, last_hash; /* of the keys' numbers; and the hash of the last key */
     char last[KEY_BYTES];
 } result;
@@ -117,9 +118,15 @@ static void take_entry(const struct henge_scan *scan, const struct henge_entry *
 }
 
 static void listed(void *scan, const struct henge_page *page) {
+    size_t bytes = 0;
     for (size_t i = 0; i < page->count; i++) {
         take_entry(scan, &page->entries[i]);
+        bytes += page->entries[i].value_bytes;
     }
+    if (page->next != NULL && page->next->keeps_groups_whole) {
+        cr_assert_eq(page->next->from_bytes, 0);
+    }
+    result.largest_bytes = bytes > result.largest_bytes ? bytes : result.largest_bytes;
     result.pages++;
     result.largest = page->count > result.largest ? (uint32_t)page->count : result.largest;
     result.status = page->status;
@@ -197,6 +204,41 @@ Test(scans, have_few_large_values_in_a_page) {
     cr_expect_leq(result.largest, 8);
 }
 
+/* Pairs of keys share a hash, and all hashes are in one range. */
+static uint64_t pair_hash(const void *key, size_t key_bytes) {
+    char pair[KEY_BYTES] = "";
+    memcpy(pair, key, key_bytes < KEY_BYTES ? key_bytes : KEY_BYTES);
+    pair[KEY_BYTES - 1] &= ~1;
+    return henge_ring_hash(pair, KEY_BYTES) >> 16;
+}
+
+static void form_with_pairs(uint32_t shards) {
+    replicas.options = (struct henge_replica_options){.hash = pair_hash,
+                                                      .hash_id = 1,
+                                                      .value_bytes_max = LARGE_BYTES,
+                                                      .memory_bytes_max = 16 << 20};
+    replicas.copies = 1;
+    replicas_form(1, &shards);
+}
+
+/* The first values are small, so the primary reads many more at a time than fit in its memory. */
+Test(scans, keep_groups_whole_among_large_values) {
+    const struct henge_scan scan = {
+        .wants_values = true, .keeps_groups_whole = true, .keys_max = 1000};
+    form_with_pairs(1);
+    write_keys(0, 'a', 0, 60, LARGE_BYTES);
+    write_keys(0, 'a', 60, 1000, KEY_BYTES);
+    expect_numbers(run_scan(0, scan), 0, 1000);
+    cr_expect_leq(result.largest_bytes, 4 << 20);
+}
+
+Test(scans, need_no_memory_for_a_large_value_of_each_shard) {
+    form_with_pairs(32);
+    write_keys(0, 'a', 0, 100, LARGE_BYTES);
+    const struct henge_scan scan = {.wants_values = true, .keeps_groups_whole = true};
+    expect_numbers(run_scan(0, scan), 0, 100);
+}
+
 Test(scans, stay_within_the_stream_rate) {
     enum { KEYS = 300, VALUE_BYTES = 900, BYTES_PER_S = 20000 };
     replicas.options.stream_bytes_per_s = BYTES_PER_S;
@@ -232,6 +274,11 @@ Test(scans, reject_invalid_arguments) {
         cr_expect_eq(begin_scan(0, cases[i]), HENGE_INVALID, "case %zu", i);
     }
     expect_numbers(run_scan(0, (struct henge_scan){.hash = 2, .until_hash = 1}), 0, 0);
+    const struct {
+        struct henge_scan scan;
+        uint64_t later_field;
+    } later = {{.size_bytes = sizeof(later), .done = listed}, 1};
+    cr_expect_eq(henge_shard_scan(result.shard, &later.scan), HENGE_INVALID);
 }
 
 Test(scans, end_without_a_topology_and_with_the_replica) {
