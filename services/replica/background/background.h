@@ -101,7 +101,7 @@ struct order {
     struct henge_storage_state state;
     struct existing_records question; /* of a DIGEST, which fails if the ring has changed */
     /* Relaxed, and followed by a change of orders_version or of `unfinished`. */
-    _Atomic bool is_cancelled, has_failed, has_records;
+    _Atomic bool is_cancelled, has_failed, has_records, has_strays;
     _Atomic uint64_t received_bytes, contents, balance;
     _Atomic uint32_t unfinished; /* shards; release and acquire */
 };

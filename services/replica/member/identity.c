@@ -101,6 +101,7 @@ static void take_digest(struct henge_replica *replica, const struct order *order
     records.contents = atomic_load_explicit(&order->contents, memory_order_relaxed);
     records.balance = atomic_load_explicit(&order->balance, memory_order_relaxed);
     records.is_empty = records.contents == 0;
+    records.has_strays = atomic_load_explicit(&order->has_strays, memory_order_relaxed);
     records.is_in_use = serves_in_gossip_mode(replica);
     records.may_be_leftovers = replica->options.messenger != NULL;
     if (!atomic_load_explicit(&order->has_failed, memory_order_relaxed)) {

@@ -43,6 +43,7 @@ struct existing_records {
     uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
     uint64_t asked_ns, recheck_ns; /* for the topology's use */
     bool is_empty;                 /* a scan has found no record */
+    bool has_strays;               /* it has found one that the member does not own */
     bool is_in_use;                /* the application serves in gossip mode */
     /* It has a gossip mode, so a joiner's records are copies that were left over from that. */
     bool may_be_leftovers;

@@ -91,6 +91,7 @@ struct existing {
     enum { EXISTING_ACCEPTED = 0, EXISTING_UNKNOWN, EXISTING_KNOWN, EXISTING_REJECTED } state;
     struct existing_records records;
     uint64_t ring;       /* the fingerprint of the ring of gossip mode */
+    uint32_t replicas;   /* with which the records are compared; 0: the default */
     bool was_replicated; /* transfers have shared the records with other members */
 };
 

@@ -5,7 +5,7 @@
 
 TestSuite(existing, .init = replicas_begin, .fini = replicas_end);
 
-enum { KEYS = 3000, MEMBERS = 5, COPIES = 3 };
+enum { KEYS = 3000, MEMBERS = 5, COPIES = 3, LATE = 1 };
 
 static void store(uint32_t index, uint32_t key) {
     replicas_store(index,
@@ -66,6 +66,56 @@ Test(existing, a_member_may_be_loaded_while_it_waits_for_the_others) {
         start(i);
     }
     expect_replicated(MEMBERS);
+}
+
+/* Polls the member here, because replicas_run would abort when it fails. */
+static void expect_refusal(uint32_t index) {
+    struct henge_replica *replica = replicas.members[index].replica;
+    uint64_t next_ns;
+    replicas.members[index].replica = NULL;
+    REPLICAS_AWAIT(henge_shard_poll(henge_replica_shard(replica, 0), replicas.now_ms * 1000000,
+                                    &next_ns) == HENGE_CONFLICT);
+    cr_expect(strstr(henge_replica_reason(replica), "joining would erase") != NULL);
+    replicas_run(3000);
+    henge_replica_destroy(replica);
+}
+
+/* Returns once the coordinator has taken all members for empty, and before LATE knows that. */
+static void init_as_empty(uint32_t members) {
+    replicas.options = (struct henge_replica_options){.hash = henge_ring_hash, .hash_id = 1};
+    replicas.init_members = members;
+    for (uint32_t i = 0; i + 1 < members; i++) {
+        (void)replicas_add(i, 1);
+        start(i);
+    }
+    replicas_run(2000);
+    struct henge_replica *replica = replicas.members[LATE].replica;
+    replicas.members[LATE].replica = NULL;
+    (void)replicas_add(members - 1, 1);
+    start(members - 1);
+    REPLICAS_AWAIT(status_of(0).epoch != 0);
+    replicas.members[LATE].replica = replica;
+}
+
+Test(existing, records_that_the_first_epoch_has_missed_are_not_erased) {
+    init_as_empty(MEMBERS);
+    load(LATE, 0);
+    expect_refusal(LATE);
+    start(LATE);
+    expect_refusal(LATE);
+    cr_expect_eq(replicas_count(LATE), KEYS);
+    replicas_lose_all(LATE);
+    start(LATE);
+    REPLICAS_AWAIT(replicas_are_settled());
+}
+
+Test(existing, missed_records_are_accepted_if_the_member_owns_them) {
+    init_as_empty(COPIES);
+    load(LATE, 0);
+    REPLICAS_AWAIT(replicas_are_settled());
+    henge_replica_repair(replicas.members[0].replica);
+    henge_replica_repair(replicas.members[2].replica);
+    REPLICAS_AWAIT(replicas_count(0) == KEYS && replicas_count(2) == KEYS);
 }
 
 Test(existing, with_partitions_and_a_restart_before_the_first_epoch) {
@@ -166,18 +216,11 @@ Test(existing, copies_that_differ_in_one_value_prevent_the_initialization) {
 
 Test(existing, a_loaded_member_cannot_join_however_often_it_restarts) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
-    struct replica_member *member = replicas_add(3, 1);
+    (void)replicas_add(3, 1);
     load(3, 0);
     for (uint32_t attempt = 0; attempt < 3; attempt++) {
-        uint64_t next_ns;
         start(3);
-        struct henge_replica *replica = member->replica;
-        member->replica = NULL; /* replicas_run would abort when it fails */
-        REPLICAS_AWAIT(henge_shard_poll(henge_replica_shard(replica, 0), replicas.now_ms * 1000000,
-                                        &next_ns) == HENGE_CONFLICT);
-        cr_expect(strstr(henge_replica_reason(replica), "joining would erase") != NULL);
-        replicas_run(3000);
-        henge_replica_destroy(replica);
+        expect_refusal(3);
     }
     cr_expect_eq(replicas_count(3), KEYS);
     cr_expect(replicas_are_settled() && status_of(0).members == 3);
