@@ -9,6 +9,7 @@
 #include <signal.h>
 
 #define LINGER_NS (10 * NS_PER_S)
+#define THREAD_NAME "henge-offload"
 
 enum {
     ALIVE = 1,  /* the thread will look at the state again; only it clears this */
@@ -22,8 +23,11 @@ static bool has_threads(struct offload_owner owner) {
     return owner.runtime != NULL && !runtime_has_loop(owner.runtime);
 }
 
-struct memory *offload_memory(struct offload_owner owner, struct memory *memory) {
-    return has_threads(owner) ? &owner.runtime->maintainer.memory : memory;
+/* An application may prepare each thread for its allocator in a hook. */
+void offload_allow_allocator(struct offload *offload, const struct henge_runtime *runtime) {
+    const bool is_custom =
+        runtime->memory.allocator.alloc != runtime->maintainer.memory.allocator.alloc;
+    offload->hooks = is_custom ? &runtime->thread_hooks : NULL;
 }
 
 const struct henge_log *offload_log(struct henge_runtime *runtime) {
@@ -41,13 +45,24 @@ static bool await_job(struct offload *offload) {
 
 static void *thread_main(void *argument) {
     struct offload *offload = argument;
-    is_unhooked_thread = true;
-    (void)pthread_setname_np(pthread_self(), "henge-offload");
+    const struct henge_thread_hooks *hooks = offload->hooks;
+    is_unhooked_thread = hooks == NULL;
+    (void)pthread_setname_np(pthread_self(), THREAD_NAME);
+    if (hooks != NULL && hooks->start != NULL) {
+        /* The hook may set an affinity, which must not be overwritten. */
+        while (atomic_load(&offload->is_placed) == 0) {
+            futex_wait(&offload->is_placed, 0, LINGER_NS);
+        }
+        hooks->start(hooks->context, THREAD_NAME);
+    }
     while (await_job(offload)) {
         const struct offload_owner owner = offload->owner;
         offload->run(offload);
         atomic_fetch_and(&offload->state, ~(uint32_t)BUSY);
         owner.wake(owner.context);
+    }
+    if (hooks != NULL && hooks->stop != NULL) {
+        hooks->stop(hooks->context, THREAD_NAME);
     }
     return NULL;
 }
@@ -60,6 +75,7 @@ static bool thread_create(struct offload *offload) {
     if (pthread_attr_init(&attributes) != 0) {
         return false;
     }
+    atomic_store(&offload->is_placed, 0);
     const int policy = sched_getscheduler(0) & ~SCHED_RESET_ON_FORK;
     const bool is_created =
         ((policy != SCHED_FIFO && policy != SCHED_RR) ||
@@ -69,6 +85,8 @@ static bool thread_create(struct offload *offload) {
     pthread_attr_destroy(&attributes);
     if (is_created) {
         (void)pthread_setaffinity_np(offload->thread, sizeof(*cpus), cpus);
+        atomic_store(&offload->is_placed, 1);
+        futex_wake_all(&offload->is_placed);
     }
     return is_created;
 }

@@ -6,8 +6,8 @@
  * no failover, and neither does the resolver, on which the maintenance thread blocks. In a runtime
  * without threads, or if no thread can be started, offload_begin runs the job itself.
  *
- * The thread runs no thread hooks, so a job must not call the application's allocator, log or
- * clock. It may use offload_memory and offload_log, and make control calls.
+ * A job must not call the application's log or clock, nor its allocator unless that has been
+ * allowed. It may use offload_log, and make control calls.
  *
  * One thread at a time, the owner, calls these functions. Invariant: from offload_begin until
  * offload_take returns true, only the job uses its inputs and results. */
@@ -27,10 +27,12 @@ struct offload_owner {
 struct offload {
     struct offload_owner owner;
     void (*run)(struct offload *offload);
-    _Atomic uint32_t state; /* a futex */
-    bool is_pending;        /* a job has begun, and has not been taken */
-    bool has_thread;        /* that has yet to be joined */
-    uint32_t forks;         /* registry_forks, when that thread started */
+    _Atomic uint32_t state;                 /* a futex */
+    _Atomic uint32_t is_placed;             /* a futex: the thread has its affinity */
+    const struct henge_thread_hooks *hooks; /* NULL: the thread runs none */
+    bool is_pending;                        /* a job has begun, and has not been taken */
+    bool has_thread;                        /* that has yet to be joined */
+    uint32_t forks;                         /* registry_forks, when that thread started */
     pthread_t thread;
 };
 
@@ -44,8 +46,10 @@ bool offload_take(struct offload *offload);
  * false in a forked child if a job was running at the fork: its state is then inconsistent. */
 bool offload_close(struct offload *offload);
 
-/* What a job uses in place of the owner's `memory`, and of the runtime's log. */
-struct memory *offload_memory(struct offload_owner owner, struct memory *memory);
+/* Lets the jobs use the runtime's allocator. If that is the application's, the thread then runs the
+ * thread hooks. Call it before the first job. */
+void offload_allow_allocator(struct offload *offload, const struct henge_runtime *runtime);
+/* What a job uses in place of the runtime's log. */
 const struct henge_log *offload_log(struct henge_runtime *runtime);
 
 /* Set by the threads that run no thread hooks. */

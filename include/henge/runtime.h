@@ -12,7 +12,8 @@
  * as noted below. One more thread, henge_maintain, does the work that blocks on DNS or the disk. It
  * is not pinned, and runs neither the thread hooks nor the application's allocator, log callback or
  * clock. The little memory that it needs comes from malloc. The same holds for the henge-offload
- * threads, which start on demand to write files and plan topology changes for henge/replica.h.
+ * threads, which start on demand to write files and plan topology changes for henge/replica.h,
+ * except that planning uses the application's allocator, if there is one, and then runs the hooks.
  *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and

@@ -28,7 +28,8 @@ static void require(bool holds, const char *what) {
 
 /* --- Calls that hang. The flags are relaxed, so that they hide no race. --- */
 
-static _Thread_local bool is_polling, may_run_callbacks;
+static _Thread_local bool is_polling, is_planning, may_run_callbacks;
+static _Atomic uint32_t planner_allocations, hooked_threads;
 
 static struct gate {
     _Atomic bool is_closed;
@@ -76,7 +77,9 @@ void __wrap_coordinator_step(struct coordinator *coordinator, const struct coord
     if (!is_polling) {
         gate_pass(&planner);
     }
+    is_planning = !is_polling;
     __real_coordinator_step(coordinator, input, output);
+    is_planning = false;
     require(!is_polling || output->store_request == NULL, "a shard does not coordinate");
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
@@ -86,6 +89,13 @@ void __wrap_coordinator_step(struct coordinator *coordinator, const struct coord
 static void thread_started(void *context, const char *name) {
     (void)context, (void)name;
     may_run_callbacks = true;
+    atomic_fetch_add_explicit(&hooked_threads, 1, memory_order_relaxed);
+}
+
+static void thread_stopped(void *context, const char *name) {
+    (void)context, (void)name;
+    may_run_callbacks = false;
+    atomic_fetch_sub_explicit(&hooked_threads, 1, memory_order_relaxed);
 }
 
 static uint64_t wall_ms(void *context) {
@@ -103,6 +113,7 @@ static void *allocate(void *context, size_t bytes, size_t alignment, enum henge_
     void *block;
     (void)context, (void)tag;
     require(may_run_callbacks, "the allocator runs only on threads that the application knows");
+    atomic_fetch_add_explicit(&planner_allocations, is_planning, memory_order_relaxed);
     return posix_memalign(&block, alignment < 16 ? 16 : alignment, bytes) == 0 ? block : NULL;
 }
 
@@ -365,7 +376,7 @@ int main(void) {
     const struct henge_allocator allocator = {
         .size_bytes = sizeof(allocator), .alloc = allocate, .resize = resize, .release = release};
     const struct henge_log log = {sizeof(log), NULL, HENGE_LOG_INFO, log_line};
-    const struct henge_thread_hooks hooks = {sizeof(hooks), NULL, thread_started, NULL};
+    const struct henge_thread_hooks hooks = {sizeof(hooks), NULL, thread_started, thread_stopped};
     const struct henge_clock clock = {.size_bytes = sizeof(clock), .wall_ms = wall_ms};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = &allocator,
@@ -397,6 +408,8 @@ int main(void) {
         henge_node_destroy(members[i].node);
     }
     henge_runtime_destroy(runtime);
+    require(planner_allocations > 0, "the coordinator uses the application's allocator");
+    require(hooked_threads == 0, "every thread that ran the start hook has run the stop hook");
     simstore_clear(&store);
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): the other threads have exited. */
     return nftw(directory, remove_file, 2, FTW_DEPTH | FTW_PHYS);
