@@ -239,7 +239,7 @@ static void put_queued(struct encoder *encoder, struct topology_queued queued) {
 
 static void put_queue(struct encoder *encoder, const struct topology_record *record) {
     char text[HENGE_NAME_BYTES];
-    if (record->steps.epoch != 0) {
+    if (record->steps.epoch != 0 || record->steps.is_uneven) {
         put_queued(encoder, topology_steps_totals(&record->steps, text));
     }
     for (uint32_t i = 0; i < record->members_count; i++) {

@@ -8,6 +8,8 @@
  *     each member      JOIN, WEIGHT or DRAIN, in batch 0 and in name order, for every member that
  *                      is in transit. new_name is "joiner" if it is withdrawn.
  *
+ * Between changes, only the totals can remain, to say that the table is uneven.
+ *
  * A leaving member is encoded with its current weight as its next one, because the step's next ring
  * still has it. An older coordinator switches the step, drops the totals because no member has that
  * name, and carries out the drains. Entries that it has left in any other form are ordinary queued
@@ -21,10 +23,10 @@
 
 #define TOTALS_NAME "*steps"
 #define WITHDRAWN_NAME "joiner"
-enum { FLAG_HAS_JOINED = 1, FLAG_IS_PAUSED = 2 };
+enum { FLAG_HAS_JOINED = 1, FLAG_IS_PAUSED = 2, FLAG_IS_UNEVEN = 4 };
 
 uint32_t topology_steps_entries(const struct topology_record *record) {
-    uint32_t count = record->steps.epoch != 0;
+    uint32_t count = record->steps.epoch != 0 || record->steps.is_uneven;
     for (uint32_t i = 0; i < record->members_count; i++) {
         count += record->members[i].transit != TRANSIT_NONE;
     }
@@ -33,8 +35,9 @@ uint32_t topology_steps_entries(const struct topology_record *record) {
 
 struct topology_queued topology_steps_totals(const struct topology_steps *steps,
                                              char text[HENGE_NAME_BYTES]) {
-    const unsigned flags =
-        (steps->has_joined ? FLAG_HAS_JOINED : 0u) | (steps->is_paused ? FLAG_IS_PAUSED : 0u);
+    const unsigned flags = (steps->has_joined ? FLAG_HAS_JOINED : 0u) |
+                           (steps->is_paused ? FLAG_IS_PAUSED : 0u) |
+                           (steps->is_uneven ? FLAG_IS_UNEVEN : 0u);
     (void)snprintf(text, HENGE_NAME_BYTES, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 "%s%.0x",
                    steps->begun_ms, steps->copied_bytes, steps->copied, steps->remaining,
                    flags != 0 ? " " : "", flags);
@@ -67,7 +70,11 @@ static bool read_totals(const struct topology_queued *entry, struct topology_ste
     const unsigned long flags = strtoul(end, NULL, 16);
     steps_out->has_joined = (flags & FLAG_HAS_JOINED) != 0;
     steps_out->is_paused = (flags & FLAG_IS_PAUSED) != 0;
-    return entry->batch != 0 && entries_are_equal(topology_steps_totals(steps_out, text), entry);
+    steps_out->is_uneven = (flags & FLAG_IS_UNEVEN) != 0;
+    if (entry->batch == 0) {
+        *steps_out = (struct topology_steps){.is_paused = steps_out->is_paused, .is_uneven = true};
+    }
+    return entries_are_equal(topology_steps_totals(steps_out, text), entry);
 }
 
 static bool transit_fits(const struct topology_member *member) {
@@ -92,8 +99,9 @@ static bool read_marker(const struct topology_queued *entry, struct topology_mem
     return transit_fits(member) && entries_are_equal(topology_steps_marker(member), entry);
 }
 
-static bool may_have_steps(const struct topology_record *record) {
-    return record->change_epoch != 0 &&
+static bool may_have_steps(const struct topology_record *record,
+                           const struct topology_steps *steps) {
+    return (record->change_epoch != 0 || steps->epoch == 0) &&
            record->tables[HENGE_RING_CURRENT].width == record->replicas &&
            record->tables[HENGE_RING_NEXT].width == record->replicas;
 }
@@ -119,9 +127,9 @@ static uint32_t count_entries(const struct topology_record *record) {
 
 bool topology_steps_extract(struct memory *memory, struct topology_record *record) {
     struct topology_steps steps;
-    const bool has_totals =
-        may_have_steps(record) && record->queue_count > 0 && read_totals(record->queue, &steps);
-    const uint32_t count = has_totals ? count_entries(record) : 0;
+    const bool has_totals = record->queue_count > 0 && read_totals(record->queue, &steps) &&
+                            may_have_steps(record, &steps);
+    const uint32_t count = !has_totals ? 0 : steps.epoch != 0 ? count_entries(record) : 1;
     if (count == 0) {
         return true;
     }
@@ -144,7 +152,8 @@ bool topology_steps_extract(struct memory *memory, struct topology_record *recor
 
 const char *topology_steps_problem(const struct topology_record *record) {
     if (record->steps.epoch > record->epoch ||
-        (record->steps.epoch != 0 && !may_have_steps(record))) {
+        ((record->steps.epoch != 0 || record->steps.is_uneven) &&
+         !may_have_steps(record, &record->steps))) {
         return "there are steps, but no change of partitions is in progress";
     }
     for (uint32_t i = 0; i < record->members_count; i++) {

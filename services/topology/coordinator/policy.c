@@ -309,6 +309,30 @@ static enum henge_status advance_steps(struct policy *policy, struct draft *draf
     return status;
 }
 
+/* Coordinators can have different targets, so they would disagree about which moves must wait. */
+static bool is_rebalancing_due(const struct topology_record *record) {
+    bool is_due = record->steps.is_uneven && !record->steps.is_paused;
+    for (uint32_t i = 0; is_due && i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        is_due =
+            member->weight == 0 || (member->status != TOPOLOGY_DOWN && !member_is_empty(member));
+    }
+    return is_due;
+}
+
+/* Starts the moves that an earlier change has postponed. */
+static enum henge_status rebalance(struct draft *draft) {
+    struct step_choice choice;
+    struct draft trial;
+    if (!draft_fork(draft, &trial)) {
+        return HENGE_NO_MEMORY;
+    }
+    draft_note(&trial, "rebalance", NULL);
+    const enum henge_status status = steps_publish(&trial, &choice);
+    draft_conclude(draft, &trial, status == HENGE_OK && !choice.is_postponed);
+    return status;
+}
+
 enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     const bool is_changing = draft->record.change_epoch != 0;
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
@@ -347,6 +371,9 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     }
     if (!is_changing && !draft_has_notes(draft)) {
         stages_prune(draft);
+    }
+    if (!is_changing && !draft_has_notes(draft) && is_rebalancing_due(&draft->record)) {
+        return rebalance(draft);
     }
     return stages_publish(draft);
 }

@@ -143,6 +143,7 @@ void stages_pause(struct draft *draft) {
     record->is_held = true;
     draft_note(draft, record->steps.epoch != 0 ? "pause" : "hold", NULL);
     if (record->steps.epoch == 0 || record->steps.is_paused) {
+        record->steps.is_paused |= record->steps.is_uneven;
         return;
     }
     /* Otherwise the empty step could count as the last one. */

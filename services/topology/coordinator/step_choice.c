@@ -102,11 +102,41 @@ static bool take(const struct chooser *chooser, uint32_t partition, const struct
     return true;
 }
 
-static void take_moves(const struct chooser *chooser, enum row_outlook worst,
-                       uint32_t gainers_max) {
+static void take_moves(const struct chooser *chooser, uint32_t gainers_max) {
     FOR_EACH_DIFFERENCE(partition, chooser->current, chooser->target) {
         const struct row_move move = step_rows_move(chooser->rows, chooser->target, partition);
-        if (move.gainers.count <= gainers_max && take(chooser, partition, &move, worst)) {
+        if (move.gainers.count <= gainers_max && take(chooser, partition, &move, ROW_READY)) {
+            chooser->choice->remaining -= move.gainers.count;
+        }
+    }
+}
+
+/* Returns true if the move involves a member that is down, and no member's change depends on it. */
+static bool may_postpone(const struct chooser *chooser, const struct row_move *move) {
+    bool has_absent = false;
+    for (int which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+        const struct owner_list *other = &move->owners[which == HENGE_RING_CURRENT];
+        for (uint32_t i = 0; i < move->owners[which].count; i++) {
+            const uint16_t index = move->owners[which].indexes[i];
+            if (chooser->record->members[index].transit != TRANSIT_NONE &&
+                owner_list_find(other, index) == other->count) {
+                return false;
+            }
+            has_absent |= chooser->rows->voting[index] == OWNER_ABSENT;
+        }
+    }
+    return has_absent;
+}
+
+static void take_blocked_moves(const struct chooser *chooser) {
+    chooser->choice->is_postponed = !chooser->choice->is_at_target;
+    FOR_EACH_DIFFERENCE(partition, chooser->current, chooser->target) {
+        const struct row_move move = step_rows_move(chooser->rows, chooser->target, partition);
+        if (may_postpone(chooser, &move)) {
+            continue;
+        }
+        chooser->choice->is_postponed = false;
+        if (take(chooser, partition, &move, ROW_BLOCKED)) {
             chooser->choice->remaining -= move.gainers.count;
         }
     }
@@ -256,9 +286,9 @@ bool step_choose(struct step_rows *rows, const struct topology_table *target,
     count_moves(&chooser);
     take_from_leavers(&chooser, true);
     if (!choice_out->has_moves) {
-        take_moves(&chooser, ROW_READY, target->width);
+        take_moves(&chooser, target->width);
     } else if (choice_out->remaining == 0) {
-        take_moves(&chooser, ROW_READY, 0); /* the last step also reorders owners */
+        take_moves(&chooser, 0); /* the last step also reorders owners */
     }
     if (!choice_out->has_moves) {
         take_from_leavers(&chooser, false);
@@ -268,7 +298,7 @@ bool step_choose(struct step_rows *rows, const struct topology_table *target,
     }
     choice_out->can_proceed = choice_out->has_moves;
     if (!choice_out->has_moves) {
-        take_moves(&chooser, ROW_BLOCKED, target->width);
+        take_blocked_moves(&chooser);
     }
     return true;
 }

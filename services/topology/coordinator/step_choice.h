@@ -8,6 +8,9 @@
  *   3. Detours that let a member finish although another receiver is unavailable.
  *   4. Moves that have to wait for a member, so that they start as soon as it returns.
  *
+ * Such a move costs its partition a spare vote while it waits. So one that only evens out the load
+ * is postponed instead, and the change can end without it.
+ *
  * It never has a move that would cost a partition its quorum. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_STEP_CHOICE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_STEP_CHOICE_H
@@ -17,6 +20,7 @@
 struct step_choice {
     const struct topology_table *table; /* the next table; see step_table_copy */
     bool is_at_target;                  /* the current table is the target */
+    bool is_postponed;                  /* every remaining move is */
     bool has_moves, can_proceed;
     bool has_new_receiver; /* one that the base's step lacks */
     uint32_t remaining;    /* copies of partitions that later steps have to make */

@@ -171,7 +171,7 @@ enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_
     struct step_rows rows;
     *choice_out = (struct step_choice){0};
     draft->has_moved = false;
-    if (!begin_transits(record) && record->steps.copied == 0) {
+    if (!begin_transits(record) && record->steps.copied == 0 && !record->steps.is_uneven) {
         record->steps = (struct topology_steps){0};
         record->change_epoch = 0;
         return HENGE_OK;
@@ -181,7 +181,7 @@ enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_
         return status != HENGE_OK ? status : HENGE_NO_MEMORY;
     }
     const bool has_memory = step_choose(&rows, &target, choice_out);
-    if (has_memory && !choice_out->is_at_target) {
+    if (has_memory && !choice_out->is_at_target && !choice_out->is_postponed) {
         end_transits(draft, &rows);
     }
     step_rows_close(&rows);
@@ -191,12 +191,14 @@ enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_
     record->tables[HENGE_RING_NEXT] = *choice_out->table;
     record->change_epoch = record->rings_epoch = record->epoch;
     if (record->steps.epoch == 0) {
-        record->steps =
-            (struct topology_steps){.epoch = record->epoch, .begun_ms = draft->situation->wall_ms};
+        record->steps = (struct topology_steps){.epoch = record->epoch,
+                                                .begun_ms = draft->situation->wall_ms,
+                                                .is_uneven = record->steps.is_uneven};
     }
     record->steps.remaining = in_copy_units(choice_out->remaining, &target);
-    if (choice_out->is_at_target) {
+    if (choice_out->is_at_target || choice_out->is_postponed) {
         stages_end(draft);
+        record->steps.is_uneven = choice_out->is_postponed;
     }
     return HENGE_OK;
 }

@@ -151,7 +151,7 @@ struct step_result {
     bool is_last;      /* the table has reached the target */
 };
 
-/* Returns false while a member runs a release without steps. */
+/* Returns false while a member runs a release without steps, or has turned them off. */
 bool steps_are_understood(const struct draft *draft);
 /* Returns true if the draft's change runs in steps, or will once it is published. */
 bool steps_are_used(const struct draft *draft);
@@ -161,7 +161,8 @@ bool steps_examine(const struct draft *draft, struct step_state *state_out);
  * may then edit the next weights, and must call steps_publish or stages_end. Returns false if out
  * of memory. */
 bool steps_switch(struct draft *draft, struct step_result *result_out);
-/* Publishes the next step in place of any other, or ends the change if nothing is left to do. */
+/* Publishes the next step in place of any other, or ends the change if nothing is left to do but
+ * moves that are postponed. */
 enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_out);
 
 /* --- requests.c: changes that an operator asks for --- */

@@ -277,7 +277,8 @@ void world_run(uint64_t duration_ms) {
 }
 
 static bool is_settled(void) {
-    if (world.epochs_count == 0 || latest()->change_epoch != 0 || latest()->queue_count != 0) {
+    if (world.epochs_count == 0 || latest()->change_epoch != 0 || latest()->queue_count != 0 ||
+        latest()->steps.is_uneven) {
         return false;
     }
     for (int i = 0; i < NODES_MAX; i++) {

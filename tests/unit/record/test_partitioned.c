@@ -214,6 +214,7 @@ Test(partitioned, the_encoding_is_canonical) {
     }
     records[1].change_epoch = 0;
     records[1].tables[HENGE_RING_NEXT] = records[1].tables[HENGE_RING_CURRENT];
+    records[1].steps.is_uneven = true;
     records[2].tables[HENGE_RING_CURRENT] = (struct topology_table){0}; /* a conversion */
     records[3].tables[HENGE_RING_CURRENT].partitions = 4;               /* a split */
     for (size_t i = 0; i < 4; i++) {
