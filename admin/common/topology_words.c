@@ -54,9 +54,6 @@ static const char *estimate_text(int64_t ms, char text_out[QUANTITY_BYTES]) {
 const char *topology_member_movement(const json_t *member) {
     const int64_t weight = json_number(member, "weight", 0);
     const int64_t next = json_number(member, "next_weight", 0);
-    if (json_flag(member, "is_joining")) {
-        return "joining";
-    }
     if (weight == next) {
         return weight == 0 ? "out" : NULL;
     }
@@ -196,6 +193,7 @@ static const struct phrase {
     {"all data lost", "all data was lost, because %", ""},
     {"partition", "the conversion to partitions began", ""},
     {"partitioned", "the conversion to partitions completed", ""},
+    {"rebalance", "the moves that were left for a member's return began", ""},
     {"pause", "a hold was set, and the change was paused until its release", ""},
     {"hold", "a hold was set, so no member is taken out automatically", ""},
     {"release", "the hold was released", ""},

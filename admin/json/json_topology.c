@@ -50,7 +50,6 @@ static json_t *member_json(const struct henge_roster_member *member) {
     json_put(object, "progress", json_real(member->progress));
     json_put_text(object, "presence", presences[member->presence]);
     json_put_bool(object, "is_in_other_zone", member->is_in_other_zone);
-    json_put_bool(object, "is_joining", member->is_joining);
     json_put(object, "fetched_bytes", known_or_null(member->fetched_bytes));
     json_put_text(object, "notes", topology_member_notes(object, notes));
     return object;
@@ -65,7 +64,7 @@ static json_t *change_json(struct henge_topology *topology,
     }
     json_t *moving = json_array();
     for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
-        if (member.weight != member.next_weight || member.is_joining) {
+        if (member.weight != member.next_weight) {
             (void)json_array_append_new(moving, member_json(&member));
         }
     }
@@ -173,7 +172,7 @@ void json_put_roster(json_t *ring, struct henge_topology *topology) {
         entry = json_object_get(by_name, member.name);
         if (entry != NULL) {
             json_put_text(entry, "zone", member.zone);
-            json_put_u64(entry, "weight", member.weight);
+            json_put_u64(entry, "weight", member.weight != 0 ? member.weight : member.next_weight);
         }
     }
     json_decref(by_name);

@@ -142,7 +142,9 @@ static json_t *weights_read(struct own_topology *own, uint64_t client, const jso
     json_decref(own->weights);
     own->weights = json_object();
     for (size_t i = 0; henge_topology_member_at(own->topology, i, &member) == HENGE_OK; i++) {
-        json_put_u64(own->weights, member.name, member.weight);
+        /* Steps put a joiner in the ring before it has its weight. */
+        json_put_u64(own->weights, member.name,
+                     member.weight != 0 ? member.weight : member.next_weight);
     }
     return NULL;
 }

@@ -102,7 +102,7 @@ static uint32_t count_unsettled(struct cluster *cluster, bool needs_up) {
         struct member *member = member_named(cluster, entry.name);
         if (member->is_retired) {
             unsettled += entry.weight != 0;
-        } else if (entry.weight != 0 && !entry.is_joining) {
+        } else if (entry.weight != 0) {
             unsettled -= !needs_up || !will_run(member) ||
                          (member->state == MEMBER_RUNNING && is_up(member, &entry));
         }

@@ -38,6 +38,10 @@ void config_copy(struct henge_config *own, const struct henge_config *caller) {
     if (own->size_bytes <= offsetof(struct henge_config, topology_stall_ms)) {
         own->topology_stall_ms = 0;
     }
+    /* One that predates this one may rely on a joiner owning nothing until its change ends. */
+    if (own->size_bytes <= offsetof(struct henge_config, topology_steps)) {
+        own->topology_steps = 0;
+    }
 }
 
 bool config_read(struct henge_config *own, const struct henge_config *caller,

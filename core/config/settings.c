@@ -302,6 +302,10 @@ static const struct setting settings[] = {
             "How keys are assigned to members, chosen when the topology is initialized. Use "
             "partitions for a new cluster: the load is more even, and each member shares keys with "
             "fewer others. Releases that predate partitions cannot join such a cluster."),
+    SETTING("topology.steps", topology_steps, yes_no, "yes | no", ALWAYS(1),
+            "Moves partitions in small steps, if all live members allow it. With no, a joiner owns "
+            "nothing until its change ends, so an abort is always immediate, but a restart repeats "
+            "the whole copy and repairs wait for the change."),
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
            "Initializes the topology once this many members own keys. Set it to the size of a new "
            "cluster; 0 waits for `henge topology init`."),

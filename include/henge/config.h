@@ -297,6 +297,10 @@ struct henge_config {
     /* topology.placement: ring | partitions (ring). It applies at initialization. */
     enum henge_placement topology_placement;
     uint32_t topology_placement_reserved; /* 0 */
+    /* topology.steps: yes | no (yes). Partitions move in small steps if all live members allow it.
+     * It is off for applications that were built without this field. */
+    uint32_t topology_steps;
+    uint32_t topology_steps_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

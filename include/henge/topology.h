@@ -182,7 +182,7 @@ struct henge_topology_event {
     /* CHANGE_ENDED: HENGE_OK if the changes were recorded, although their data may still be moving.
      * HENGE_STALE if `if_epoch` did not match, HENGE_REFUSED or HENGE_INVALID if they cannot be
      * made, and HENGE_TIMEOUT if the outcome is unknown. An ABORT that was recorded also ends
-     * with HENGE_TIMEOUT, but with its `epoch`, if some joiner still owns keys. */
+     * with HENGE_TIMEOUT, but with its `epoch`, if some keys still depend on its joiners. */
     enum henge_status status;
     const char *reason;    /* CHANGE_ENDED; valid until the next call on the topology */
     uint64_t id;           /* FETCH, CANCELLED, CHANGE_ENDED */
@@ -221,7 +221,7 @@ enum henge_change_kind {
     HENGE_CHANGE_WEIGHT,   /* give `name` the weight `weight` */
     HENGE_CHANGE_OUT,      /* like DRAIN, but preempts a change that has stalled */
     HENGE_CHANGE_REPLACE,  /* `new_name` takes over the tokens of `name`; also preempts */
-    HENGE_CHANGE_ABORT,    /* undo the change in progress; succeeds once its joiners own nothing */
+    HENGE_CHANGE_ABORT,    /* undo the change in progress; its joiners may stop once it succeeds */
     HENGE_CHANGE_HOLD,     /* take no member out automatically, until RELEASE */
     HENGE_CHANGE_RELEASE,
     /* Rewrite a store that was wiped or restored from a backup, with an epoch far ahead. Every
@@ -374,8 +374,10 @@ enum henge_presence {
 struct henge_roster_member {
     size_t size_bytes;
     const char *name, *zone;
-    const char *tokens_of;        /* the name from which its tokens are derived */
-    uint32_t weight, next_weight; /* now, and after the change in progress; 0: not an owner */
+    const char *tokens_of; /* the name from which its tokens are derived */
+    /* Before and after the change in progress; 0: not an owner. A joiner's weight is 0 until its
+     * join has ended, although steps give it partitions earlier. */
+    uint32_t weight, next_weight;
     enum henge_roster_status status;
     uint64_t status_epoch;
     /* It has lost its disk, and has not fetched its ranges again. With HENGE_PRESENCE_OTHER_DISK,
@@ -386,7 +388,6 @@ struct henge_roster_member {
     double progress; /* of its fetches, 0..1 */
     enum henge_presence presence;
     bool is_in_other_zone;  /* it advertises another zone than `zone` */
-    bool is_joining;        /* with partitions, it has its weight as soon as it owns some */
     uint64_t fetched_bytes; /* behind `progress`, while it is_fetching; 0: unknown */
 };
 

@@ -46,7 +46,7 @@ enum henge_status report_publish(struct henge_topology *topology) {
                         (topology->link.is_moving || topology->existing.state == EXISTING_UNKNOWN);
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
-    report->knows_steps = true;
+    report->knows_steps = topology->node->config.topology_steps != 0;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);

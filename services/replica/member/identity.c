@@ -155,11 +155,12 @@ static enum copies other_copies(struct henge_topology *topology) {
     }
     bool are_all_lost = true;
     for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
-        const bool is_source = member.weight > 0 && !member.is_empty && !member.is_lost;
+        const bool is_owner = topology_is_owner_at(topology, i);
+        const bool is_source = is_owner && !member.is_empty && !member.is_lost;
         if (is_source && member.presence == HENGE_PRESENCE_RECORDED) {
             return COPIES_REACHABLE;
         }
-        are_all_lost &= member.weight == 0 || member.is_lost;
+        are_all_lost &= !is_owner || member.is_lost;
     }
     return are_all_lost ? COPIES_LOST : COPIES_UNKNOWN;
 }

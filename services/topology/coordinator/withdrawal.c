@@ -1,5 +1,6 @@
 /* services/topology/coordinator/withdrawal.c - see withdrawal.h. */
 #include "services/topology/coordinator/withdrawal.h"
+#include "core/record/quorum.h"
 #include <stdio.h>
 
 bool withdrawal_begin(struct withdrawal *withdrawal, struct memory *memory,
@@ -31,6 +32,52 @@ void withdrawal_release(struct withdrawal *withdrawal, struct memory *memory) {
     *withdrawal = (struct withdrawal){0};
 }
 
+/* A set of table IDs. */
+struct id_set {
+    uint64_t words[(UINT16_MAX + 1) / 64];
+};
+
+static void id_set_add(struct id_set *set, uint16_t id) {
+    set->words[id / 64] |= UINT64_C(1) << id % 64;
+}
+
+static bool id_set_has(const struct id_set *set, uint16_t id) {
+    return (set->words[id / 64] >> id % 64 & 1) != 0;
+}
+
+/* Returns true if some partition of the joiners has no quorum without them. */
+static bool are_joiners_needed(const struct withdrawal *withdrawal,
+                               const struct topology_record *record) {
+    const struct topology_table *table = &record->tables[HENGE_RING_CURRENT];
+    struct id_set joiners = {{0}}, voters = {{0}};
+    for (uint32_t i = 0; i < withdrawal->count; i++) {
+        const struct topology_member *member = topology_record_find(record, withdrawal->joiners[i]);
+        if (member != NULL) {
+            id_set_add(&joiners, member->table_id);
+        }
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
+            !id_set_has(&joiners, member->table_id)) {
+            id_set_add(&voters, member->table_id);
+        }
+    }
+    for (size_t partition = 0; partition < table->partitions; partition++) {
+        const uint16_t *row = table->ids + partition * table->width;
+        uint32_t votes = 0;
+        bool has_joiner = false;
+        for (uint32_t i = 0; i < table->width; i++) {
+            votes += id_set_has(&voters, row[i]);
+            has_joiner |= id_set_has(&joiners, row[i]);
+        }
+        if (has_joiner && votes < quorum_majority(table->width)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
                                    const struct topology_record *record,
                                    char reason_out[HENGE_REASON_BYTES]) {
@@ -41,15 +88,12 @@ enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
                        "after `henge wait --drained` succeeds for it");
         return HENGE_TIMEOUT;
     }
-    for (uint32_t i = 0; i < withdrawal->count; i++) {
-        const struct topology_member *member = topology_record_find(record, withdrawal->joiners[i]);
-        if (member != NULL && member->weight != 0) {
-            (void)snprintf(reason_out, HENGE_REASON_BYTES,
-                           "the abort is recorded, but %s still owns keys, which are moving back; "
-                           "keep each joiner running until `henge wait --drained` succeeds for it",
-                           member->name);
-            return HENGE_BUSY;
-        }
+    if (withdrawal->count == 0 || !are_joiners_needed(withdrawal, record)) {
+        return HENGE_OK;
     }
-    return HENGE_OK;
+    (void)snprintf(
+        reason_out, HENGE_REASON_BYTES,
+        "the abort is recorded, but some keys depend on the joiners until they have moved "
+        "back; keep each joiner running until `henge wait --drained` succeeds for it");
+    return HENGE_BUSY;
 }

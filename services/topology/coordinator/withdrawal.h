@@ -1,7 +1,8 @@
 /* services/topology/coordinator/withdrawal.h - decides when an abort has succeeded.
  *
- * Callers may destroy the joiners as soon as an abort succeeds. But steps may already have given
- * them partitions, so the request lasts until those have moved back. */
+ * Callers may destroy the joiners as soon as an abort succeeds, but steps may already have given
+ * them partitions. That is harmless where the other owners are a majority, so the request lasts
+ * only until that holds everywhere. With one joiner and three healthy replicas, it always does. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_WITHDRAWAL_H
 #define SERVICES_TOPOLOGY_COORDINATOR_WITHDRAWAL_H
 
@@ -21,7 +22,7 @@ bool withdrawal_begin(struct withdrawal *withdrawal, struct memory *memory,
                       const struct topology_record *before, const struct topology_record *after);
 void withdrawal_release(struct withdrawal *withdrawal, struct memory *memory);
 
-/* `record` is the abort's epoch or a later one. Returns HENGE_OK if no joiner owns anything there.
+/* `record` is the abort's epoch or a later one. Returns HENGE_OK if no key depends on the joiners.
  * Otherwise it writes the reason, and returns HENGE_BUSY, or HENGE_TIMEOUT if waiting is futile. */
 enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
                                    const struct topology_record *record,

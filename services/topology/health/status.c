@@ -3,6 +3,7 @@
  * Holding a view between polls would delay readiness, so these work on a copy of the record. A
  * member makes the copy only when it is queried. */
 #include "base/caller_struct.h"
+#include "services/topology/member/extensions.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
 
@@ -189,6 +190,7 @@ static void roster_survey(const struct henge_topology *topology,
     status->is_held = record->is_held;
     status->is_settled = are_all_present && status->down == 0 && status->catching_up == 0 &&
                          record->change_epoch == 0 && record->queue_count == 0 &&
+                         !record->steps.is_uneven &&
                          availability_unanswered_client(topology) == NULL;
 }
 
@@ -266,7 +268,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .name = recorded->name,
         .zone = recorded->zone,
         .tokens_of = recorded->token_name[0] != '\0' ? recorded->token_name : recorded->name,
-        .weight = recorded->weight,
+        .weight = member_is_joining(recorded) ? 0 : recorded->weight,
         .next_weight = recorded->next_weight,
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
@@ -276,13 +278,16 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .progress = is_in_steps ? survey->status.progress : surveyed->progress,
         .presence = surveyed->presence,
         .is_in_other_zone = surveyed->is_in_other_zone,
-        .is_joining = member_is_joining(recorded),
         .fetched_bytes = surveyed->is_fetching && !is_in_steps
                              ? surveyed->gained_bytes + surveyed->recovered_bytes
                              : 0};
     caller_struct_write(member_out, CALLER_STRUCT_FIRST_BYTES(struct henge_roster_member, progress),
                         &member, sizeof(member));
     return HENGE_OK;
+}
+
+bool topology_is_owner_at(struct henge_topology *topology, size_t index) {
+    return survey_of(topology)->record.members[index].weight != 0;
 }
 
 enum henge_status henge_topology_store_member_at(struct henge_topology *topology, size_t index,

@@ -57,6 +57,9 @@ void topology_describe_records(struct henge_topology *topology, struct existing_
 bool topology_rejects_records(const struct henge_topology *topology,
                               char reason_out[HENGE_REASON_BYTES]);
 
+/* Returns whether that member of the roster is in the current ring, as a joiner can be. */
+bool topology_is_owner_at(struct henge_topology *topology, size_t index);
+
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
     uint64_t epoch;                 /* of the last poll; the status and roster may be newer */

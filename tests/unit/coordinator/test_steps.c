@@ -211,6 +211,47 @@ Test(steps, a_partition_without_sources_delays_no_other) {
     cr_assert(load_of('h') == 0u);
 }
 
+static void drain_while_one_is_down(void) {
+    begin_partitioned(6, 1);
+    cr_assert(change('a', "hold") == HENGE_OK);
+    node_kill('f');
+    AWAIT(entry('f')->status == TOPOLOGY_DOWN);
+    cr_assert(change('a', "drain:e") == HENGE_OK);
+    AWAIT(latest()->change_epoch == 0);
+    cr_assert(load_of('e') == 0u && latest()->steps.is_uneven && latest()->queue_count == 0u);
+}
+
+Test(steps, a_change_ends_without_a_member_that_is_down_and_the_load_evens_out_later) {
+    drain_while_one_is_down();
+    const uint64_t rings_epoch = latest()->rings_epoch;
+    world_run(10000);
+    cr_assert(latest()->rings_epoch == rings_epoch);
+    node_start('g');
+    AWAIT(load_of('g') > 0 && latest()->change_epoch == 0);
+    node_start('a'); /* another coordinator has to know */
+    node_start('f');
+    world_settle();
+    expect_share('f', 6);
+    expect_share('g', 6);
+}
+
+Test(steps, a_rebalancing_is_postponed_again_if_its_receiver_fails) {
+    drain_while_one_is_down();
+    node_start('f');
+    node_of('f')->is_slow = true;
+    AWAIT(load_in('f', HENGE_RING_NEXT) > load_of('f'));
+    node_kill('f');
+    AWAIT(latest()->change_epoch == 0);
+    cr_assert(change('a', "pause") == HENGE_OK);
+    node_start('f');
+    node_of('f')->is_slow = false;
+    world_run(10000);
+    cr_assert(latest()->change_epoch == 0u && latest()->steps.is_uneven);
+    cr_assert(change('a', "release") == HENGE_OK);
+    world_settle();
+    expect_share('f', 5);
+}
+
 static void set_slow(const char *letters, bool is_slow) {
     for (; *letters != '\0'; letters++) {
         node_of(*letters)->is_slow = is_slow;
@@ -221,9 +262,8 @@ Test(steps, an_abort_moves_the_partitions_back) {
     begin_partitioned(5, 1);
     join_partly('f');
     cr_assert(change('a', "abort") == HENGE_OK, "%s", world.reason);
-    cr_assert(load_of('f') == 0u);
     world_settle();
-    cr_assert(member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
+    cr_assert(load_of('f') == 0u && member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
 
     const uint32_t load = load_of('e');
     cr_assert(change('a', "drain:e") == HENGE_OK);
@@ -235,12 +275,29 @@ Test(steps, an_abort_moves_the_partitions_back) {
     expect_share('e', 5);
 }
 
-Test(steps, an_abort_does_not_succeed_while_a_joiner_owns_partitions) {
+Test(steps, an_abort_succeeds_immediately_if_the_joiner_may_be_destroyed) {
     begin_partitioned(5, 1);
     join_partly('f');
     set_slow("abcde", true);
+    cr_assert(change('a', "abort") == HENGE_OK, "%s", world.reason);
+    cr_assert(load_of('f') > 0u);
+    node_kill('f');
+    set_slow("abcde", false);
+    world_settle();
+    cr_assert(load_of('f') == 0u);
+    expect_share('a', 5);
+}
+
+Test(steps, an_abort_does_not_succeed_while_a_quorum_depends_on_the_joiners) {
+    begin_partitioned(5, 1);
+    node_start('f');
+    node_start('g');
+    AWAIT(load_of('f') > 0 && load_of('g') > 0 && count_shared('f', 'g') > 0);
+    set_slow("abcdefg", true);
+    world_run(1000);
+    cr_assert(entry('f')->transit == TRANSIT_JOINING && entry('g')->transit == TRANSIT_JOINING);
     cr_assert(change('a', "abort") == HENGE_TIMEOUT);
-    expect_text(world.reason, "f still owns keys");
+    expect_text(world.reason, "depend on the joiners");
     cr_assert(load_of('f') > 0u && count_epochs("abort", 0) == 1u);
 
     const uint64_t step_epoch = latest()->change_epoch;
@@ -251,7 +308,20 @@ Test(steps, an_abort_does_not_succeed_while_a_joiner_owns_partitions) {
     world_run(2000);
     set_slow("abcde", false);
     cr_assert(change_wait() == HENGE_OK, "%s", world.reason);
-    cr_assert(load_of('f') == 0u && member_role(entry('f')) == TOPOLOGY_ROLE_REMOVED);
+    cr_assert(count_shared('f', 'g') == 0u);
+}
+
+Test(steps, an_abort_waits_for_a_joiner_whose_co_owner_is_down) {
+    begin_partitioned(5, 1);
+    join_partly('f');
+    char peer = 'e';
+    while (count_shared('f', peer) == 0) {
+        peer--;
+    }
+    set_slow("abcde", true);
+    node_kill(peer);
+    AWAIT(entry(peer)->status == TOPOLOGY_DOWN);
+    cr_assert(change('a', "abort") == HENGE_TIMEOUT);
 }
 
 Test(steps, an_abort_does_not_admit_a_joiner_that_was_being_taken_out) {
@@ -260,7 +330,7 @@ Test(steps, an_abort_does_not_admit_a_joiner_that_was_being_taken_out) {
     set_slow("abcde", true);
     node_kill('f');
     AWAIT(entry('f')->next_weight == 0);
-    cr_assert(change('a', "abort") == HENGE_TIMEOUT);
+    cr_assert(change('a', "abort") == HENGE_OK);
     cr_assert(member_role(entry('f')) == TOPOLOGY_ROLE_EVICTING && !latest()->is_held);
 }
 

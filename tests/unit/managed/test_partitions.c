@@ -44,14 +44,48 @@ Test(partitions, keys_follow_joins_drains_and_failures) {
     fleet_destroy(fleet);
 }
 
-Test(partitions, a_joiner_has_its_weight_as_soon_as_it_owns_keys) {
+static bool has_switched_a_step(struct fleet *fleet) {
+    struct henge_history_entry entry = {.size_bytes = sizeof(entry)};
+    bool has_step = false;
+    for (size_t i = 0; henge_topology_history_at(fleet->members[0].topology, i, &entry) == HENGE_OK;
+         i++) {
+        has_step |= strcmp(entry.summary, "step") == 0;
+    }
+    return has_step;
+}
+
+/* Scripts wait for the weight, and a backup begins by waiting until the topology is settled. */
+Test(partitions, a_join_in_steps_is_unfinished_until_its_last_step) {
     struct fleet *fleet = partitioned(4);
     fleet_start(fleet, 4);
-    FLEET_AWAIT(fleet, fleet_roster(fleet, 0, 4).weight != 0);
-    cr_expect(fleet_roster(fleet, 0, 4).is_joining);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).change_epoch != 0);
+    for (uint32_t i = 0; i < 10000 && fleet_status(fleet, 0).change_epoch != 0; i++) {
+        cr_assert(fleet_roster(fleet, 0, 4).weight == 0 && !fleet_status(fleet, 0).is_settled);
+        fleet_run(fleet, 20);
+    }
+    cr_expect(has_switched_a_step(fleet) && fleet_roster(fleet, 0, 4).weight == 1);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, a_joiner_may_be_destroyed_right_after_an_abort) {
+    struct fleet *fleet = partitioned(4);
+    fleet_start(fleet, 4);
+    FLEET_AWAIT(fleet, has_switched_a_step(fleet));
+    pause_fetches(fleet, true);
     cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_ABORT, NULL, NULL) == HENGE_OK);
-    cr_expect(fleet_roster(fleet, 0, 4).weight == 0 && !fleet_roster(fleet, 0, 4).is_joining);
+    fleet_kill(fleet, 4);
+    pause_fetches(fleet, false);
     fleet_settle(fleet, 4);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, one_member_can_turn_steps_off) {
+    struct fleet *fleet = partitioned(4);
+    fleet->config.topology_steps = 0;
+    fleet_start(fleet, 4);
+    fleet_settle(fleet, 5);
+    cr_expect(!has_switched_a_step(fleet));
     fleet_expect_in_place(fleet);
     fleet_destroy(fleet);
 }

@@ -82,6 +82,16 @@ Test(program_versions, a_config_without_stall_ms_has_it_off) {
     cr_expect_str_eq(value, "0");
 }
 
+Test(program_versions, a_config_without_steps_has_them_off) {
+    const size_t bytes = offsetof(struct henge_config, topology_steps);
+    struct henge_config *config = struct_room(bytes);
+    char value[16];
+    henge_config_init_sized(config, bytes, HENGE_PRESET_LAN);
+    use_config(config);
+    cr_assert_eq(henge_config_get(config, "topology.steps", value, sizeof(value)), HENGE_OK);
+    cr_expect_str_eq(value, "no");
+}
+
 Test(program_versions, a_config_of_a_later_release) {
     const size_t bytes = sizeof(struct henge_config) + LATER_BYTES;
     struct henge_config *config = struct_room(bytes);

@@ -133,7 +133,7 @@ static const json_t *roster_find(const json_t *roster, const char *name) {
 static const char *why_not_up(const json_t *member) {
     const int64_t weight = json_number(member, "weight", 0);
     const char *status = json_text(member, "status", "");
-    if (json_number(member, "next_weight", 0) > weight || json_flag(member, "is_joining")) {
+    if (json_number(member, "next_weight", 0) > weight) {
         return "is still joining";
     }
     if (weight == 0) {

@@ -340,7 +340,7 @@ function statusOf(member) {
   if (member.presence === 'suspect') return ['suspected', 'warn'];
   if (member.presence !== 'recorded') return ['not serving', 'bad'];
   if (member.status === 'CATCHING_UP') return [member.is_empty ? 'refilling' : 'catching up', 'warn'];
-  if (member.weight === 0 || member.is_joining) return ['joining', 'busy'];
+  if (member.weight === 0) return ['joining', 'busy'];
   return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
 }
 

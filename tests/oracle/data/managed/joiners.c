@@ -18,7 +18,7 @@ static struct joiners count_joiners(uint32_t first) {
     for (uint32_t i = first; i < world.stores_used && informant != NULL; i++) {
         const struct henge_roster_member entry = model_roster_entry(informant, &world.members[i]);
         count.joining += entry.next_weight != 0;
-        count.joined += entry.weight != 0 && !entry.is_joining;
+        count.joined += entry.weight != 0;
         count.undetected += entry.name != NULL && entry.status != HENGE_ROSTER_DOWN;
     }
     return count;

@@ -83,7 +83,7 @@ void unreachable_joiners(void) {
     RUN_UNTIL(model_status(stage.first).change_epoch != 0, AWAIT_MS);
     world.takes_writes = false;
     PRECONDITION(view_statuses(stage.first).alive == world_roster() &&
-                 (entry_of(joiners).weight == 0 || entry_of(joiners).is_joining));
+                 entry_of(joiners).weight == 0);
     if (model_status(stage.first).change_epoch != 0) {
         fail(FAILURE_STUCK, "a member joins again while it is unreachable");
     }
