@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# examples/kv/practice: sets up a shell for the scenarios of docs/operations.md and docs/backup.md.
+# examples/kv/practice.sh: sets up a shell for docs/operations.md and docs/backup.md.
 # Source it with bash from the repository root, after a release build. It enters a new directory
 # under $HOME, and defines these commands, in which NAME is kv1 to kv9:
 #
