@@ -94,8 +94,8 @@ static void finish(struct henge_shard *shard, struct part *part) {
 
 static void get_next(struct henge_shard *shard, struct part *part);
 
-/* Values may be much larger than the earlier ones. Those up to the first place at which the part may
- * end are kept regardless, so that the scan advances. */
+/* Values may be much larger than the earlier ones. Those up to the first place at which the part
+ * may end are kept regardless, so that the scan advances. */
 static bool is_wanted(const struct part *part, const struct candidate *candidate) {
     const struct candidates *candidates = &part->candidates;
     return part->bytes < answer_bytes_max(part) ||
