@@ -5,7 +5,14 @@
  * like any change. One epoch ends a step and publishes the following one.
  *
  * Invariant: a partition switches only if all of its new owners have arrived in this step. The
- * others keep their owners, which is an abort of their move. */
+ * others keep their owners, which is an abort of their move.
+ *
+ * A move is dropped and retried later if it would cost a partition its quorum, or if its receiver
+ * is out of space, so neither suspends the change. A change runs as a single step if it converts a
+ * ring, if the cluster has fewer owners than replicas, or if it involves more than 1,023 members.
+ * If a member without steps appears during a change, the next step takes all remaining moves.
+ * Should it coordinate before that, it ignores a pause, and completes any drain but ends a join
+ * early. The next change then evens out the load. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/step_choice.h"
