@@ -30,7 +30,9 @@ static void outdated_sample(struct henge_topology *topology) {
 
 static void setting_check(struct henge_topology *topology) {
     const bool has_partitions = topology_tables_are_needed(topology->record);
-    const bool wants_partitions = topology->options.placement == HENGE_PLACEMENT_PARTITIONS;
+    /* A custom hash always has partitions, whatever the setting. */
+    const bool wants_partitions =
+        topology->options.placement == HENGE_PLACEMENT_PARTITIONS || topology->record->hash_id != 0;
     if (has_partitions && !wants_partitions && !topology->options.is_observer &&
         !topology->placement.has_logged_setting) {
         topology->placement.has_logged_setting = true;
