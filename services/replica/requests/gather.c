@@ -13,8 +13,8 @@
 #include "services/replica/requests/requests.h"
 
 enum { MEMORY_DIVISOR = 16, PART_BYTES_MIN = 16 << 10 };
-/* What a step keeps of its parts, unless a single one is larger. */
-enum { SHARES_BYTES_MAX = 4 * LISTING_BYTES_MAX };
+/* The parts that a step keeps take this fraction of the memory, unless a single one is larger. */
+enum { SHARES_DIVISOR = 8 };
 /* What an entry is expected to take. A step that needs more is followed by a larger one. */
 enum { GUESSED_KEY_BYTES = 128, GUESSED_VALUE_BYTES = 512 };
 /* A page that has advanced the cursor takes no further step after this long. */
@@ -236,7 +236,7 @@ static void step_ended(struct henge_shard *shard, struct gather *gather) {
 /* Each part may have a large entry, however little was requested. So the parts that begin last are
  * given up, as if they had ended before their first entry, and a later step reads them again. */
 static void shed_shares(struct henge_shard *shard, struct gather *gather) {
-    while (gather->shares_bytes > SHARES_BYTES_MAX) {
+    while (gather->shares_bytes > shard->blocks.bytes_max / SHARES_DIVISOR) {
         struct share *const first = first_share(gather), *last = first;
         for (uint32_t i = 0; i < gather->shares_count; i++) {
             struct share *share = &gather->shares[i];
