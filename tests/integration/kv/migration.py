@@ -115,10 +115,18 @@ def rejects_truncation(path, target):
     with open(path, "rb") as file:
         start = file.read(10_000)
     end = start.rindex(b"\r\n$3\r\nSET\r\n") - 2
-    for size in (end, end - 3):  # between two commands, and within one
+    for size in (0, end, end - 3):  # at the start, between two commands, and within one
         Path(path + ".cut").write_bytes(start[:size])
         done = import_file(path + ".cut", target.members)
         assert done.returncode == 1 and "incomplete" in done.stderr, done
+
+
+def skips_oversized_values(path, target):
+    Path(path + ".large").write_bytes(encode(["SET", "large", bytes((16 << 20) + 1)])
+                                      + encode(["SET", "small", 1]))
+    done = import_file(path + ".large", target.members)
+    assert done.returncode == 1 and "exceeds 16 MiB, such as 'large'" in done.stderr, done
+    assert target.members[0].ask.pipeline([("EXISTS", "large"), ("GETDEL", "small")]) == [0, "1"]
 
 
 def through_valkey(options, directory, path):
@@ -150,6 +158,7 @@ def main(options, directory):
     with KvCluster(program, f"{directory}/target", 5, variables={"KV_CLUSTER_PORT": "0"},
                    TOPOLOGY_REPLICAS=5) as target:
         rejects_truncation(path, target)
+        skips_oversized_values(path, target)
         import_and_verify(path, target, options.keys)
         assert sum(member.ask("DBSIZE") for member in target.members) > 4 * options.keys
         if options.valkey:
