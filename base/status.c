@@ -17,7 +17,7 @@ static const char *const texts[] = {
     [HENGE_STOPPED] = "not running",
     [HENGE_CORRUPT] = "corrupt data",
     [HENGE_CONFLICT] = "another live process bears this name",
-    [HENGE_STALE] = "made with another ring than the present one",
+    [HENGE_STALE] = "the ring or version is out of date",
     [HENGE_GONE] = "the other member is gone",
 };
 
