@@ -238,7 +238,7 @@ static void step_ended(struct henge_shard *shard, struct gather *gather) {
 static void shed_shares(struct henge_shard *shard, struct gather *gather) {
     while (gather->shares_bytes > shard->blocks.bytes_max / SHARES_DIVISOR) {
         struct share *const first = first_share(gather), *last = first;
-        for (uint32_t i = 0; i < gather->shares_count; i++) {
+        for (uint32_t i = 0; first != NULL && i < gather->shares_count; i++) {
             struct share *share = &gather->shares[i];
             last = share->has_head && share->head.hash > last->head.hash ? share : last;
         }
