@@ -117,7 +117,7 @@ static const struct change {
      "NEW. Run this before starting NEW, which otherwise joins with its own tokens."},
     {"abort", NOTHING,
      "Cancels the change in progress. Partitions that have already moved are moved back, and the command "
-     "succeeds only once the joiners own nothing. If it times out, keep each joiner running until "
+     "succeeds as soon as no quorum depends on the joiners. If it times out, keep each joiner running until "
      "'henge wait --drained' succeeds for it."},
     {"lost", NAMES,
      "Declares that members or their disks are gone for good, so that transfers stop waiting for "
