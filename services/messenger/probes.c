@@ -13,7 +13,7 @@
  * own direction.
  *
  * A trial also ends the symptoms that a ping cannot disprove: failed connects and lost replies.
- * One messenger at a time runs a link's trials, or those of many shards would saturate a slow one. */
+ * One messenger at a time runs them, or the trials of many shards would saturate a slow link. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
 
