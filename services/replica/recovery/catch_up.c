@@ -3,6 +3,7 @@
  * A write that it has missed cannot have been settled. So a primary that is ready, and whose own
  * list is complete, lists every such key, and copy.c need not compare the others. Once all of its
  * primaries have sent such a list, the shard's own is complete too, even before its rescan ends. */
+#include "ring/partitioned.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { RANGES_PER_STEP = 4096 };
@@ -65,6 +66,18 @@ bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last) 
     return next != first;
 }
 
+/* Returns the first hash from this one on that the member may own in a ring, or else the last. */
+static uint64_t skip_others(const struct henge_shard *shard, uint64_t from) {
+    uint64_t first = UINT64_MAX;
+    for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+        uint64_t hash = from;
+        if (ring_skip_to_owner(henge_view_ring(shard->view, which), shard->self, &hash)) {
+            first = time_earlier(first, hash);
+        }
+    }
+    return first;
+}
+
 static void walk(struct henge_shard *shard, struct task *task) {
     struct catch_up *catch_up = (struct catch_up *)task;
     if (catch_up->epoch != shard->epoch) {
@@ -76,7 +89,7 @@ static void walk(struct henge_shard *shard, struct task *task) {
         catch_up->evictions = shard->floor.evictions;
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
-        const uint64_t first = catch_up->cursor;
+        const uint64_t first = skip_others(shard, catch_up->cursor);
         const struct owners owners = all_owners(shard->view, first);
         if (owners_have(&owners, shard->self)) {
             const bool has = has_lists(shard, henge_view_primary(shard->view, first, NULL), true);

@@ -9,6 +9,7 @@
  *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor
  *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
  *              target remembers of the sender, and records without values */
+#include "ring/partitioned.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { PAGE_IS_COMPLETE = 1 << 0, PAGE_IS_AUTHORITATIVE = 1 << 1 };
@@ -232,15 +233,17 @@ static uint64_t piece_last(const struct henge_shard *shard, uint64_t first, uint
 static void walk(struct henge_shard *shard, struct task *task) {
     struct collection *collection = &shard->collection;
     const struct topology_member *self = roster_at(shard->view, shard->self);
+    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
     uint32_t fence = 0;
     if (collection->cursor == 0) {
         collection->is_ready = self != NULL && !member_is_empty(self);
         collection->is_done = true;
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
-        const uint64_t first = collection->cursor;
-        uint64_t last = ring_range_last(henge_view_ring(shard->view, HENGE_RING_CURRENT), first);
-        if (henge_view_primary(shard->view, first, NULL) == shard->self) {
+        uint64_t first = collection->cursor;
+        const bool may_own = ring_skip_to_owner(ring, shard->self, &first);
+        uint64_t last = may_own ? ring_range_last(ring, first) : UINT64_MAX;
+        if (may_own && henge_view_primary(shard->view, first, NULL) == shard->self) {
             last = time_earlier(last, piece_last(shard, first, &fence));
             const bool is_ready = visit_range(shard, first);
             collection->is_ready &= is_ready;

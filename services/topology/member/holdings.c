@@ -2,6 +2,7 @@
  *
  * A range that it does not own moves from `stored` to `expiring` once no thread can still admit a
  * write there, and to `deletable` keep_ms later. Owning it again takes it out of both. */
+#include "ring/partitioned.h"
 #include "services/topology/member/topology_internal.h"
 
 static bool owns_range(const struct henge_ring *ring, uint32_t replicas, uint32_t slot,
@@ -14,12 +15,14 @@ static bool owns_range(const struct henge_ring *ring, uint32_t replicas, uint32_
 static bool add_owned_partitions(struct henge_topology *topology, const struct henge_ring *ring,
                                  struct ranges *owned) {
     const uint32_t slot = henge_view_self(topology->view);
-    struct henge_ring_range range;
-    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
-        if (owns_range(ring, topology->record->replicas, slot, &range) &&
-            !ranges_add_interval(owned, &topology->memory, range.after, range.until)) {
+    struct range range = {0};
+    while (range.last != UINT64_MAX && ring_skip_to_owner(ring, slot, &range.first)) {
+        range.last = UINT64_MAX;
+        ring_cut(ring, &range);
+        if (!ranges_add(owned, &topology->memory, range)) {
             return false;
         }
+        range.first = range.last + 1;
     }
     return true;
 }
