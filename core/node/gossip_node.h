@@ -17,7 +17,7 @@
 
 enum {
     GOSSIP_NODE_EVENTS_PENDING = 256, /* held back until the view that shows them is published */
-    GOSSIP_NODE_VIEW_CHANGES = 16,    /* beyond that the next view is built from scratch */
+    GOSSIP_NODE_VIEW_CHANGES = 16,    /* beyond that the next view compares all members */
     GOSSIP_NODE_EVENTS_KEPT = 1,      /* the idle capacity; it grows during a burst */
     GOSSIP_NODE_DIRTY_LISTED = 128,   /* beyond that, all marks are scanned */
 };
@@ -130,8 +130,8 @@ struct gossip_node {
     struct publication publication;
     uint64_t members_changed_ns;                     /* the first change since the last view */
     uint16_t view_changes[GOSSIP_NODE_VIEW_CHANGES]; /* slots that have changed since the view */
-    uint32_t view_changes_count; /* if it exceeds the array, the next view is built from scratch */
-    bool has_unshown;            /* members with a live status that the view does not show yet */
+    uint32_t view_changes_count;                     /* may exceed the array: see view_build.c */
+    bool has_unshown;               /* members with a live status that the view does not show yet */
     uint64_t publish_not_before_ns; /* after a failed publication */
     uint64_t ring_not_before_ns;    /* after a ring exceeded the build budget */
     uint64_t removal_ns; /* when the next DEAD member leaves the ring, TIME_NEVER = none */

@@ -5,6 +5,9 @@
 #include "membership/rules/limits.h"
 #include <string.h>
 
+/* The values of view_changes_count that exceed the array. */
+enum { CHANGES_UNLISTED = GOSSIP_NODE_VIEW_CHANGES + 1, CHANGES_OF_MEMBERSHIP };
+
 static uint32_t parts_of(uint32_t members) {
     return (members + VIEW_PART_MEMBERS - 1) / VIEW_PART_MEMBERS;
 }
@@ -66,10 +69,11 @@ void gossip_node_view_free(struct gossip_node *node, struct henge_view *view) {
 }
 
 void gossip_node_view_changed(struct gossip_node *node, const struct member_change *change) {
-    if (change->is_new || change->is_forgotten ||
-        node->view_changes_count >= GOSSIP_NODE_VIEW_CHANGES) {
-        node->view_changes_count = GOSSIP_NODE_VIEW_CHANGES + 1;
-    } else {
+    if (change->is_new || change->is_forgotten) {
+        node->view_changes_count = CHANGES_OF_MEMBERSHIP;
+    } else if (node->view_changes_count == GOSSIP_NODE_VIEW_CHANGES) {
+        node->view_changes_count = CHANGES_UNLISTED;
+    } else if (node->view_changes_count < GOSSIP_NODE_VIEW_CHANGES) {
         node->view_changes[node->view_changes_count++] = (uint16_t)change->slot;
     }
 }
@@ -115,6 +119,29 @@ static bool member_renew(struct gossip_node *node, struct henge_view *view,
     return true;
 }
 
+/* A member that has left may since have turned out to be evicted. */
+static bool is_outdated(const struct gossip_node *node, const struct view_member *entry) {
+    const struct member *member = membership_member(node->membership, entry->slot);
+    return member->record != entry->record || member->version != entry->version ||
+           member->status != entry->status || member->status == HENGE_LEFT;
+}
+
+static bool members_renew(struct gossip_node *node, struct henge_view *view,
+                          const struct henge_view *before) {
+    bool has_memory = true;
+    if (node->view_changes_count == CHANGES_UNLISTED) {
+        for (uint32_t index = 0; has_memory && index < before->count; index++) {
+            const struct view_member *entry = view_member_at(before, index);
+            has_memory = !is_outdated(node, entry) || member_renew(node, view, before, entry->slot);
+        }
+        return has_memory;
+    }
+    for (uint32_t i = 0; has_memory && i < node->view_changes_count; i++) {
+        has_memory = member_renew(node, view, before, node->view_changes[i]);
+    }
+    return has_memory;
+}
+
 static struct henge_view *view_renewed(struct gossip_node *node, const struct henge_view *before) {
     struct henge_view *view =
         memory_alloc_zeroed(node->memory, view_bytes(before->count), HENGE_MEMORY_MEMBER);
@@ -127,11 +154,9 @@ static struct henge_view *view_renewed(struct gossip_node *node, const struct he
     view->slots = before->slots;
     view->index_by_slot = before->index_by_slot;
     memcpy(view->parts, before->parts, parts_of(view->count) * sizeof(*view->parts));
-    for (uint32_t i = 0; i < node->view_changes_count; i++) {
-        if (!member_renew(node, view, before, node->view_changes[i])) {
-            gossip_node_view_free(node, view);
-            return NULL;
-        }
+    if (!members_renew(node, view, before)) {
+        gossip_node_view_free(node, view);
+        return NULL;
     }
     return view;
 }
@@ -212,7 +237,7 @@ static struct henge_view *view_from_scratch(struct gossip_node *node) {
 
 struct henge_view *gossip_node_view_build(struct gossip_node *node,
                                           const struct henge_view *before) {
-    const bool has_same = before != NULL && node->view_changes_count <= GOSSIP_NODE_VIEW_CHANGES;
+    const bool has_same = before != NULL && node->view_changes_count != CHANGES_OF_MEMBERSHIP;
     struct henge_view *view = has_same ? view_renewed(node, before) : view_from_scratch(node);
     if (view != NULL) {
         view->node = node;
