@@ -8,6 +8,9 @@
 enum { PARTS_PER_MILLION = 1000000 };
 
 struct presence presence_of(const struct henge_topology *topology, uint32_t index) {
+    if (topology->health.presences != NULL) {
+        return topology->health.presences[index];
+    }
     const struct topology_member *member = &topology->record->members[index];
     const uint32_t slot = view_topology_slot(topology->view->topology, index);
     struct presence presence = {.kind = HENGE_PRESENCE_GONE};

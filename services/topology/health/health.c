@@ -71,20 +71,10 @@ static void space_sample(struct henge_topology *topology) {
     (void)name_list_finish(low);
 }
 
-static void availability_sample(struct henge_topology *topology, uint64_t peers_version) {
+static void roster_sample(struct henge_topology *topology, uint64_t peers_version) {
     struct topology_health *health = &topology->health;
-    const bool is_stalled = henge_condition_is_active(topology->node, "change_stalled");
-    const bool is_blocked = henge_condition_is_active(topology->node, "udp_blocked");
-    if ((topology->record != NULL && assessment_track_contact(topology)) ||
-        is_stalled != topology->advice.is_change_stalled ||
-        is_blocked != topology->advice.is_udp_blocked) {
-        topology->advice.is_udp_blocked = is_blocked;
-        topology->advice.is_change_stalled = is_stalled;
-        health->peers_version = 0;
-    }
     struct availability availability;
-    if (topology->record == NULL || topology->now_ns < health->availability_ns ||
-        health->peers_version == peers_version || !availability_measure(topology, &availability)) {
+    if (!availability_measure(topology, &availability)) {
         return;
     }
     health->availability = availability;
@@ -99,6 +89,33 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     store_access_sample(topology);
     space_sample(topology);
     partition_health_sample(topology);
+}
+
+static void availability_sample(struct henge_topology *topology, uint64_t peers_version) {
+    struct topology_health *health = &topology->health;
+    const bool is_stalled = henge_condition_is_active(topology->node, "change_stalled");
+    const bool is_blocked = henge_condition_is_active(topology->node, "udp_blocked");
+    if ((topology->record != NULL && assessment_track_contact(topology)) ||
+        is_stalled != topology->advice.is_change_stalled ||
+        is_blocked != topology->advice.is_udp_blocked) {
+        topology->advice.is_udp_blocked = is_blocked;
+        topology->advice.is_change_stalled = is_stalled;
+        health->peers_version = 0;
+    }
+    if (topology->record == NULL || topology->now_ns < health->availability_ns ||
+        health->peers_version == peers_version) {
+        return;
+    }
+    /* Without the memory, each report is parsed whenever it is needed. */
+    const size_t bytes = topology->record->members_count * sizeof(*health->presences);
+    struct presence *presences = memory_alloc(&topology->memory, bytes, HENGE_MEMORY_CORE);
+    for (uint32_t i = 0; presences != NULL && i < topology->record->members_count; i++) {
+        presences[i] = presence_of(topology, i);
+    }
+    health->presences = presences;
+    roster_sample(topology, peers_version);
+    health->presences = NULL;
+    memory_release(&topology->memory, presences, bytes, HENGE_MEMORY_CORE);
 }
 
 static void heartbeat(struct henge_topology *topology, bool is_watched) {

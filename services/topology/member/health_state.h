@@ -15,6 +15,8 @@ struct topology_health {
     enum henge_store_health store; /* this and the next two are as the coordinator reports them */
     enum topology_limit exceeded;
     bool lacks_space;
+    /* By roster index, and only during a sample, which reads each several times. */
+    struct presence *presences;
 
     /* Of the change in progress, if this member watches it. */
     uint64_t change_epoch; /* 0: it watches none */
