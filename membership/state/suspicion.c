@@ -14,7 +14,8 @@ enum {
     /* Including the failed probe, a process must stall for 1.2 periods before a suspicion is
      * firm. */
     FIRM_PERIOD_PERCENT = 90,
-    STALL_PERIODS = 3 /* a process that stalls for less is never declared dead */
+    ZONE_FIRM_MIN = 8, /* firm suspicions that show the failure of a zone */
+    STALL_PERIODS = 3  /* a process that stalls for less is never declared dead */
 };
 
 uint64_t suspicion_timeout_ns(uint32_t confirmations, uint32_t k, uint64_t min_ns,
@@ -406,14 +407,33 @@ bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan
     return true;
 }
 
+/* Returns another zone that has ZONE_FIRM_MIN firm suspicions, or NAME_NONE. This is a majority
+ * vote (Boyer and Moore), so many firm suspicions in several zones at once do not count. */
+static uint32_t find_failed_zone(const struct node_state *state) {
+    const struct suspicions *suspicions = &state->suspicions;
+    uint32_t zone = NAME_NONE, lead = 0;
+    for (uint32_t id = 0; id < suspicions->reached && lead < ZONE_FIRM_MIN; id++) {
+        const struct suspicion *suspicion = &suspicions->entries[id];
+        if (suspicion->slot != NO_SLOT && suspicion->is_firm) {
+            const uint32_t own = member_at(state, suspicion->slot)->record->zone_number;
+            zone = lead == 0 ? own : zone;
+            lead = own == zone ? lead + 1 : lead - 1;
+        }
+    }
+    return lead == ZONE_FIRM_MIN && zone != member_own(state)->record->zone_number ? zone
+                                                                                   : NAME_NONE;
+}
+
 static bool becomes_firm(const struct node_state *state, struct suspicion_scan *scan,
-                         const struct suspicion *suspicion) {
+                         const struct suspicion *suspicion, uint32_t failed_zone) {
     if (suspicion->is_firm || state->observer.on_firm_suspicion == NULL) {
         return false;
     }
     const uint64_t due_ns =
         suspicion->started_ns + state->settings.probe_period_ns / 100 * FIRM_PERIOD_PERCENT;
-    if (suspicion->is_port_closed) {
+    if (suspicion->is_port_closed ||
+        (failed_zone != NAME_NONE &&
+         member_at(state, suspicion->slot)->record->zone_number == failed_zone)) {
         return eligible_reporters(state, suspicion) > 0;
     }
     if (due_ns > state->now_ns) {
@@ -429,9 +449,12 @@ static bool becomes_firm(const struct node_state *state, struct suspicion_scan *
 }
 
 static enum suspicion_action evaluate(struct node_state *state, struct suspicion_scan *scan,
-                                      struct suspicion *suspicion) {
-    if (becomes_firm(state, scan, suspicion)) {
+                                      struct suspicion *suspicion, uint32_t failed_zone) {
+    if (becomes_firm(state, scan, suspicion, failed_zone)) {
         suspicion->is_firm = true;
+        if (failed_zone == NAME_NONE && find_failed_zone(state) != NAME_NONE) {
+            scan->next_ns = state->now_ns; /* for the suspicions that this pass has visited */
+        }
         scan->id--; /* revisit it, since it may also have expired */
         return SUSPICION_FIRM;
     }
@@ -462,11 +485,13 @@ static enum suspicion_action evaluate(struct node_state *state, struct suspicion
 enum suspicion_action suspicions_scan_next(struct node_state *state, struct suspicion_scan *scan,
                                            uint32_t *slot_out) {
     struct suspicions *suspicions = &state->suspicions;
+    const uint32_t failed_zone = find_failed_zone(state);
     while (scan->id < suspicions->reached) {
         struct suspicion *suspicion = &suspicions->entries[scan->id++];
         *slot_out = suspicion->slot;
-        enum suspicion_action action =
-            suspicion->slot == NO_SLOT ? SUSPICION_NO_ACTION : evaluate(state, scan, suspicion);
+        enum suspicion_action action = suspicion->slot == NO_SLOT
+                                           ? SUSPICION_NO_ACTION
+                                           : evaluate(state, scan, suspicion, failed_zone);
         if (action != SUSPICION_NO_ACTION) {
             return action;
         }

@@ -28,7 +28,8 @@
  * A suspicion becomes *firm* well before it expires: when this node's own probe has found the port
  * closed, or when two reporters have upheld it for most of a period. This has no effect on the
  * protocol, but a managed topology, where a mistake is safe and cheap, marks the member down at
- * that point.
+ * that point. Eight firm suspicions in another zone are evidence that the zone has failed, so
+ * further ones there are firm from the start.
  *
  * Some profiles disable parts of this; see profile.h. */
 #ifndef MEMBERSHIP_STATE_SUSPICION_H

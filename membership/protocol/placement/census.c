@@ -1,12 +1,15 @@
 /* census.c - see census.h. */
 #include "membership/protocol/placement/census.h"
-#include "membership/state/node_state.h"
+#include "membership/state/merge.h"
+#include "membership/state/suspicion.h"
+#include "membership/wire/wire.h"
 
 enum {
     NONCE_BYTES = 8,
     BATCH_QUERIES = 32, /* the replies fit in the receive buffer; 5,000 members take 160 ms */
     DATAGRAM_ROUNDS = 2,
-    STREAMS_MAX = 4
+    STREAMS_MAX = 4,
+    MANY_SUSPICIONS = 8
 };
 #define BATCH_NS NS_PER_MS
 #define TOKEN_CENSUS (UINT64_C(1) << 34)
@@ -70,6 +73,34 @@ static void deliver(struct census *census, uint32_t index, const struct topology
     }
 }
 
+/* Gossip carries fewer than 200 suspicions per second, and some never reach a given member. The
+ * asker is about to mark members down, so it gets those that this node has reported directly. */
+static void send_own_suspicions(struct node_state *state, const struct incoming_message *incoming) {
+    const struct suspicions *suspicions = &state->suspicions;
+    if (suspicions->count < MANY_SUSPICIONS || suspicions_by(suspicions, state->name_hash) == 0) {
+        return;
+    }
+    struct bytes_writer writer = message_begin_answer(state, MESSAGE_GOSSIP_REPLY);
+    if (writer.start == NULL) {
+        return;
+    }
+    struct bytes_writer count_at = writer;
+    uint16_t count = 0;
+    bytes_put_u16(&writer, 0);
+    for (uint32_t id = 0; id < suspicions->reached && count < MESSAGE_UPDATES_MAX; id++) {
+        const uint32_t slot = suspicions->entries[id].slot;
+        if (slot != NO_SLOT && suspicion_has(suspicions, id, state->name_hash)) {
+            const struct update update = merge_update_of(state, slot, false);
+            if (wire_update_bytes(&update) <= bytes_available(&writer)) {
+                wire_update_put(&writer, &update);
+                count++;
+            }
+        }
+    }
+    bytes_put_u16(&count_at, count);
+    message_answer(state, incoming, &writer);
+}
+
 static void answer(struct node_state *state, struct stream_payloads *payloads,
                    const struct topology_id *held, const struct incoming_message *incoming,
                    const struct wire_ring *query) {
@@ -89,6 +120,7 @@ static void answer(struct node_state *state, struct stream_payloads *payloads,
         wire_topology_put(&writer, &body);
         message_answer(state, incoming, &writer);
     }
+    send_own_suspicions(state, incoming);
 }
 
 void census_receive(struct census *census, struct node_state *state,

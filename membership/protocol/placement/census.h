@@ -3,7 +3,8 @@
  * Queries and replies are TOPOLOGY messages with a random nonce, so every reply was produced after
  * the census started. Queries are paced, and retried with exponential backoff until the owner ends
  * the census. A member that is ALIVE but silent may be unreachable by datagram, so it is also
- * queried over a stream. Replying is stateless. Gossip thread only. */
+ * queried over a stream. Replying is stateless. While many members are suspected, a member also
+ * replies with the suspicions that it has reported. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PLACEMENT_CENSUS_H
 #define MEMBERSHIP_PROTOCOL_PLACEMENT_CENSUS_H
 

@@ -146,6 +146,30 @@ Test(suspicion, silence_makes_it_firm_with_two_reporters_after_most_of_a_period)
     cluster_destroy(cluster);
 }
 
+/* The odd nodes are in one zone, and the even ones in another. */
+Test(suspicion, eight_firm_ones_in_another_zone_make_the_others_there_firm) {
+    enum { SURVIVORS = 20, FAILED = 8, SAME_ZONE = 1, OTHER_ZONE = 2 };
+    struct cluster *cluster = cluster_create(30);
+    cluster_form(cluster, SURVIVORS + 2 * FAILED + 2);
+    for (uint32_t i = SURVIVORS; i < SURVIVORS + 2 * FAILED + 2; i++) {
+        if (i % 2 == 1 || i == SURVIVORS) {
+            cluster_kill(cluster, i);
+        }
+    }
+    fail_probe(cluster, 0, SURVIVORS); /* these two have a single reporter */
+    fail_probe(cluster, 1, SURVIVORS + 1);
+    for (uint32_t i = 1; i <= FAILED; i++) {
+        fail_probe(cluster, 2 * i, SURVIVORS + 1 + 2 * i);
+        fail_probe(cluster, 2 * i + 1, SURVIVORS + 1 + 2 * i);
+    }
+    cluster_run(cluster, 8 * TENTH);
+    cr_assert_eq(cluster->nodes[OTHER_ZONE].firm_suspicions, 0);
+    cluster_run(cluster, 7 * TENTH);
+    cr_expect_eq(cluster->nodes[OTHER_ZONE].firm_suspicions, FAILED + 1);
+    cr_expect_eq(cluster->nodes[SAME_ZONE].firm_suspicions, FAILED);
+    cluster_destroy(cluster);
+}
+
 Test(suspicion, a_second_accuser_is_news_and_travels) {
     struct cluster *cluster = cluster_create(23);
     cluster_form(cluster, 12);

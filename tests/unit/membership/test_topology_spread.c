@@ -5,6 +5,8 @@
 #include "membership/wire/byte_delta.h"
 #include "tests/support/cluster.h"
 #include "tests/support/cluster_network.h"
+#include "tests/support/reports.h"
+#include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 
 TestSuite(topology_spread, .timeout = 120);
@@ -419,6 +421,32 @@ Test(topology_spread, a_census_retries_until_every_running_member_has_answered_o
         cr_expect_eq(answers.ids[i].epoch, 0);
     }
     cr_expect_null(cluster->nodes[1].membership->topology, "answering needs no state");
+    cluster_destroy(cluster);
+}
+
+static bool bypasses_first(struct cluster *cluster, uint32_t from, uint32_t to, uint8_t *message,
+                           size_t bytes) {
+    (void)cluster, (void)from, (void)message, (void)bytes;
+    return to != 0;
+}
+
+Test(topology_spread, a_census_brings_the_suspicions_that_gossip_has_not) {
+    enum { LIVE = 16, FAILED = 8 };
+    struct cluster *cluster = managed(17, LIVE + FAILED);
+    cluster->probes = false;
+    cluster->filter = bypasses_first;
+    for (uint32_t i = 0; i < FAILED; i++) {
+        cluster_kill(cluster, LIVE + i);
+        fail_probe(cluster, 1 + i, LIVE + i);
+    }
+    cluster_run(cluster, 1500 * NS_PER_MS);
+    cluster->filter = NULL;
+    cr_assert_eq(status_at(cluster, 0, LIVE), HENGE_ALIVE);
+    cr_assert_eq(census_begin(cluster, LIVE + FAILED), HENGE_OK);
+    cluster_run(cluster, 20 * NS_PER_MS);
+    for (uint32_t i = 0; i < FAILED; i++) {
+        cr_expect_eq(status_at(cluster, 0, LIVE + i), HENGE_SUSPECT);
+    }
     cluster_destroy(cluster);
 }
 
