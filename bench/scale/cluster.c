@@ -149,6 +149,9 @@ void cluster_deinit(struct cluster *cluster) {
         free(member->disks);
         free(member->shards_ns);
     }
+    if (cluster->lender != NULL) {
+        henge_runtime_destroy(cluster->lender);
+    }
     heap_deinit(&cluster->timers, &cluster->memory);
     simnet_destroy(cluster->network);
     simstore_clear(&cluster->store);

@@ -51,7 +51,8 @@ struct cluster {
     struct simnet *network;
     struct simstore store;
     struct memory memory;
-    struct heap timers; /* by member */
+    struct heap timers;           /* by member */
+    struct henge_runtime *lender; /* of the tables that the members share, or NULL; never started */
     struct member *members;
     uint32_t count, capacity;
     uint32_t observer;     /* the member that wrote the latest epoch */

@@ -114,7 +114,7 @@ static bool have_members_changed(struct run *run) {
     return observer_count_unsettled(&run->cluster) == 0;
 }
 
-/* A rebalancing may follow, which has to wait if it gives ranges to the member that is down. */
+/* Moves to the member that is down are left to a rebalancing, which follows its return. */
 static void await_change_without(struct run *run, struct member *down) {
     if (run_until(run, have_members_changed, "time until the change has ended",
                   run->cluster.now_ns)) {

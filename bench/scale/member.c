@@ -3,6 +3,7 @@
 #include "bench/scale/meter.h"
 #include "bench/scale/process.h"
 #include "bench/scale/wakeups.h"
+#include "core/api/runtime_tables.h"
 #include "core/threads/app_loop.h"
 #include <stdio.h>
 #include <sys/stat.h>
@@ -102,6 +103,12 @@ static void start_node(struct member *member, const struct henge_config *config)
     require(member,
             henge_runtime_create(config, &options, &member->runtime, reason, sizeof(reason)),
             reason);
+    if (cluster->options->members >= cluster->options->share_from) {
+        if (cluster->lender == NULL) {
+            require(member, henge_runtime_create(config, &options, &cluster->lender, NULL, 0), "");
+        }
+        runtime_tables_borrow(member->runtime, cluster->lender);
+    }
     require(member, henge_runtime_start(member->runtime), "");
     member->loop = app_loop_first();
     (void)poll_runtime(member); /* sets its clock */
@@ -153,8 +160,10 @@ void member_start(struct member *member) {
     member->restart_ns = member->leave_ns = TIME_NEVER;
     member->maintain_ns = cluster->now_ns + random_below(&cluster->random, MAINTAIN_NS);
     configure(member, &config);
+    process_tune_malloc(true);
     start_node(member, &config);
     start_replica(member);
+    process_tune_malloc(false);
     if (config.seeds_count > 0) {
         const enum henge_status status = henge_node_join(member->node, NULL, 0, 0);
         require(member, status == HENGE_TIMEOUT ? HENGE_OK : status, "");

@@ -1,5 +1,6 @@
 /* bench/scale/observer.c - see observer.h. */
 #include "bench/scale/observer.h"
+#include "bench/scale/wakeups.h"
 #include <stdlib.h>
 
 struct member *observer_member(struct cluster *cluster) {
@@ -14,15 +15,10 @@ struct henge_topology *observer_topology(struct cluster *cluster) {
     return henge_replica_topology(observer_member(cluster)->replica);
 }
 
-static struct henge_topology_status status_of(struct member *member) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    member_enter(member);
-    henge_topology_status(henge_replica_topology(member->replica), &status);
-    return status;
-}
-
 struct henge_topology_status observer_status(struct cluster *cluster) {
-    return status_of(observer_member(cluster));
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    henge_topology_status(observer_topology(cluster), &status);
+    return status;
 }
 
 /* The view survives the section, because its member does not run until the time advances. */
@@ -83,7 +79,7 @@ static bool is_up(struct member *member, const struct henge_roster_member *entry
     if (entry->status != HENGE_ROSTER_UP || entry->presence != HENGE_PRESENCE_RECORDED) {
         return false;
     }
-    member->is_ready = member->is_ready || status_of(member).is_ready;
+    member->is_ready = member->is_ready || wakeups_is_ready(member->node);
     return member->is_ready;
 }
 

@@ -47,6 +47,9 @@ static const char help[] =
     "  --churn-length N  Duration of churn, in multiples of T (5)\n"
     "  --latency-ms N    One-way latency, and the resolution of time. More is faster to run (5)\n"
     "  --limit-s N       Simulated seconds to wait for each goal (10 T, and at least 300)\n"
+    "  --share-from N    From this many members, they share one copy of each member record,\n"
+    "                    epoch and ring, as the nodes of one runtime do. That is much faster to\n"
+    "                    run, but understates the CPU and memory per member (200)\n"
     "  --seed N          The same seed and options repeat a run, except for CPU and memory (1)\n"
     "  --lose-a-write    Erase an acknowledged write at the end, to see that it is detected\n"
     "  --verbose         Log faults, epochs and the members' warnings to stderr\n"
@@ -73,6 +76,7 @@ static const struct number numbers[] = {
     {"churn-length", offsetof(struct options, churn_length), 1, 1000},
     {"latency-ms", offsetof(struct options, latency_ms), 1, 10},
     {"limit-s", offsetof(struct options, limit_s), 1, 10000000},
+    {"share-from", offsetof(struct options, share_from), 0, UINT32_MAX},
     {"seed", offsetof(struct options, seed), 0, UINT32_MAX}};
 enum { NUMBERS = sizeof(numbers) / sizeof(numbers[0]), FIRST_NUMBER = 256 };
 
@@ -160,6 +164,7 @@ int options_parse(int argc, char **argv, struct options *options) {
                                 .copy_s = 120,
                                 .churn_length = 5,
                                 .latency_ms = 5,
+                                .share_from = 200,
                                 .seed = 1};
     int key;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is no other thread */

@@ -29,7 +29,7 @@ extern const char *const scenario_names[SCENARIOS];
 /* options.c describes them. */
 struct options {
     uint32_t members, shards, keys, partitions_max, value_bytes, rate, gateways;
-    uint32_t copy_s, out_after_s, churn_length, latency_ms, limit_s, seed;
+    uint32_t copy_s, out_after_s, churn_length, latency_ms, limit_s, share_from, seed;
     bool loses_a_write, is_json, is_verbose;
     enum scenario scenarios[SCENARIOS_MAX];
     uint32_t scenarios_count;

@@ -91,14 +91,16 @@ uint64_t process_resident_bytes(void) {
     return proc_bytes("/proc/self/status", "VmRSS:");
 }
 
-/* henge's large tables are sparse. They stay out of the heap, so that they never become
- * resident. */
-static void tune_malloc(void) {
+/* henge's large tables are sparse. They stay out of the heap, so that they never become resident.
+ * Later blocks of that size are mostly temporary, and mapping each would be slow. */
+void process_tune_malloc(bool is_starting_member) {
 #ifdef M_MMAP_THRESHOLD
     /* NOLINTBEGIN(concurrency-mt-unsafe): there is no other thread */
-    (void)mallopt(M_MMAP_THRESHOLD, 512 << 10);
+    (void)mallopt(M_MMAP_THRESHOLD, is_starting_member ? 32 << 10 : 512 << 10);
     (void)mallopt(M_TRIM_THRESHOLD, 64 << 20);
     /* NOLINTEND(concurrency-mt-unsafe) */
+#else
+    (void)is_starting_member;
 #endif
 }
 
@@ -158,5 +160,4 @@ void process_begin(const struct options *options, uint32_t members_max) {
         }
     }
     create_directory();
-    tune_malloc();
 }

@@ -14,6 +14,7 @@ void process_empty_directory(void);
 /* Exits if SIGINT, SIGTERM, SIGHUP or SIGPIPE has arrived. */
 void process_check_signals(void);
 uint64_t process_resident_bytes(void);
+void process_tune_malloc(bool is_starting_member);
 
 /* These exit with code 1. The second does so only if it is out of memory, and zeroes the memory. */
 __attribute__((format(printf, 1, 2))) _Noreturn void process_fail(const char *format, ...);

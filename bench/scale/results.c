@@ -17,6 +17,10 @@ void results_begin(struct results *results, const struct options *options) {
             "seed %u\nTimes are simulated, except those of the CPU.\n",
             options->members, options->shards, options->shards == 1 ? "" : "s", options->keys,
             options->rate, options->copy_s, options->out_after_s, options->seed);
+        if (options->members >= options->share_from) {
+            puts("Members share their tables (--share-from), so a real one needs more CPU and "
+                 "memory.");
+        }
     }
 }
 

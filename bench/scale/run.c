@@ -8,7 +8,8 @@
 #define PROGRESS_NS (15 * NS_PER_S)
 /* While a cluster forms, every member has input in every tick, so longer ticks are much faster. */
 #define FORMING_TICK_NS (20 * NS_PER_MS)
-#define WARM_UP_NS (5 * NS_PER_S)
+/* Long enough for the estimates of the round-trip time to forget those ticks. */
+#define WARM_UP_NS (15 * NS_PER_S)
 #define REBOOT_NS (3 * NS_PER_S)
 
 /* --- Time --- */

@@ -8,3 +8,10 @@ bool wakeups_has_events(const struct henge_node *node) {
     return subscriptions->count > 0 &&
            atomic_load_explicit(&subscriptions->all[0]->is_signalled, memory_order_relaxed) != 0;
 }
+
+bool wakeups_is_ready(const struct henge_node *node) {
+    const struct live_status *status = &node->live_status;
+    return atomic_load_explicit(&status->run_epoch, memory_order_relaxed) != 0 &&
+           atomic_load_explicit(&status->ready_epoch, memory_order_relaxed) >=
+               counter_get(&node->gossip->counters.topology_epoch);
+}

@@ -7,5 +7,7 @@
 
 /* Whether shard 0 has to be polled for the topology, which is the node's only subscriber. */
 bool wakeups_has_events(const struct henge_node *node);
+/* henge_topology_status.is_ready, without the copy of the record that a status takes. */
+bool wakeups_is_ready(const struct henge_node *node);
 
 #endif

@@ -10,8 +10,8 @@
 #include "core/roles/io_role.h"
 #include "core/api/node_internal.h"
 #include "core/api/node_maintain.h"
+#include "core/api/runtime_tables.h"
 #include "core/runtime/subscriptions.h"
-#include "membership/detector/peer_interning.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -117,11 +117,8 @@ static enum henge_status commons_create(struct henge_runtime *runtime) {
     runtime->readers = memory_alloc_aligned(memory, readers * sizeof(*runtime->readers),
                                             _Alignof(struct henge_reader), HENGE_MEMORY_CORE);
     runtime->epochs = epoch_domain_create(memory, readers);
-    runtime->store = record_store_create(memory);
-    runtime->peer_interning = peer_interning_create(memory);
-    runtime->rings = ring_cache_create(memory);
     if (runtime->nodes == NULL || runtime->readers == NULL || runtime->epochs == NULL ||
-        runtime->store == NULL || runtime->peer_interning == NULL || runtime->rings == NULL) {
+        !runtime_tables_create(runtime)) {
         return HENGE_NO_MEMORY;
     }
     memset((void *)runtime->readers, 0, readers * sizeof(*runtime->readers));
@@ -224,11 +221,7 @@ void runtime_free(struct henge_runtime *runtime) {
         transport_destroy(runtime->transport);
     }
     role_queues_destroy(&runtime->queues);
-    if (runtime->store != NULL) {
-        record_store_destroy(runtime->store);
-    }
-    ring_cache_destroy(runtime->rings);
-    peer_interning_destroy(runtime->peer_interning);
+    runtime_tables_destroy(runtime);
     memory_release(memory, (void *)runtime->readers,
                    runtime->config.readers_max * sizeof(*runtime->readers), HENGE_MEMORY_CORE);
     memory_release(memory, (void *)runtime->nodes, runtime->sizes.nodes * sizeof(*runtime->nodes),

@@ -128,7 +128,7 @@ static enum henge_status self_describe(const struct henge_node *node,
 enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     struct henge_runtime *runtime = node->runtime;
     const struct tokens *tokens = &node->files.tokens;
-    const struct gossip_commons commons = {.memory = &runtime->memory,
+    const struct gossip_commons commons = {.memory = runtime->store->memory,
                                            .store = runtime->store,
                                            .rings = runtime->rings,
                                            .epochs = runtime->epochs};
