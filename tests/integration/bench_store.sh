@@ -22,7 +22,8 @@ simulated() {
 }
 
 expect 0 'found a lost write +0$' "${small[@]}" --shards 2 steady connections power zone partition
-expect 0 'found a lost write +0$' "${small[@]}" --members 9 restart join drain disk grow
+expect 0 'found a lost write +0$' "${small[@]}" --members 9 --share-from 9 \
+    restart join drain disk grow
 expect 0 '"double with reboots: compared with the time without reboots"' "${small[@]}" --json \
     --copy-s 30 double
 expect 0 'keys unavailable for 10 s with two owners up +0$' "${small[@]}" --members 12 \
