@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "core/record/zone_links.h"
 #include "services/topology/coordinator/coordinator_internal.h"
 
 /* A standby takes over if a coordinator before it has left work undone for this long. That covers
@@ -97,6 +98,19 @@ static bool is_up(const struct draft *draft, const struct peer *peer) {
     return member != NULL ? member->status == TOPOLOGY_UP : peer_request(peer) == 0;
 }
 
+/* When a zone fails, the suspicion of its coordinator can be among the last to arrive here. */
+static bool is_in_failing_zone(const struct survey *survey, const struct peer *self,
+                               const struct peer *peer) {
+    enum { FAILURES_MIN = 2 };
+    const uint32_t zone = zone_id(peer->gossip.zone);
+    uint32_t failures = 0;
+    for (const struct peer *other = survey->peers; other < survey->peers + survey->count; other++) {
+        failures += other->gossip.status == HENGE_SUSPECT && other->gossip.is_confirmed &&
+                    zone_id(other->gossip.zone) == zone;
+    }
+    return failures >= FAILURES_MIN && self != NULL && zone_id(self->gossip.zone) != zone;
+}
+
 /* Returns how long this coordinator leaves the work to others. One that is not up may
  * be behind a firewall, where its view of the cluster is wrong, so it goes last. */
 static uint64_t takeover_delay_ns(const struct coordinator *coordinator,
@@ -112,7 +126,8 @@ static uint64_t takeover_delay_ns(const struct coordinator *coordinator,
             continue;
         }
         const bool is_peer_up = is_up(draft, peer);
-        if (peer_is_silent(peer) || (is_self_up && !is_peer_up)) {
+        if (peer_is_silent(peer) || is_in_failing_zone(survey, self, peer) ||
+            (is_self_up && !is_peer_up)) {
             rank -= rank > 0 && self != NULL && peer < self;
         } else if (!is_self_up && is_peer_up && peer->blame == BLAME_NONE) {
             return LAST_TAKEOVER_NS;

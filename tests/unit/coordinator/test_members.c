@@ -160,6 +160,20 @@ Test(members, a_standby_takes_over_from_a_stalled_coordinator) {
     cr_assert_str_eq(latest()->history[1].proposer, "b");
 }
 
+Test(members, a_standby_does_not_wait_for_a_coordinator_whose_zone_is_failing) {
+    world_begin_managed(7, 1);
+    node_of('a')->is_stalled = true;
+    node_of('a')->zone = "failing";
+    for (const char *letter = "fg"; *letter != '\0'; letter++) {
+        struct node *node = node_of(*letter);
+        node->zone = "failing";
+        node->is_stalled = node->is_suspect = node->is_confirmed = true;
+    }
+    world_run(500);
+    cr_assert(entry('f')->status == TOPOLOGY_DOWN && entry('g')->status == TOPOLOGY_DOWN);
+    cr_assert_str_eq(latest()->history[1].proposer, "b");
+}
+
 Test(members, a_later_member_takes_over_if_the_first_three_cannot_use_the_store) {
     world_begin_managed(6, 1);
     for (int i = 0; i < 3; i++) {
