@@ -39,8 +39,9 @@ missing() {
 # --- library ---
 exported() { nm -D --defined-only "$1" | awk '{ print $NF }'; }
 for library in {"$released","$second","$third","$fourth"}/build/libhenge.so \
-    {"$third","$fourth"}/build/libhenge-stores.so "$fourth/build/libhenge-admin.so"; do
-    missing "no longer exported" <(exported "$library") <(exported "$build/${library##*/}")
+    {"$third","$fourth"}/build/libhenge-stores.so "$fourth/build/tools/libhenge-admin.so"; do
+    [ -n "$(exported "$library")" ] || fail "$library exports nothing"
+    missing "no longer exported" <(exported "$library") <(exported "$build/${library##*/build/}")
 done
 
 # types INCLUDE-DIRECTORY: prints "henge_address.port 16", "henge_address 20", "HENGE_OK 0" and so on from
