@@ -135,7 +135,15 @@ static void sample(struct henge_topology *topology) {
         coordinator_find(&cluster, &report) != NULL ? report.store : HENGE_STORE_UNKNOWN;
     health->exceeded = report.exceeded;
     health->lacks_space = report.lacks_space;
+    const uint64_t surveyed_epoch = topology->survey.record.epoch;
     change_sample(topology);
+    /* Decoding a large record takes milliseconds, so the rest is left to another poll. */
+    if (topology->survey.record.epoch != surveyed_epoch &&
+        topology->survey.record.members_count > WATCHED_ROSTER_MAX) {
+        health->sample_ns = topology->now_ns + NS_PER_MS;
+        wake_at(topology, health->sample_ns);
+        return;
+    }
     availability_sample(topology, cluster.peers_version);
 }
 
