@@ -103,11 +103,23 @@ void managed_settle(void) {
     managed_settle_unless(NULL);
 }
 
+static uint64_t damaged_count(void) {
+    return model.workload->damaged_count != NULL ? model.workload->damaged_count() : 0;
+}
+
+/* A restore waits in the same disk queues as an overload, so each restored range restarts the
+ * deadline. */
 void managed_settle_unless(bool (*is_excused)(void)) {
     const uint64_t start_ms = world.now_ms;
+    uint64_t progress_ms = start_ms, fewest_damaged = damaged_count();
     for (is_overdue = false; failures == 0 && !is_converged();) {
         world_run(CHECK_MS);
-        is_overdue = world.now_ms - start_ms >= DEADLINE_MS;
+        const uint64_t damaged = damaged_count();
+        if (damaged < fewest_damaged) {
+            fewest_damaged = damaged;
+            progress_ms = world.now_ms;
+        }
+        is_overdue = world.now_ms - progress_ms >= DEADLINE_MS;
         if (is_excused != NULL && is_excused() && is_overdue) {
             return;
         }

@@ -89,6 +89,8 @@ struct workload {
     /* Returns a key's copy from before the conversion, which counts as acknowledged. */
     struct copy (*preload)(uint32_t key);
     uint32_t (*fetches_count)(const struct member *member);
+    /* How many ranges of all members await their restore. NULL: the store has no damage. */
+    uint64_t (*damaged_count)(void);
     /* Begins an operation that succeeded_ms will report, unless enough are in flight. */
     void (*submit)(uint32_t key, bool is_write);
     /* When the last successful operation of that kind began. */

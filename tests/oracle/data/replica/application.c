@@ -253,6 +253,15 @@ static uint32_t fetches_running(const struct member *member) {
     return (uint32_t)process_stats(member).fetches_running;
 }
 
+static uint64_t ranges_damaged(void) {
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        count += member->is_open ? process_stats(member).ranges_damaged : 0;
+    }
+    return count;
+}
+
 static void audit(uint32_t key, member_set owners, member_set voters) {
     storage_audit(key, owners, voters);
     recovery_audit(key, owners & voters);
@@ -268,6 +277,7 @@ const struct mode replica_mode = {.prepare = disks_prepare,
 
 const struct workload replica_workload = {.preload = clients_preload,
                                           .fetches_count = fetches_running,
+                                          .damaged_count = ranges_damaged,
                                           .submit = clients_submit_anywhere,
                                           .succeeded_ms = clients_succeeded_ms,
                                           .audit = audit,
