@@ -45,8 +45,8 @@ struct topology_table {
 enum { TOPOLOGY_COPY_UNITS = 1 << 16 }; /* in one copy of all keys */
 
 /* The totals of a change that runs in steps. The next table and change_epoch then describe only the
- * current step, and the next weights the whole change. Without such a change, only the last two
- * fields can be set. */
+ * current step, and the next weights the whole change. Without such a change, only the last
+ * field can be set. */
 struct topology_steps {
     uint64_t epoch, begun_ms; /* when the change began; on the proposer's wall clock */
     uint64_t copied_bytes;    /* by earlier steps, as far as their receivers have counted */

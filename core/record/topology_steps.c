@@ -72,7 +72,7 @@ static bool read_totals(const struct topology_queued *entry, struct topology_ste
     steps_out->is_paused = (flags & FLAG_IS_PAUSED) != 0;
     steps_out->is_uneven = (flags & FLAG_IS_UNEVEN) != 0;
     if (entry->batch == 0) {
-        *steps_out = (struct topology_steps){.is_paused = steps_out->is_paused, .is_uneven = true};
+        *steps_out = (struct topology_steps){.is_uneven = true};
     }
     return entries_are_equal(topology_steps_totals(steps_out, text), entry);
 }

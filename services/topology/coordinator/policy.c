@@ -311,7 +311,7 @@ static enum henge_status advance_steps(struct policy *policy, struct draft *draf
 
 /* Coordinators can have different targets, so they would disagree about which moves must wait. */
 static bool is_rebalancing_due(const struct topology_record *record) {
-    bool is_due = record->steps.is_uneven && !record->steps.is_paused;
+    bool is_due = record->steps.is_uneven && !record->is_held;
     for (uint32_t i = 0; is_due && i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         is_due =

@@ -76,7 +76,9 @@ static enum henge_status end_aborted(struct draft *draft) {
         draft_note(draft, "abort", NULL);
     }
     record->change_epoch = 0;
-    record->steps = draft->has_moved ? record->steps : (struct topology_steps){0};
+    if (!draft->has_moved) {
+        record->steps = (struct topology_steps){.is_uneven = record->steps.is_uneven};
+    }
     return stages_publish(draft);
 }
 
@@ -94,14 +96,26 @@ static bool is_undoing_joins(const struct topology_record *record) {
     return has_joiners;
 }
 
+/* A rebalance completes joins that have ended. Success would say that their members can go. */
+static bool can_be_undone(const struct topology_record *record) {
+    bool is_undoable = !record->steps.is_uneven;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        is_undoable |= member_is_changing(&record->members[i]);
+    }
+    return record->change_epoch != 0 && is_undoable;
+}
+
 enum henge_status stages_abort(struct draft *draft) {
     struct topology_record *record = &draft->record;
-    if (record->change_epoch == 0 && record->queue_count > 0) {
+    if (!can_be_undone(record) && record->queue_count > 0) {
         drop_first_batch(draft);
         return HENGE_OK;
     }
-    if (record->change_epoch == 0) {
-        return draft_refuse(draft, HENGE_REFUSED, "there is no change in progress to abort");
+    if (!can_be_undone(record)) {
+        return draft_refuse(draft, HENGE_REFUSED, "%s",
+                            record->change_epoch == 0
+                                ? "there is no change in progress to abort"
+                                : "only a rebalance is in progress, which `pause` can stop");
     }
     if (topology_record_is_converting(record) && record->hash_id != 0) {
         return draft_refuse(draft, HENGE_REFUSED,
@@ -143,7 +157,6 @@ void stages_pause(struct draft *draft) {
     record->is_held = true;
     draft_note(draft, record->steps.epoch != 0 ? "pause" : "hold", NULL);
     if (record->steps.epoch == 0 || record->steps.is_paused) {
-        record->steps.is_paused |= record->steps.is_uneven;
         return;
     }
     /* Otherwise the empty step could count as the last one. */

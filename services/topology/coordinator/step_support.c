@@ -2,11 +2,17 @@
 #include "services/topology/coordinator/limits.h"
 #include "services/topology/coordinator/transitions.h"
 
+/* An owner that is down may only be rebooting, and would return in the middle of the change. */
+static bool may_take_part(const struct draft *draft, const struct peer *peer) {
+    const struct topology_member *member = topology_record_find(&draft->record, peer->gossip.name);
+    return !peer_is_foreign(peer, &draft->record) &&
+           (peer_is_live(peer) || (member != NULL && member_is_in_a_ring(member)));
+}
+
 bool steps_are_understood(const struct draft *draft) {
     const struct survey *survey = draft->situation->survey;
     for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
-        if (peer_has_report(peer) && !peer->report.knows_steps && peer_is_live(peer) &&
-            !peer_is_foreign(peer, &draft->record)) {
+        if (peer_has_report(peer) && !peer->report.knows_steps && may_take_part(draft, peer)) {
             return false;
         }
     }

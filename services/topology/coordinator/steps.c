@@ -12,7 +12,7 @@
  * ring, if the cluster has fewer owners than replicas, or if it involves more than 1,023 members.
  * If a member without steps appears during a change, the next step takes all remaining moves.
  * Should it coordinate before that, it ignores a pause, and completes any drain but ends a join
- * early. The next change then evens out the load. */
+ * early, even in an abort. The next change then evens out the load. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/step_choice.h"

@@ -190,7 +190,7 @@ static void roster_survey(const struct henge_topology *topology,
     status->is_held = record->is_held;
     status->is_settled = are_all_present && status->down == 0 && status->catching_up == 0 &&
                          record->change_epoch == 0 && record->queue_count == 0 &&
-                         !record->steps.is_uneven &&
+                         (!record->steps.is_uneven || record->is_held) &&
                          availability_unanswered_client(topology) == NULL;
 }
 

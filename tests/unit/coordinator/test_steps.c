@@ -228,8 +228,8 @@ Test(steps, a_change_ends_without_a_member_that_is_down_and_the_load_evens_out_l
     cr_assert(latest()->rings_epoch == rings_epoch);
     node_start('g');
     AWAIT(load_of('g') > 0 && latest()->change_epoch == 0);
-    node_start('a'); /* another coordinator has to know */
     node_start('f');
+    cr_assert(change('a', "release") == HENGE_OK);
     world_settle();
     expect_share('f', 6);
     expect_share('g', 6);
@@ -239,17 +239,29 @@ Test(steps, a_rebalancing_is_postponed_again_if_its_receiver_fails) {
     drain_while_one_is_down();
     node_start('f');
     node_of('f')->is_slow = true;
+    cr_assert(change('a', "release") == HENGE_OK);
     AWAIT(load_in('f', HENGE_RING_NEXT) > load_of('f'));
+    cr_assert(change('a', "abort") == HENGE_REFUSED, "there is nothing to undo");
+    cr_assert(change('a', "hold") == HENGE_OK);
     node_kill('f');
     AWAIT(latest()->change_epoch == 0);
-    cr_assert(change('a', "pause") == HENGE_OK);
+    node_start('a'); /* another coordinator has to know */
     node_start('f');
     node_of('f')->is_slow = false;
     world_run(10000);
-    cr_assert(latest()->change_epoch == 0u && latest()->steps.is_uneven);
+    cr_assert(latest()->change_epoch == 0u && latest()->steps.is_uneven, "a hold suspends it");
     cr_assert(change('a', "release") == HENGE_OK);
     world_settle();
     expect_share('f', 5);
+}
+
+Test(steps, an_aborted_join_does_not_cancel_a_pending_rebalancing) {
+    drain_while_one_is_down();
+    node_start('g');
+    node_of('g')->is_slow = true;
+    AWAIT(latest()->change_epoch != 0);
+    cr_assert(change('a', "abort") == HENGE_OK, "%s", world.reason);
+    cr_assert(latest()->change_epoch == 0u && latest()->steps.is_uneven);
 }
 
 static void set_slow(const char *letters, bool is_slow) {
@@ -437,6 +449,17 @@ Test(steps, an_older_release_gets_a_single_step) {
     world_settle();
     cr_assert(count_epochs("step", first) == 0u && world.epochs[first].record.steps.epoch == 0u);
     expect_share('f', 6);
+}
+
+Test(steps, an_older_owner_that_is_rebooting_gets_a_single_step_too) {
+    begin_partitioned(5, 1);
+    cr_assert(change('a', "hold") == HENGE_OK);
+    node_of('c')->report.knows_steps = false;
+    world_run(1000);
+    node_kill('c');
+    AWAIT(entry('c')->status == TOPOLOGY_DOWN);
+    cr_assert(change('a', "weight:b:2") == HENGE_OK, "%s", world.reason);
+    cr_assert(latest()->change_epoch != 0u && latest()->steps.epoch == 0u);
 }
 
 Test(steps, a_full_receiver_gets_nothing_until_it_has_space) {
