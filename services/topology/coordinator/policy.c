@@ -131,10 +131,11 @@ static void take_out(const struct policy *policy, struct draft *draft) {
             continue;
         }
         limits.spare--;
-        moves_change_role(draft, member, ROLE_REWEIGHT, 0);
-        if (member->weight == 0) {
-            member->asked_weight = 0; /* it joins again if it returns */
+        /* This cancels a join or a new weight, which the member asks for again if it returns. */
+        if (member->weight == 0 || member->next_weight == member->asked_weight) {
+            member->asked_weight = member->weight;
         }
+        moves_change_role(draft, member, ROLE_REWEIGHT, 0);
         draft_note(draft, "out", member->name);
     }
 }

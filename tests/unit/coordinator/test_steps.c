@@ -441,6 +441,22 @@ Test(steps, a_replacement_may_be_requested_after_it_has_started) {
     expect_share('f', 5);
 }
 
+Test(steps, a_member_that_is_reinstated_gets_the_weight_that_it_was_about_to_get) {
+    begin_partitioned(5, 1);
+    set_slow("abcde", true);
+    node_of('e')->weight = 2;
+    AWAIT(entry('e')->next_weight == 2);
+    node_kill('e');
+    AWAIT(entry('e')->next_weight == 0);
+    node_start('e');
+    node_of('e')->weight = 2;
+    AWAIT(entry('e')->next_weight != 0);
+    set_slow("abcde", false);
+    world_run(5000);
+    world_settle();
+    cr_assert(entry('e')->weight == 2u);
+}
+
 Test(steps, an_older_release_gets_a_single_step) {
     begin_partitioned(5, 1);
     node_of('c')->report.knows_steps = false;
