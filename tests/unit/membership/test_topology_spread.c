@@ -424,6 +424,7 @@ Test(topology_spread, a_census_retries_until_every_running_member_has_answered_o
     cluster_destroy(cluster);
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): the signature of a filter */
 static bool bypasses_first(struct cluster *cluster, uint32_t from, uint32_t to, uint8_t *message,
                            size_t bytes) {
     (void)cluster, (void)from, (void)message, (void)bytes;
