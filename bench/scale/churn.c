@@ -10,7 +10,8 @@ enum { DELETED_SHARE = 16 };
 /* A member that has failed for good. */
 struct loss {
     const struct member *member;
-    uint64_t out_ns;             /* out_after_s after its failure */
+    uint64_t failed_ns;
+    uint64_t out_ns;             /* out_after_s after its down mark; TIME_NEVER before that */
     uint64_t began_ns, ended_ns; /* of its re-replication; 0: not yet */
 };
 
@@ -19,7 +20,7 @@ struct churn {
     struct loss *losses;
     uint32_t losses_count, most_dead_owners;
     uint64_t rings[2]; /* the fingerprints at the previous check */
-    uint64_t step_began_ns, longest_step_ns;
+    uint64_t step_began_ns, longest_step_ns, longest_mark_ns;
 };
 
 /* A step lasts for as long as the current ring and a different next one stay the same. Returns
@@ -39,15 +40,16 @@ static bool watch_steps(struct churn *churn) {
     return has_changed;
 }
 
-static bool is_taken_out(struct cluster *cluster, const struct member *member) {
+/* A member that the roster no longer lists is down, and has no weight. */
+static struct henge_roster_member entry_of(struct cluster *cluster, const struct member *member) {
     struct henge_roster_member entry = {.size_bytes = sizeof(entry)};
     for (size_t i = 0; henge_topology_member_at(observer_topology(cluster), i, &entry) == HENGE_OK;
          i++) {
         if (strcmp(entry.name, member->name) == 0) {
-            return entry.next_weight == 0;
+            return entry;
         }
     }
-    return true;
+    return (struct henge_roster_member){.status = HENGE_ROSTER_DOWN};
 }
 
 /* Re-replication has begun once the next ring gives one of its keys to another member. A join can
@@ -65,7 +67,7 @@ static void watch_loss(struct run *run, struct loss *loss) {
         }
     }
     if (loss->began_ns == 0 && (moving > 0 || owned == 0) &&
-        is_taken_out(&run->cluster, loss->member)) {
+        entry_of(&run->cluster, loss->member).next_weight == 0) {
         loss->began_ns = run->cluster.now_ns;
         cluster_log(&run->cluster, "the re-replication of %s has begun", loss->member->name);
     }
@@ -77,6 +79,11 @@ static void watch(struct churn *churn) {
     const bool has_changed = watch_steps(churn);
     uint32_t dead_owners = 0;
     for (struct loss *loss = churn->losses; loss < churn->losses + churn->losses_count; loss++) {
+        if (loss->out_ns == TIME_NEVER &&
+            entry_of(&churn->run->cluster, loss->member).status == HENGE_ROSTER_DOWN) {
+            loss->out_ns = now_ns + churn->run->options->out_after_s * NS_PER_S;
+            churn->longest_mark_ns = time_later(churn->longest_mark_ns, now_ns - loss->failed_ns);
+        }
         if (loss->ended_ns == 0 && now_ns >= loss->out_ns &&
             (has_changed || now_ns <= loss->out_ns + 2 * WATCH_NS)) {
             watch_loss(churn->run, loss);
@@ -114,8 +121,8 @@ static void replace_one(struct churn *churn) {
             member->is_retired = true;
             member_kill(member, MEMBER_POWERLESS, TIME_NEVER);
             run_probe_member(run, member);
-            churn->losses[churn->losses_count++] = (struct loss){
-                .member = member, .out_ns = cluster->now_ns + run->options->out_after_s * NS_PER_S};
+            churn->losses[churn->losses_count++] =
+                (struct loss){.member = member, .failed_ns = cluster->now_ns, .out_ns = TIME_NEVER};
             (void)cluster_add(cluster, member->zone);
             return;
         }
@@ -156,6 +163,7 @@ static void add_loss_rows(const struct churn *churn) {
     }
     results_add(results, "permanent failures", churn->losses_count, "");
     results_add(results, "most dead owners at a time", churn->most_dead_owners, "");
+    results_add_seconds(results, "failure to down mark, maximum", churn->longest_mark_ns);
     results_add_seconds(results, "out_after_s to start of re-replication, maximum", delay_ns);
     results_add_seconds(results, "out_after_s to end of re-replication, maximum", duration_ns);
     results_add_seconds(results, "longest step", churn->longest_step_ns);
