@@ -97,6 +97,7 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->ring_rejoin_hold_ms = 1000;
     config->weight = member->weight;
     config->topology_lease_ms = member->lease_ms;
+    config->topology_steps = !member->is_older; /* which rejects fields that it does not know */
     config->vnodes = parameters->vnodes + (member->misconfigured_until_ms > world.now_ms);
     config->ring_salt[0] = member->has_other_salt;
     config->dead_shown_s = parameters->dead_shown_s;
