@@ -408,7 +408,7 @@ bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan
 }
 
 /* Returns another zone that has ZONE_FIRM_MIN firm suspicions, or NAME_NONE. This is a majority
- * vote (Boyer and Moore), so many firm suspicions in several zones at once do not count. */
+ * vote (Boyer and Moore), so firm suspicions that are spread over zones do not count. */
 static uint32_t find_failed_zone(const struct node_state *state) {
     const struct suspicions *suspicions = &state->suspicions;
     uint32_t zone = NAME_NONE, lead = 0;
