@@ -7,7 +7,7 @@
 
 /* ---- henged's own settings ---- */
 
-enum { OWN_SETTINGS = 10 };
+enum { OWN_SETTINGS = 11 };
 
 static const char *const remote_words[REMOTE_ACCESS_COUNT] = {"read", "change", "none"};
 
@@ -21,6 +21,8 @@ const struct henge_config_key admin_own_settings[OWN_SETTINGS + 1] = {
      "Log line format. Use json for log collectors."},
     {"http", "port | address:port; default none",
      "Address of the read-only status page, /metrics and health endpoints. A bare port listens on 127.0.0.1."},
+    {"http_keys", "yes | no; default no; reload",
+     "Show the names of all members' hot keys on the status page. They are user data, and the page has no authentication."},
     {"remote", "none | read | change; default read; reload",
      "Access granted to 'henge --on' from other members. With change, anyone with the cluster key can drain this node or make it leave."},
     {"on_join", "absolute path and arguments; default none; reload",
@@ -68,6 +70,17 @@ static void value_tidy(const char *typed, char *out, size_t bytes) {
     }
 }
 
+static bool switch_parse(const char *value, bool *is_on_out) {
+    static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (strcasecmp(value, words[i]) == 0) {
+            *is_on_out = i % 2 == 1;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Sets one of henged's own settings. On HENGE_INVALID `reason` says what is wanted. */
 static enum henge_status own_set(struct admin_options *options, const char *key, const char *typed,
                                  char *reason, size_t reason_bytes) {
@@ -98,6 +111,11 @@ static enum henge_status own_set(struct admin_options *options, const char *key,
         }
         snprintf(reason, reason_bytes,
                  "http: the value is too long; expected PORT or ADDRESS:PORT");
+    } else if (strcmp(key, "http_keys") == 0) {
+        if (switch_parse(value, &options->http_keys)) {
+            return HENGE_OK;
+        }
+        snprintf(reason, reason_bytes, "http_keys: expected yes or no, not \"%.64s\"", value);
     } else if (strcmp(key, "remote") == 0) {
         for (int access = 0; access < REMOTE_ACCESS_COUNT; access++) {
             if (strcasecmp(value, remote_words[access]) == 0) {
@@ -140,7 +158,8 @@ bool admin_option_applies(const struct admin_options *options, const char *key) 
 
 bool admin_option_can_change(const char *key) {
     return strcmp(key, "log_level") == 0 || strcmp(key, "log_format") == 0 ||
-           strcmp(key, "remote") == 0 || handler_option_exists(key) || henge_config_can_change(key);
+           strcmp(key, "http_keys") == 0 || strcmp(key, "remote") == 0 ||
+           handler_option_exists(key) || henge_config_can_change(key);
 }
 
 enum henge_status admin_option_set(struct admin_options *options, const char *key,
@@ -161,6 +180,8 @@ void admin_option_get(const struct admin_options *options, const char *key,
         snprintf(value_out, OPTION_BYTES, "%s", options->log_as_json ? "json" : "text");
     } else if (strcmp(key, "http") == 0) {
         snprintf(value_out, OPTION_BYTES, "%s", options->http);
+    } else if (strcmp(key, "http_keys") == 0) {
+        snprintf(value_out, OPTION_BYTES, "%s", options->http_keys ? "yes" : "no");
     } else if (strcmp(key, "remote") == 0) {
         snprintf(value_out, OPTION_BYTES, "%s", remote_words[options->remote]);
     } else if (handler_option_exists(key)) {
