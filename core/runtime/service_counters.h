@@ -34,6 +34,8 @@ struct replica_counters {
     /* After each measurement of the disk space. */
     counter capacity_bytes, free_bytes, stored_bytes;
     counter space_faults; /* enum fault_flag */
+
+    struct henge_replica *owner; /* for henge_load_get; guarded by registry_lock */
 };
 
 struct service_counters {

@@ -20,6 +20,7 @@
  *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
+ *   load/         *.c           measures latency, and finds hot keys and the number of keys
  *   recovery/     entries.c     finds the entries of the list
  *                 trust.c       when a primary may rely on its own copy
  *                 watch.c       which keys are listed during a scan
@@ -98,6 +99,7 @@
 #include "services/replica/plumbing/newest.h"
 #include "services/replica/plumbing/list_state.h"
 #include "services/replica/plumbing/listing.h"
+#include "services/replica/plumbing/load_state.h"
 #include "services/replica/plumbing/scan_state.h"
 #include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
@@ -322,6 +324,7 @@ struct henge_shard {
     struct budgets budgets;
     struct flow flows[BUDGET_USERS], all_flows;
     struct queues queues;
+    struct shard_load load;
 
     _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
