@@ -6,17 +6,17 @@
 #ifndef BASE_MAILBOX_H
 #define BASE_MAILBOX_H
 
-#include <ck_stack.h>
 #include <stdbool.h>
+#include <stddef.h>
 
 /* The first member of whatever is posted. */
 struct mail {
-    struct ck_stack_entry entry;
+    struct mail *next;
 };
 
 /* A zeroed struct is an empty mailbox. */
 struct mailbox {
-    struct ck_stack stack; /* newest first */
+    struct mail *newest;
 };
 
 /* Any thread. The mail belongs to the consumer from then on. */
@@ -26,11 +26,11 @@ struct mail *mailbox_take_all(struct mailbox *mailbox);
 
 /* Returns the mail that was taken after this one, or NULL. */
 static inline struct mail *mail_next(const struct mail *mail) {
-    return (struct mail *)mail->entry.next;
+    return mail->next;
 }
 
 static inline bool mailbox_is_empty(const struct mailbox *mailbox) {
-    return __atomic_load_n(&mailbox->stack.head, __ATOMIC_RELAXED) == NULL;
+    return __atomic_load_n(&mailbox->newest, __ATOMIC_RELAXED) == NULL;
 }
 
 #endif
