@@ -12,7 +12,14 @@ henge_tool_parts(henge_command
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/programs.c
     henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c henge/topology/topology.c
     henge/topology/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
-henge_tool_parts(henged_settings henged/flags.c henged/options.c)
+henge_tool_parts(daemon_loader daemon/flags.c daemon/loader.c)
+henge_tool_parts(daemon_service daemon/lint.c daemon/notify.c daemon/startup.c)
+henge_tool_parts(henged_settings henged/options.c)
+
+# What henge-kv and henge-rocks share with henged. The linker takes only the objects that they use.
+add_library(daemon_parts STATIC)
+target_link_libraries(daemon_parts PUBLIC PkgConfig::JANSSON PRIVATE
+    daemon_loader daemon_service admin_settings admin_log admin_server tools_common)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)
@@ -22,18 +29,18 @@ target_link_libraries(henge PRIVATE henge_command control_client tools_common he
 install(TARGETS henge RUNTIME COMPONENT programs)
 
 if(TARGET henge_static)
-    add_executable(henged henged/henged.c henged/lint.c henged/listen_check.c henged/own_node.c
+    add_executable(henged henged/henged.c henged/listen_check.c henged/own_node.c
         henged/preflight.c henged/service.c henged/watchdog.c)
     henge_tool_settings(henged)
-    target_link_libraries(henged PRIVATE henged_settings ${HENGE_ADMIN_PARTS}
-        henge_stores_static henge_static Threads::Threads)
+    target_link_libraries(henged PRIVATE henged_settings daemon_loader daemon_service
+        ${HENGE_ADMIN_PARTS} henge_stores_static henge_static Threads::Threads)
     install(TARGETS henged RUNTIME COMPONENT programs)
 
     # static/henged needs no shared library. It takes the objects, as their targets would bring some.
     # It cannot load libcurl, so it has only the file store.
     add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../services/stores/network/store_open.c)
     target_include_directories(henged_static PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-    foreach(part henged henged_settings ${HENGE_ADMIN_PARTS})
+    foreach(part henged henged_settings daemon_loader daemon_service ${HENGE_ADMIN_PARTS})
         target_sources(henged_static PRIVATE $<TARGET_OBJECTS:${part}>)
     endforeach()
     target_link_libraries(henged_static PRIVATE -static-pie -Wl,--gc-sections Threads::Threads

@@ -2,6 +2,7 @@
 #include "admin/requests/own_topology.h"
 #include "admin/common/clock.h"
 #include "admin/common/json_tools.h"
+#include "admin/common/standing.h"
 #include "admin/control/server.h"
 #include "admin/json/json_topology.h"
 #include "admin/support/log.h"
@@ -155,27 +156,6 @@ void own_topology_learn_weights(struct own_topology *own) {
     }
 }
 
-/* A rolling update stops the next member once this one is ready, so this one must have its data
- * and its vote by then. */
-static bool is_behind(const struct own_topology *own) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    struct henge_roster_member member = {.size_bytes = sizeof(member)};
-    henge_topology_status(own->topology, &status);
-    /* A member that has lost its disk has no epoch until a coordinator has read the store. */
-    if (status.epoch == 0) {
-        return status.coordinator[0] != '\0' && !status.is_unmanaged &&
-               (status.store == HENGE_STORE_UNKNOWN || status.store == HENGE_STORE_OK);
-    }
-    for (size_t i = 0; henge_topology_member_at(own->topology, i, &member) == HENGE_OK; i++) {
-        if (strcmp(member.name, henge_node_name(own->node)) == 0) {
-            /* After a restart, the saved epoch may still show the previous process as up. */
-            return (member.weight != 0 || member.next_weight != 0) &&
-                   (member.status != HENGE_ROSTER_UP || member.presence != HENGE_PRESENCE_RECORDED);
-        }
-    }
-    return false;
-}
-
 const char *own_topology_problem(const struct own_topology *own) {
     if (own->is_stalled) {
         return "it is not polling its topology; it has stalled, or its replica has stopped";
@@ -186,7 +166,8 @@ const char *own_topology_problem(const struct own_topology *own) {
 static json_t *standing_read(struct own_topology *own, uint64_t client, const json_t *request) {
     (void)client;
     (void)request;
-    own->is_behind = own->is_borrowed && is_behind(own);
+    own->is_behind =
+        own->is_borrowed && member_is_behind(own->topology, henge_node_name(own->node));
     return NULL;
 }
 

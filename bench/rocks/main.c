@@ -64,11 +64,15 @@ static void serve(struct dataset *dataset) {
     }
 }
 
+static uint32_t size_in(const char *variable, uint32_t fallback) {
+    const char *text = getenv(variable);
+    return text == NULL || *text == '\0' ? fallback : (uint32_t)number_in(text, 1, UINT32_MAX);
+}
+
 static void open_or_exit(struct database *database, const char *directory) {
-    const struct sizing sizing = {
-        .shards = 1,
-        .cache_mb = (uint32_t)server_setting("KV_CACHE_MB", CACHE_MB, SETTING_MAX),
-        .memtable_mb = (uint32_t)server_setting("KV_MEMTABLE_MB", MEMTABLE_MB, SETTING_MAX)};
+    const struct sizing sizing = {.shards = 1,
+                                  .cache_mb = size_in("KV_CACHE_MB", CACHE_MB),
+                                  .memtable_mb = size_in("KV_MEMTABLE_MB", MEMTABLE_MB)};
     if (!database_open(database, directory, sizing)) {
         exit(1);
     }

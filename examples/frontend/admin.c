@@ -1,6 +1,8 @@
 /* admin.c - see admin.h. `henge leave` acts like SIGINT, and `henge drain` hands off the keys. */
 #include "examples/frontend/admin.h"
 
+#include "examples/frontend/log.h"
+
 #include <henge/henge.h>
 #include <signal.h>
 #include <stdio.h>
@@ -115,13 +117,14 @@ static enum henge_status activate(void *context, char *reason_out, size_t reason
 }
 
 void admin_open(struct server_admin *admin, struct henge_node *node,
-                const struct henge_config *config, struct henge_replica *replica) {
-    const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
+                const struct server_settings *settings, struct henge_replica *replica) {
     const struct henge_admin_options options = {
         .size_bytes = sizeof(options),
+        .control = settings->control,
+        .http = settings->http,
+        .remote = settings->remote,
         .topology = replica != NULL ? henge_replica_topology(replica) : NULL,
-        .log = &log,
+        .log = server_log_for_henge(),
         .context = admin,
         .metrics = replica != NULL ? add_metrics : NULL,
         .ready = check_serving,
@@ -131,9 +134,10 @@ void admin_open(struct server_admin *admin, struct henge_node *node,
     char reason[HENGE_REASON_BYTES];
     admin->node = node;
     admin->replica = replica;
-    if (henge_admin_open(node, config, &options, &admin->handle, reason, sizeof(reason)) !=
-        HENGE_OK) {
-        fprintf(stderr, "kv: running without a control socket and a status page: %s\n", reason);
+    if (henge_admin_open(node, &settings->config, &options, &admin->handle, reason,
+                         sizeof(reason)) != HENGE_OK) {
+        server_log(HENGE_LOG_WARN, "running without a control socket and a status page: %s",
+                   reason);
     }
 }
 

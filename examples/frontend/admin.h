@@ -1,7 +1,10 @@
-/* admin.h - the operator interface (henge/admin.h) of kv and examples/rocks, which HENGE_CONTROL
- * and HENGE_HTTP enable. Its callbacks run on other threads, so they use only the fields below. */
+/* admin.h - the operator interface (henge/admin.h) of kv and examples/rocks, which the settings
+ * `control` and `http` enable. Its callbacks run on other threads, so they use only the fields
+ * below. */
 #ifndef EXAMPLES_FRONTEND_ADMIN_H
 #define EXAMPLES_FRONTEND_ADMIN_H
+
+#include "examples/frontend/settings.h"
 
 #include <henge/admin.h>
 #include <henge/replica.h>
@@ -16,9 +19,9 @@ struct server_admin {
     atomic_bool is_leaving;
 };
 
-/* A failure is reported on stderr, and the server runs without the interface. */
+/* A failure is logged, and the server runs without the interface. */
 void admin_open(struct server_admin *admin, struct henge_node *node,
-                const struct henge_config *config, struct henge_replica *replica);
+                const struct server_settings *settings, struct henge_replica *replica);
 /* Reports that the server accepts clients, and prints the URL of the status page, if any. */
 void admin_note_serving(struct server_admin *admin);
 /* Reports that the cluster has a managed topology. Call it on the thread that polls shard 0. */

@@ -1,8 +1,9 @@
 /* drain.c - see drain.h. */
 #include "examples/frontend/drain.h"
 
+#include "examples/frontend/log.h"
+
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -43,10 +44,11 @@ static void report(struct drain *drain, struct henge_topology *topology, uint64_
     struct henge_topology_status status = {.size_bytes = sizeof(status)};
     const uint64_t elapsed_ns = now - drain->began_ns;
     henge_topology_status(topology, &status);
-    fprintf(stderr,
-            "kv: still draining %" PRIu64 " s after SIGTERM; a second signal exits without "
-            "draining%s%s\n",
-            elapsed_ns / SECOND_NS, status.advice[0] != '\0' ? ". Next step: " : "", status.advice);
+    server_log(HENGE_LOG_WARN,
+               "still draining %" PRIu64 " s after SIGTERM; a second signal exits without "
+               "draining%s%s",
+               elapsed_ns / SECOND_NS, status.advice[0] != '\0' ? ". Next step: " : "",
+               status.advice);
     drain->report_ns =
         now + (elapsed_ns < REPORT_INTERVAL_MAX_NS ? elapsed_ns : REPORT_INTERVAL_MAX_NS);
 }
@@ -62,8 +64,9 @@ void drain_watch(struct drain *drain, struct henge_node *node, struct henge_read
     /* Withdraw the request first, or a join could start the drain of a member that is exiting. */
     if (drain->refusals >= REFUSALS_MAX &&
         henge_node_set_ring_state(node, HENGE_RING_ACTIVE) == HENGE_OK) {
-        fprintf(stderr, "kv: stopping without a drain, because the cluster has no member to spare; "
-                        "this member keeps its keys\n");
+        server_log(HENGE_LOG_WARN,
+                   "stopping without a drain, because the cluster has no member to spare; "
+                   "this member keeps its keys");
         henge_replica_stop(replica, STOP_MS);
         drain->began_ns = 0;
     } else if (now >= drain->report_ns) {

@@ -12,76 +12,31 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { BACKLOG = 511, TIMEOUT_MS = 20000, STREAM_MB = 32 };
+enum { BACKLOG = 511 };
 
 /* --- Settings --- */
-bool server_parse_arguments(int argc, char **argv, uint16_t *port_out, size_t *members_out) {
-    char *end = "";
-    const unsigned long port = argc >= 2 ? strtoul(argv[1], &end, 10) : UINT16_MAX + 1ul;
-    const unsigned long members = argc == 3 && *end == '\0' ? strtoul(argv[2], &end, 10) : 1;
-    *port_out = (uint16_t)port;
-    *members_out = members;
-    return argc <= 3 && port <= UINT16_MAX && members > 0 && members <= UINT16_MAX && *end == '\0';
-}
-
-bool server_configure(struct henge_config *config, char *reason) {
-    henge_config_init(config, HENGE_PRESET_LAN);
-    return henge_config_set(config, "bind", "127.0.0.1:0", reason, HENGE_REASON_BYTES) ==
-               HENGE_OK &&
-           henge_config_load_environment(config, reason, HENGE_REASON_BYTES) == HENGE_OK;
-}
-
-uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max) {
-    const char *text = getenv(name);
-    char *end = "";
-    const uint64_t value = text == NULL || *text == '\0' ? fallback : strtoull(text, &end, 10);
-    if (*end != '\0' || value == 0 || value > max) {
-        fprintf(stderr, "kv: %s must be a number from 1 to %" PRIu64 "\n", name, max);
-        _exit(2);
+bool server_check(const struct server_settings *settings, char *reason) {
+    const struct henge_config *config = &settings->config;
+    if (settings->cluster_port != SETTING_UNSET && config->topology_store[0] == '\0') {
+        snprintf(
+            reason, HENGE_REASON_BYTES,
+            "cluster_port (KV_CLUSTER_PORT) needs a managed topology; set topology.store (HENGE_TOPOLOGY_STORE)");
+        return false;
     }
-    return value;
+    return true;
 }
 
-struct time_limits server_time_limits(void) {
-    const char *delay = getenv("KV_DELAY_MS_MAX");
-    const bool sheds = delay != NULL && *delay != '\0';
-    return (struct time_limits){
-        .timeout_ms = (uint32_t)server_setting("KV_TIMEOUT_MS", TIMEOUT_MS, SETTING_MAX),
-        .delay_ms_max = sheds ? (uint32_t)server_setting("KV_DELAY_MS_MAX", 0, SETTING_MAX) : 0};
+struct time_limits server_time_limits(const struct server_settings *settings) {
+    const bool sheds = settings->delay_ms_max != SETTING_UNSET;
+    return (struct time_limits){.timeout_ms = (uint32_t)settings->timeout_ms,
+                                .delay_ms_max = sheds ? (uint32_t)settings->delay_ms_max : 0};
 }
 
-uint64_t server_stream_rate(void) {
-    return server_setting("KV_STREAM_MB", STREAM_MB, STREAM_MB_MAX) << 20;
-}
-
-static bool has_default(const char *name, const char *fallback, const char *alternative) {
-    const char *text = getenv(name);
-    const bool is_default = text == NULL || *text == '\0' || strcmp(text, fallback) == 0;
-    if (!is_default && strcmp(text, alternative) != 0) {
-        fprintf(stderr, "kv: %s must be %s or %s\n", name, fallback, alternative);
-        _exit(2);
-    }
-    return is_default;
-}
-
-bool server_sigterm_drains(void) {
-    return has_default("KV_SIGTERM", "drain", "stop");
-}
-
-bool server_allows_gossip_mode(void) {
-    return has_default("KV_MODE", "auto", "managed");
-}
-
-void server_cluster_port(struct ports *ports) {
-    const char *text = getenv("KV_CLUSTER_PORT");
-    char *end = "";
-    ports->has_cluster = text != NULL && *text != '\0';
-    const unsigned long port = ports->has_cluster ? strtoul(text, &end, 10) : 0;
-    if (*end != '\0' || port > UINT16_MAX) {
-        fprintf(stderr, "kv: KV_CLUSTER_PORT must be a number from 0 to 65535\n");
-        _exit(2);
-    }
-    ports->cluster = (uint16_t)port;
+struct ports server_ports(const struct server_settings *settings) {
+    const bool has_cluster = settings->cluster_port != SETTING_UNSET;
+    return (struct ports){.plain = (uint16_t)settings->port,
+                          .cluster = has_cluster ? (uint16_t)settings->cluster_port : 0,
+                          .has_cluster = has_cluster};
 }
 
 /* --- The process --- */

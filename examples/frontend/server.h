@@ -1,32 +1,24 @@
-/* server.h - what kv and examples/rocks have in common as processes: the command line, the
- * environment, signals, the client port, and the output of INFO. */
+/* server.h - what kv and examples/rocks have in common as processes: signals,
+ * the client port, and the output of INFO. */
 #ifndef EXAMPLES_FRONTEND_SERVER_H
 #define EXAMPLES_FRONTEND_SERVER_H
 
 #include "examples/frontend/replicated.h"
 #include "examples/frontend/routing.h"
+#include "examples/frontend/settings.h"
 
 #include <henge/henge.h>
-
-enum { SETTING_MAX = 1000000000 };
 
 /* A port of 0 is replaced by the one that the kernel assigns. */
 struct ports {
     uint16_t plain, cluster;
-    bool has_cluster; /* KV_CLUSTER_PORT is set: see routing.h */
+    bool has_cluster; /* cluster_port is set: see routing.h */
 };
 
-/* Parses PORT [MEMBERS]. */
-bool server_parse_arguments(int argc, char **argv, uint16_t *port_out, size_t *members_out);
-/* Reads henge's settings from the environment. `reason` has HENGE_REASON_BYTES. */
-bool server_configure(struct henge_config *config, char *reason);
-/* These read the server's own settings from the environment, and exit if one is invalid. */
-uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max);
-struct time_limits server_time_limits(void);
-uint64_t server_stream_rate(void); /* in bytes per second */
-bool server_sigterm_drains(void);
-bool server_allows_gossip_mode(void);
-void server_cluster_port(struct ports *ports);
+/* The checks that a start and --validate share. `reason` has HENGE_REASON_BYTES. */
+bool server_check(const struct server_settings *settings, char *reason);
+struct time_limits server_time_limits(const struct server_settings *settings);
+struct ports server_ports(const struct server_settings *settings);
 
 /* Returns a signalfd for SIGINT and SIGTERM. Call it before any thread is started. */
 int server_take_over_signals(void);

@@ -1,7 +1,8 @@
 /* cluster.c - the henge node, and the switch from gossip mode to a managed topology. */
 #include "examples/kv/kv.h"
 
-#include <stdio.h>
+#include "examples/frontend/log.h"
+
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -109,9 +110,10 @@ bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
     if (now < cluster->store_deadline_ns) {
         return false;
     }
-    fprintf(stderr, "kv: warning: starting an empty cluster in gossip mode, although no member has "
-                    "read the topology store. If this is a managed cluster whose volumes are "
-                    "missing, its new writes will be lost; KV_MODE=managed prevents that\n");
+    server_log(HENGE_LOG_WARN,
+               "starting an empty cluster in gossip mode, although no member has "
+               "read the topology store. If this is a managed cluster whose volumes are "
+               "missing, its new writes will be lost; KV_MODE=managed prevents that");
     return true;
 }
 
@@ -160,7 +162,7 @@ void cluster_follow_mode(struct cluster *cluster) {
     if (has_topology && cluster->replica != NULL) {
         convert(cluster);
     } else if (has_topology) {
-        fprintf(stderr, "kv: the cluster has a managed topology; set HENGE_TOPOLOGY_STORE\n");
+        server_log(HENGE_LOG_ERROR, "the cluster has a managed topology; set HENGE_TOPOLOGY_STORE");
         cluster->is_over = cluster->has_failed = true;
     }
 }
@@ -241,15 +243,11 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     const bool gossips = cluster->allows_gossip_mode && !cluster->store.state.identity.is_managed &&
                          cluster->store.slot_hash == NULL &&
                          !(has_topology && config->topology_init_members > 0);
-    if (!cluster->allows_gossip_mode && !has_topology) {
-        fprintf(stderr, "kv: cannot start: KV_MODE=managed needs HENGE_TOPOLOGY_STORE\n");
-        return false;
-    }
     if (!gossips && !has_topology) {
-        fprintf(stderr,
-                "kv: cannot start: the data in %s belongs to a managed topology; "
-                "set HENGE_TOPOLOGY_STORE\n",
-                config->data_dir);
+        server_log(HENGE_LOG_ERROR,
+                   "cannot start: the data in %s belongs to a managed topology; "
+                   "set HENGE_TOPOLOGY_STORE",
+                   config->data_dir);
         return false;
     }
     config->ring_await_data = gossips; /* stay JOINING until the keys have been fetched */
@@ -257,9 +255,8 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     cluster->members_wanted = members;
     cluster->copies = members < COPIES_MAX ? members : COPIES_MAX;
     cluster->quorum = cluster->copies / 2 + 1;
-    const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
-    const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .log = server_log_for_henge()};
     const struct henge_messenger_options limits = {.size_bytes = sizeof(limits),
                                                    .requests_max = REQUESTS_MAX,
                                                    .message_bytes_max = MESSAGE_BYTES_MAX,
@@ -267,9 +264,9 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     const struct henge_view *view;
     char reason[HENGE_REASON_BYTES] = "";
     /* If no seed responds in time, the node logs that and keeps retrying. */
-    const enum henge_status status =
+    cluster->failure =
         henge_open(config, &options, JOIN_MS, &cluster->node, reason, sizeof(reason));
-    if ((status != HENGE_OK && status != HENGE_TIMEOUT) ||
+    if ((cluster->failure != HENGE_OK && cluster->failure != HENGE_TIMEOUT) ||
         henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
         (gossips && !open_transfers(cluster)) ||
@@ -277,9 +274,10 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
         getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
-        fprintf(stderr, "kv: cannot start: %s%s\n",
-                reason[0] != '\0' ? reason : "out of memory, descriptors or readers (readers_max)",
-                routing_advice(reason));
+        server_log(HENGE_LOG_ERROR, "cannot start: %s%s",
+                   reason[0] != '\0' ? reason
+                                     : "out of memory, descriptors or readers (readers_max)",
+                   routing_advice(reason));
         return false;
     }
     henge_reader_begin(cluster->reader, &view);

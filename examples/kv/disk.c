@@ -20,6 +20,8 @@
  * that meets a damaged record stops until disk_discard, because it must not hide the damage. */
 #include "examples/kv/disk.h"
 
+#include "examples/frontend/log.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -574,9 +576,9 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
     const int error = tree_migrate(disk->files.tree, store, &disk->budget);
     if (error != 0) {
         report(disk, error);
-        fprintf(
-            stderr,
-            "kv: warning: could not add checksums to the records of an earlier version, so damage to them would go unnoticed. The next start tries again\n");
+        server_log(
+            HENGE_LOG_WARN,
+            "could not add checksums to the records of an earlier version, so damage to them would go unnoticed. The next start tries again");
     }
     space_scan(&disk->files);
     store->open_batch = 1;

@@ -28,6 +28,8 @@
  *   discards them. */
 #include "examples/kv/tree.h"
 
+#include "examples/frontend/log.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -37,7 +39,7 @@
 #include <unistd.h>
 
 #define REJECTION                                                                                  \
-    "kv: cannot use the data in %s: %s. Move the contents of the directory aside and restart, "    \
+    "cannot use the data in %s: %s. Move the contents of the directory aside and restart, "        \
     "and this process refills from the others\n"
 #define DAMAGED "kv.lmdb is damaged or in another format"
 
@@ -83,8 +85,8 @@ int files_open(const char *directory) {
     /* The lock on the directory lasts until the process exits, and replaces LMDB's lock file. */
     const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        fprintf(stderr, "kv: cannot use the data directory %s: %s\n", directory,
-                errno == EWOULDBLOCK ? "another process is using it" : strerror(errno));
+        server_log(HENGE_LOG_ERROR, "cannot use the data directory %s: %s", directory,
+                   errno == EWOULDBLOCK ? "another process is using it" : strerror(errno));
         _exit(1);
     }
     snprintf(data_directory, sizeof(data_directory), "%s", directory);
@@ -96,7 +98,7 @@ int files_open(const char *directory) {
 }
 
 void files_reject(const char *problem) {
-    fprintf(stderr, REJECTION, data_directory, problem);
+    server_log(HENGE_LOG_ERROR, REJECTION, data_directory, problem);
     _exit(1);
 }
 
@@ -109,7 +111,8 @@ void files_check(int error) {
         escape();
         files_reject(DAMAGED);
     } else if (error != 0) {
-        fprintf(stderr, "kv: cannot use the data in %s: %s\n", data_directory, mdb_strerror(error));
+        server_log(HENGE_LOG_ERROR, "cannot use the data in %s: %s", data_directory,
+                   mdb_strerror(error));
         _exit(1);
     }
 }
@@ -127,11 +130,11 @@ void files_check_log(int error) {
 void files_check_hash(const struct store *store) {
     const bool uses_slots = store->state.identity.uses_slots;
     if (uses_slots != (store->slot_hash != NULL)) {
-        fprintf(stderr,
-                "kv: cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
-                "where keys are placed. %s it again. If this member has never served because "
-                "the others differ, move its data aside instead\n",
-                data_directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
+        server_log(HENGE_LOG_ERROR,
+                   "cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
+                   "where keys are placed. %s it again. If this member has never served because "
+                   "the others differ, move its data aside instead",
+                   data_directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
         _exit(1);
     }
 }
@@ -141,8 +144,8 @@ bool files_are_full(int error) {
 }
 
 void files_report(int error) {
-    fprintf(stderr, "kv: cannot write to %s: %s; %s\n", data_directory, mdb_strerror(error),
-            error == MDB_MAP_FULL   ? "restart with a higher KV_MAP_MB"
-            : files_are_full(error) ? "check the disk space"
-                                    : "check the disk");
+    server_log(HENGE_LOG_ERROR, "cannot write to %s: %s; %s", data_directory, mdb_strerror(error),
+               error == MDB_MAP_FULL   ? "restart with a higher KV_MAP_MB"
+               : files_are_full(error) ? "check the disk space"
+                                       : "check the disk");
 }

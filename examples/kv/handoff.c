@@ -9,7 +9,8 @@
  * rings do not change. */
 #include "examples/kv/kv.h"
 
-#include <stdio.h>
+#include "examples/frontend/log.h"
+
 #include <string.h>
 
 enum {
@@ -141,7 +142,7 @@ static bool take_records(struct cluster *cluster, const struct answer *answer, s
          at += record_size(record)) {
         cluster_saw_time(cluster, record->time);
         if (!store_put(&cluster->store, record_hash(record), record)) {
-            fprintf(stderr, "kv: cannot fetch owned keys: the store is full\n");
+            server_log(HENGE_LOG_WARN, "cannot fetch owned keys: the store is full");
             return false;
         }
     }

@@ -1,29 +1,28 @@
 /* kv.c - a replicated key-value store that speaks the Redis protocol, built on henge.
  *
- * Usage: HENGE_NAME=kv-1 HENGE_ZONE=a HENGE_INSECURE=yes HENGE_JOIN=HOST:PORT kv PORT [MEMBERS]
+ * Usage: henge-kv --config FILE, or HENGE_INSECURE=yes HENGE_JOIN=HOST:PORT henge-kv PORT [MEMBERS]
  *
- * PORT is the client port; 0 picks a free one. MEMBERS is the cluster size, and must be the same
- * for all processes. With three or more, each key has three replicas. henge is configured through
- * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
- * HENGE_TOPOLOGY_STORE enables the managed topology. HENGE_CONTROL and HENGE_HTTP enable the
- * `henge` command and the status page, and KV_CLUSTER_PORT enables Redis Cluster routing.
+ * MEMBERS is the cluster size in gossip mode, and must be the same for all processes. With three or
+ * more, each key has three replicas. `data_dir` makes the data durable, and `topology.store`
+ * enables the managed topology. --help-all lists the settings.
  *
  * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
- * primaries, for a restart, as SIGTERM does with KV_SIGTERM=stop. A second signal leaves
+ * primaries, for a restart, as SIGTERM does with `sigterm = stop`. A second signal leaves
  * immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
 
+#include "examples/frontend/log.h"
 #include "examples/frontend/allocator.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
 enum { EVENTS_MAX = 256, WAIT_MS = 1000, LEAVE_MS = 1000 };
-enum { MAP_MB = 64 * 1024 };
 
 static bool watch(const struct server *server, int fd, uint32_t epoll_events) {
     return server_watch(server->epoll, fd, epoll_events);
@@ -36,10 +35,11 @@ static void take_signal(struct server *server) {
     /* After a drain or a stop has begun, the process exits once henge reports that it is
      * complete. */
     cluster->is_hurried = !is_known || cluster->is_leaving;
-    if (!cluster->is_hurried && signal.ssi_signo == SIGTERM && server->sigterm_drains &&
-        cluster_drain(cluster)) {
+    if (!cluster->is_hurried && signal.ssi_signo == SIGTERM &&
+        server->settings.sigterm == SIGTERM_DRAINS && cluster_drain(cluster)) {
         drain_begin(&server->drain, now_ns());
     } else {
+        service_stop(&server->service);
         cluster->is_over |= cluster->is_hurried || !cluster_stop(cluster);
     }
 }
@@ -69,6 +69,9 @@ static void run(struct server *server) {
         if (!server->is_serving && cluster_may_serve(cluster, now)) {
             serve(server);
         }
+        if (!cluster->is_over) {
+            service_watch(&server->service, server->is_serving, now);
+        }
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;
         const int wait_ms = left_ms < WAIT_MS ? (int)left_ms : WAIT_MS;
         const int count =
@@ -96,37 +99,43 @@ static void run(struct server *server) {
     }
 }
 
-static bool start(struct server *server, size_t members) {
-    struct cluster *cluster = &server->cluster;
-    struct henge_config config;
-    char reason[HENGE_REASON_BYTES];
-    server_cluster_port(&server->ports);
-    if (!server_configure(&config, reason) ||
-        !server_listen(&config, &server->ports, ONLY_LISTENER, &server->listeners, reason)) {
-        fprintf(stderr, "kv: %s\n", reason);
+static bool check(const struct server_settings *settings, char *reason) {
+    if (settings->mode == MODE_MANAGED && settings->config.topology_store[0] == '\0') {
+        snprintf(reason, HENGE_REASON_BYTES,
+                 "mode = managed (KV_MODE) needs topology.store (HENGE_TOPOLOGY_STORE)");
         return false;
     }
-    cluster->stream_bytes_per_s = server_stream_rate();
-    cluster->allows_gossip_mode = server_allows_gossip_mode();
-    server->sigterm_drains = server_sigterm_drains();
+    return server_check(settings, reason);
+}
+
+static bool start(struct server *server) {
+    struct cluster *cluster = &server->cluster;
+    const struct server_settings *settings = &server->settings;
+    struct henge_config *config = &server->settings.config;
+    char reason[HENGE_REASON_BYTES];
+    server->ports = server_ports(settings);
+    if (!server_listen(config, &server->ports, ONLY_LISTENER, &server->listeners, reason)) {
+        server_log(HENGE_LOG_ERROR, "%s", reason);
+        return false;
+    }
+    cluster->stream_bytes_per_s = settings->stream_mb << 20;
+    cluster->allows_gossip_mode = settings->mode == MODE_AUTO;
     cluster->store.slot_hash = server->ports.has_cluster ? slot_hash : NULL;
     /* Keep descriptors in reserve: a listener that cannot accept stays readable forever. */
     const long room = sysconf(_SC_OPEN_MAX) - (DESCRIPTORS_MAX - CLIENTS_MAX);
     server->clients_max = room < 1 ? 1 : room < CLIENTS_MAX ? (size_t)room : CLIENTS_MAX;
-    clients_open(&server->clients, engine_of(cluster), server_time_limits());
+    clients_open(&server->clients, engine_of(cluster), server_time_limits(settings));
     server->epoll = epoll_create1(EPOLL_CLOEXEC);
     server->signals = server_take_over_signals();
     if (!watch(server, server->signals, EPOLLIN)) {
-        perror("kv: cannot start");
+        server_log(HENGE_LOG_ERROR, "cannot start: %s", strerror(errno));
         return false;
     }
-    cluster->store.sizes.bytes_max = server_setting("KV_SIZES_MB", SIZES_MB, SETTING_MAX) << 20;
-    if ((config.data_dir[0] != '\0' &&
-         !watch(server,
-                disk_open(&cluster->store, config.data_dir,
-                          server_setting("KV_MAP_MB", MAP_MB, SETTING_MAX) << 20),
+    cluster->store.sizes.bytes_max = settings->sizes_mb << 20;
+    if ((config->data_dir[0] != '\0' &&
+         !watch(server, disk_open(&cluster->store, config->data_dir, settings->map_mb << 20),
                 EPOLLIN | EPOLLET)) ||
-        !cluster_open(cluster, &config, members) ||
+        !cluster_open(cluster, config, settings->members) ||
         !watch(server, henge_events_fd(cluster->events), EPOLLIN) ||
         (cluster->transfers != NULL &&
          !watch(server, henge_transfers_fd(cluster->transfers), EPOLLIN)) ||
@@ -138,27 +147,31 @@ static bool start(struct server *server, size_t members) {
     }
     server->routing.reader = cluster->reader;
     server->clients.routing = server->ports.has_cluster ? &server->routing : NULL;
-    admin_open(&server->admin, cluster->node, &config, cluster->replica);
+    admin_open(&server->admin, cluster->node, settings, cluster->replica);
+    server->service =
+        (struct service){.settings = settings, .node = cluster->node, .replica = cluster->replica};
     server_announce_node(cluster->node);
     return true;
 }
 
 int main(int argc, char **argv) {
     static struct server server;
-    char *end = "";
-    const unsigned long port = argc >= 2 ? strtoul(argv[1], &end, 10) : UINT16_MAX + 1ul;
-    const unsigned long members = argc == 3 && *end == '\0' ? strtoul(argv[2], &end, 10) : 1;
-    if (argc > 3 || port > UINT16_MAX || members == 0 || members > UINT16_MAX || *end != '\0') {
-        fprintf(stderr, "usage: HENGE_NAME=kv-1 HENGE_INSECURE=yes kv PORT [MEMBERS]\n");
-        return 2;
+    char reason[HENGE_REASON_BYTES];
+    settings_load(SERVER_KV, argc, argv, &server.settings);
+    if (!check(&server.settings, reason)) {
+        server_log(HENGE_LOG_ERROR, "cannot start: %s", reason);
+        return server.settings.validates ? 2 : 1;
     }
-    server.ports.plain = (uint16_t)port;
+    if (server.settings.validates) {
+        return settings_validate(&server.settings);
+    }
     allocator_tune();
     allocator_prefer_huge_pages(server.cluster.store.tables, sizeof(server.cluster.store.tables));
-    if (!start(&server, members)) {
-        return 1;
+    if (!start(&server)) {
+        return service_failure_code(&server.settings, server.cluster.node, server.cluster.failure);
     }
     run(&server);
+    service_stop(&server.service);
     /* Leave gracefully, so that the others need not detect a crash. Exiting frees the memory. */
     const enum henge_status status = henge_node_leave(server.cluster.node, LEAVE_MS);
     if (!server.cluster.has_failed && !server.cluster.is_hurried) { /* it may wait for the disk */
@@ -168,5 +181,8 @@ int main(int argc, char **argv) {
         !server.cluster.is_hurried) {
         disk_close(&server.cluster.store);
     }
-    return (status == HENGE_OK || status == HENGE_TIMEOUT) && !server.cluster.has_failed ? 0 : 1;
+    return (status == HENGE_OK || status == HENGE_TIMEOUT) && !server.cluster.has_failed
+               ? 0
+               : service_failure_code(&server.settings, server.cluster.node,
+                                      server.cluster.failure);
 }

@@ -9,6 +9,7 @@
 #include "examples/frontend/admin.h"
 #include "examples/frontend/drain.h"
 #include "examples/frontend/server.h"
+#include "examples/frontend/service.h"
 #include "examples/frontend/sizes.h"
 
 #include <henge/henge.h>
@@ -317,13 +318,14 @@ struct cluster {
     struct henge_reader *reader;
     struct henge_events *events;
     struct henge_messenger *messenger;
-    uint32_t self;            /* this member's slot */
-    bool is_managed;          /* never returns to false */
-    bool is_hurried;          /* a second signal has arrived */
-    bool is_leaving;          /* a drain or a graceful stop has begun */
-    bool is_over, has_failed; /* the process must exit; with an error */
+    uint32_t self;             /* this member's slot */
+    bool is_managed;           /* never returns to false */
+    bool is_hurried;           /* a second signal has arrived */
+    bool is_leaving;           /* a drain or a graceful stop has begun */
+    bool is_over, has_failed;  /* the process must exit; with an error */
+    enum henge_status failure; /* what henge returned, if that is the reason */
     /* Gossip mode: */
-    bool allows_gossip_mode;     /* KV_MODE */
+    bool allows_gossip_mode;     /* the setting `mode` */
     uint64_t store_deadline_ns;  /* when an empty member stops waiting for the topology store */
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
@@ -354,7 +356,7 @@ struct place {
     struct henge_route route;
 };
 
-/* Opens the node and joins the cluster. On failure, prints the reason and returns false. */
+/* Opens the node and joins the cluster. On failure, logs the reason and returns false. */
 bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members);
 /* Call this when the descriptor of `events` is readable. */
 void cluster_changed(struct cluster *cluster);
@@ -423,7 +425,8 @@ struct server {
     struct clients clients;
     size_t clients_max;
     bool is_serving;
-    bool sigterm_drains;
+    struct server_settings settings;
+    struct service service;
     struct drain drain;
     struct server_admin admin;
 };

@@ -1,7 +1,7 @@
 /* managed.c - creates and polls the replica, which does all the work of a managed topology. */
 #include "examples/kv/kv.h"
 
-#include <stdio.h>
+#include "examples/frontend/log.h"
 
 enum { FETCHES_MAX = 32 };
 
@@ -39,10 +39,13 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
     if (cluster->store.slot_hash != NULL) {
         routing_set_hash(&options);
     }
-    if (henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES) !=
-            HENGE_OK ||
-        henge_replica_create(cluster->node, &options, &cluster->replica, reason,
-                             HENGE_REASON_BYTES) != HENGE_OK) {
+    cluster->failure =
+        henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES);
+    if (cluster->failure == HENGE_OK) {
+        cluster->failure = henge_replica_create(cluster->node, &options, &cluster->replica, reason,
+                                                HENGE_REASON_BYTES);
+    }
+    if (cluster->failure != HENGE_OK) {
         return false;
     }
     cluster->shard = henge_replica_shard(cluster->replica, 0);
@@ -58,8 +61,9 @@ uint64_t managed_turn(struct cluster *cluster, uint64_t now) {
     const enum henge_status status = henge_shard_poll(cluster->shard, now, &next_ns);
     if (status != HENGE_OK && status != HENGE_STOPPED) {
         const char *reason = henge_replica_reason(cluster->replica);
-        fprintf(stderr, "kv: %s%s\n", reason, routing_advice(reason));
+        server_log(HENGE_LOG_ERROR, "%s%s", reason, routing_advice(reason));
         cluster->has_failed = true;
+        cluster->failure = status;
     }
     cluster->is_over |= status != HENGE_OK;
     return cluster->is_managed && quorum_convert(cluster) ? now : next_ns;

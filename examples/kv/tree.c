@@ -11,6 +11,8 @@
  * stops early at four reserves or a fifth. */
 #include "examples/kv/tree.h"
 
+#include "examples/frontend/log.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -455,7 +457,7 @@ void tree_rebuild(struct tree *tree, int directory_fd, size_t step_bytes) {
     struct tree copy = {0};
     /* Without links, nothing would show which records are missing. */
     files_check(tree->summary.chain.is_linked ? 0 : MDB_CORRUPTED);
-    fprintf(stderr, "kv: the structure of %s is damaged; rebuilding the file\n", tree->path);
+    server_log(HENGE_LOG_WARN, "the structure of %s is damaged; rebuilding the file", tree->path);
     open_file(&copy, tree->copy_path, tree->map_bytes);
     copy.summary.state.log_seed = tree->summary.state.log_seed;
     copy.summary.state.identity = tree->summary.state.identity;

@@ -14,6 +14,7 @@
  * depends on KV_MEMTABLE_MB, but hardly on the size of the data. */
 #include "examples/rocks/database.h"
 
+#include "examples/frontend/log.h"
 #include "examples/frontend/frontend.h"
 #include "examples/rocks/logs.h"
 
@@ -67,7 +68,7 @@ enum henge_status log_error(const char *error) {
     while (strstr(error, match->text) == NULL) {
         match++;
     }
-    fprintf(stderr, "rocks: %s. %s\n", error, match->remedy);
+    server_log(HENGE_LOG_ERROR, "%s. %s", error, match->remedy);
     return match->status;
 }
 
@@ -78,7 +79,7 @@ enum henge_status status_of(char *error) {
 }
 
 enum henge_status malformed(void) {
-    fprintf(stderr, "rocks: the database has an entry that this program has not written\n");
+    server_log(HENGE_LOG_ERROR, "the database has an entry that this program has not written");
     return HENGE_SYSTEM;
 }
 
@@ -209,16 +210,18 @@ int64_t database_buffer_bytes(const struct database *database) {
 static bool has_synced_writes(const struct database *database, rocksdb_t *db) {
     uint64_t copies[2] = {0}; /* an older file has only the first */
     if (pread(database->synced_fd, copies, sizeof(copies), 0) < 0) {
-        fprintf(stderr, "rocks: cannot read %s/SYNCED: %s\n", database->directory, strerror(errno));
+        server_log(HENGE_LOG_ERROR, "cannot read %s/SYNCED: %s", database->directory,
+                   strerror(errno));
         return false;
     }
     const uint64_t sequence = rocksdb_get_latest_sequence_number(db);
     if (sequence < copies[0] && sequence < ~copies[1]) {
-        fprintf(stderr,
-                "rocks: %s lacks acknowledged writes, because a write-ahead log (*.log) was "
-                "damaged, truncated or deleted. Move the contents of the data directory aside, and "
-                "restart\n",
-                database->directory);
+        server_log(
+            HENGE_LOG_ERROR,
+            "%s lacks acknowledged writes, because a write-ahead log (*.log) was "
+            "damaged, truncated or deleted. Move the contents of the data directory aside, and "
+            "restart",
+            database->directory);
         return false;
     }
     return true;
@@ -230,7 +233,7 @@ static bool sync_parent(const char *directory) {
     const int parent = self < 0 ? -1 : openat(self, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const bool is_synced = parent >= 0 && fsync(parent) == 0;
     if (!is_synced) {
-        fprintf(stderr, "rocks: cannot sync the parent of %s: %s\n", directory, strerror(errno));
+        server_log(HENGE_LOG_ERROR, "cannot sync the parent of %s: %s", directory, strerror(errno));
     }
     if (parent >= 0) {
         close(parent);

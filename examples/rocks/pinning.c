@@ -3,9 +3,10 @@
  * Worker i gets the i-th CPU on which the process may run. The other threads are not pinned. */
 #include "examples/rocks/rocks.h"
 
+#include "examples/frontend/log.h"
+
 #include <sched.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* A member with workers for at most half of the CPUs may share the machine with others, which would
@@ -15,22 +16,22 @@ static bool suits_machine(uint32_t workers, uint32_t cpus) {
 }
 
 bool pinning_configure(struct member *member, char *reason) {
-    const char *text = getenv("KV_PIN");
+    const char *text = member->settings.pin;
     cpu_set_t *allowed = &member->cpus;
     const uint32_t cpus =
         sched_getaffinity(0, sizeof(*allowed), allowed) == 0 ? (uint32_t)CPU_COUNT(allowed) : 0;
-    if (text == NULL || *text == '\0' || strcmp(text, "auto") == 0) {
+    if (strcmp(text, "auto") == 0) {
         member->pins_workers = suits_machine(member->shards, cpus);
         return true;
     }
     member->pins_workers = strcmp(text, "yes") == 0;
     if (!member->pins_workers && strcmp(text, "no") != 0) {
-        snprintf(reason, HENGE_REASON_BYTES, "KV_PIN must be auto, yes or no");
+        snprintf(reason, HENGE_REASON_BYTES, "pin or KV_PIN must be auto, yes or no");
         return false;
     }
     if (member->pins_workers && cpus < member->shards) {
         snprintf(reason, HENGE_REASON_BYTES,
-                 "KV_PIN=yes needs a CPU for each of the %u workers, but this process may use only "
+                 "pin = yes needs a CPU for each of the %u workers, but this process may use only "
                  "%u; unset it",
                  member->shards, cpus);
         return false;
@@ -49,9 +50,9 @@ void pinning_apply(const struct member *member) {
             const int error =
                 pthread_setaffinity_np(member->workers[pinned++]->thread, sizeof(one), &one);
             if (error != 0) {
-                fprintf(stderr,
-                        "rocks: a worker runs unpinned, because it cannot use CPU %zu: %s\n", cpu,
-                        strerror(error));
+                server_log(HENGE_LOG_WARN,
+                           "a worker runs unpinned, because it cannot use CPU %zu: %s", cpu,
+                           strerror(error));
             }
         }
     }

@@ -1,9 +1,9 @@
 /* reads.c - see reads.h. */
 #include "examples/rocks/reads.h"
 
+#include "examples/frontend/log.h"
 #include "examples/rocks/damage.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -38,7 +38,7 @@ bool take_damage(char *error, uint64_t *table_out) {
     if (!damage_parse(error, &block)) {
         return false;
     }
-    fprintf(stderr, "rocks: %s. Check the disk\n", error);
+    server_log(HENGE_LOG_ERROR, "%s. Check the disk", error);
     rocksdb_free(error);
     *table_out = block.table;
     return true;

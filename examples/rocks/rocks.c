@@ -1,7 +1,7 @@
 /* rocks.c - a thread-per-core key-value store on RocksDB, replicated by henge.
  *
- * It has the command line, the environment and the signals of examples/kv under a managed topology.
- * KV_SHARDS is the number of worker threads. This file starts and stops the process.
+ * It has the command line, the settings and the signals of examples/kv under a managed topology.
+ * `shards` is the number of worker threads. This file starts and stops the process.
  *
  * The process accepts up to 4,096 clients, while it has fewer than 4,224 descriptors open. It
  * raises its limit on open files to the hard limit, and reports a lower limit on clients if that is
@@ -12,10 +12,13 @@
  * fields of INFO are refreshed every 50 ms. */
 #include "examples/rocks/rocks.h"
 
+#include "examples/frontend/log.h"
 #include "examples/frontend/allocator.h"
 #include "examples/rocks/storage.h"
 
+#include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -42,27 +45,28 @@ static void limit_clients(struct member *member) {
     const long share = (limit - reserved) / 2;
     member->clients_max = share < 1 ? 1 : share < CLIENTS_MAX ? (size_t)share : CLIENTS_MAX;
     if (member->clients_max < CLIENTS_MAX) {
-        fprintf(stderr,
-                "rocks: the client limit is %zu, because only %ld files can be open; raise "
-                "`ulimit -n` for more\n",
-                member->clients_max, limit);
+        server_log(HENGE_LOG_WARN,
+                   "the client limit is %zu, because only %ld files can be open; raise "
+                   "`ulimit -n` for more",
+                   member->clients_max, limit);
     }
 }
 
-static bool configure(struct member *member, struct henge_config *config, char *reason) {
-    member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
-    member->sigterm_drains = server_sigterm_drains();
-    server_cluster_port(&member->ports);
-    if (!pinning_configure(member, reason) || !server_configure(config, reason)) {
+static bool configure(struct member *member, char *reason) {
+    struct henge_config *config = &member->settings.config;
+    member->shards = (uint32_t)member->settings.shards;
+    member->ports = server_ports(&member->settings);
+    if (!pinning_configure(member, reason)) {
         return false;
     }
     if (config->data_dir[0] == '\0' || config->topology_store[0] == '\0') {
-        snprintf(reason, HENGE_REASON_BYTES, "set HENGE_DATA_DIR and HENGE_TOPOLOGY_STORE");
+        snprintf(reason, HENGE_REASON_BYTES,
+                 "set data_dir (HENGE_DATA_DIR) and topology.store (HENGE_TOPOLOGY_STORE)");
         return false;
     }
     config->readers_max += READERS_PER_SHARD * member->shards;
     limit_clients(member);
-    return true;
+    return server_check(&member->settings, reason);
 }
 
 /* Gives each worker its own listeners on the same ports. The kernel spreads the connections. */
@@ -70,7 +74,7 @@ static bool create_workers(struct member *member, struct henge_config *config, c
     for (uint32_t i = 0; i < member->shards; i++) {
         struct worker *worker = member->workers[i] = allocate(sizeof(*worker));
         worker->member = member;
-        clients_open(&worker->clients, engine_of(worker), server_time_limits());
+        clients_open(&worker->clients, engine_of(worker), server_time_limits(&member->settings));
         worker->epoll = epoll_create1(EPOLL_CLOEXEC);
         worker->clients.routing = member->ports.has_cluster ? &worker->routing : NULL;
         if (!server_listen(config, &member->ports, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER,
@@ -83,16 +87,15 @@ static bool create_workers(struct member *member, struct henge_config *config, c
 
 static bool open_storages(struct member *member, const struct henge_config *config, char *reason) {
     char path[sizeof(config->data_dir) + 32];
-    const struct sizing sizing = {
-        .shards = member->shards,
-        .cache_mb = (uint32_t)server_setting("KV_CACHE_MB", CACHE_MB, SETTING_MAX),
-        .memtable_mb = (uint32_t)server_setting("KV_MEMTABLE_MB", MEMTABLE_MB, SETTING_MAX),
-        .sizes_mb = (uint32_t)server_setting("KV_SIZES_MB", SIZES_MB, SETTING_MAX)};
+    const struct sizing sizing = {.shards = member->shards,
+                                  .cache_mb = (uint32_t)member->settings.cache_mb,
+                                  .memtable_mb = (uint32_t)member->settings.memtable_mb,
+                                  .sizes_mb = (uint32_t)member->settings.sizes_mb};
     (void)mkdir(config->data_dir, 0700); /* if this fails, storage_open explains why */
     for (uint32_t i = 0; i < member->shards; i++) {
         snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);
         if (!storage_open(path, sizing, &member->storages[i])) {
-            reason[0] = '\0'; /* it has printed the cause and the remedy */
+            reason[0] = '\0'; /* it has logged the cause and the remedy */
             return false;
         }
     }
@@ -108,10 +111,10 @@ static void measure_space(void *context, struct henge_space *disk) {
     space_correct(total, &member->usable_bytes, disk);
 }
 
-static bool open_replica(struct member *member, const struct henge_config *config, char *reason) {
-    static const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
-    const struct henge_runtime_options runtime = {.size_bytes = sizeof(runtime), .log = &log};
+static enum henge_status open_replica(struct member *member, const struct henge_config *config,
+                                      char *reason) {
+    const struct henge_runtime_options runtime = {.size_bytes = sizeof(runtime),
+                                                  .log = server_log_for_henge()};
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                               .fetches_max = FETCHES_MAX};
@@ -124,18 +127,19 @@ static bool open_replica(struct member *member, const struct henge_config *confi
                                             .measure_space = measure_space,
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = UPDATE_ARGUMENT_MAX,
-                                            .stream_bytes_per_s = server_stream_rate()};
+                                            .stream_bytes_per_s = member->settings.stream_mb << 20};
     if (member->ports.has_cluster) {
         routing_set_hash(&options);
     }
     /* If no seed responds in time, the node logs that and keeps retrying. */
-    const enum henge_status status =
+    enum henge_status status =
         henge_open(config, &runtime, JOIN_MS, &member->node, reason, HENGE_REASON_BYTES);
-    return (status == HENGE_OK || status == HENGE_TIMEOUT) &&
-           henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES) ==
-               HENGE_OK &&
-           henge_replica_create(member->node, &options, &member->replica, reason,
-                                HENGE_REASON_BYTES) == HENGE_OK;
+    if (status == HENGE_OK || status == HENGE_TIMEOUT) {
+        status = henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES);
+    }
+    return status != HENGE_OK ? status
+                              : henge_replica_create(member->node, &options, &member->replica,
+                                                     reason, HENGE_REASON_BYTES);
 }
 
 static void *run_thread(void *worker) {
@@ -156,7 +160,8 @@ static bool start_workers(struct member *member, char *reason) {
                 (i == 0 || pthread_create(&worker->thread, NULL, run_thread, worker) == 0);
     }
     if (!is_ok) {
-        snprintf(reason, HENGE_REASON_BYTES, "out of threads or descriptors; lower KV_SHARDS");
+        snprintf(reason, HENGE_REASON_BYTES,
+                 "out of threads or descriptors; lower shards (KV_SHARDS)");
     }
     return is_ok;
 }
@@ -169,36 +174,54 @@ static void join_workers(const struct member *member) {
     }
 }
 
+/* A start creates the data directory, so it need not exist yet. */
+static int validate(struct server_settings *settings) {
+    if (access(settings->config.data_dir, F_OK) != 0) {
+        (void)dirname(settings->config.data_dir);
+    }
+    return settings_validate(settings);
+}
+
+/* Exits unless the member has started. */
+static void start(struct member *member) {
+    struct server_settings *settings = &member->settings;
+    struct henge_config *config = &settings->config;
+    char reason[HENGE_REASON_BYTES] = "see the log for details";
+    enum henge_status status = HENGE_OK;
+    const bool is_valid = configure(member, reason);
+    if (is_valid && settings->validates) {
+        exit(validate(settings));
+    }
+    allocator_tune();
+    member->signals = server_take_over_signals();
+    if (!is_valid || !create_workers(member, config, reason) ||
+        !open_storages(member, config, reason) ||
+        (status = open_replica(member, config, reason)) != HENGE_OK ||
+        !start_workers(member, reason)) {
+        if (reason[0] != '\0') {
+            server_log(HENGE_LOG_ERROR, "cannot start: %s%s", reason, routing_advice(reason));
+        }
+        _exit(settings->validates ? 2 : service_failure_code(settings, member->node, status));
+    }
+    admin_open(&member->admin, member->node, settings, member->replica);
+    member->service =
+        (struct service){.settings = settings, .node = member->node, .replica = member->replica};
+}
+
 /* The process exits without closing the databases. Everything acknowledged is already synced, and
  * closing would block for as long as a disk hangs. */
 int main(int argc, char **argv) {
     static struct member member = {.info_lock = PTHREAD_MUTEX_INITIALIZER};
-    struct henge_config config;
-    char reason[HENGE_REASON_BYTES] = "see the log for details";
-    size_t members; /* only kv's gossip mode needs it */
-    if (!server_parse_arguments(argc, argv, &member.ports.plain, &members)) {
-        fprintf(stderr, "usage: HENGE_NAME=rocks-1 HENGE_INSECURE=yes HENGE_DATA_DIR=DIRECTORY "
-                        "HENGE_TOPOLOGY_STORE=URL rocks PORT\n");
-        return 2;
-    }
-    allocator_tune();
-    member.signals = server_take_over_signals();
-    if (!configure(&member, &config, reason) || !create_workers(&member, &config, reason) ||
-        !open_storages(&member, &config, reason) || !open_replica(&member, &config, reason) ||
-        !start_workers(&member, reason)) {
-        if (reason[0] != '\0') {
-            fprintf(stderr, "rocks: cannot start: %s%s\n", reason, routing_advice(reason));
-        }
-        _exit(1);
-    }
-    admin_open(&member.admin, member.node, &config, member.replica);
+    settings_load(SERVER_ROCKS, argc, argv, &member.settings);
+    start(&member);
     pinning_apply(&member);
     server_announce_node(member.node);
     const enum henge_status status = worker_run(member.workers[0]);
+    service_stop(&member.service);
     const bool has_failed = status != HENGE_OK && status != HENGE_STOPPED;
     if (has_failed) {
         const char *cause = henge_replica_reason(member.replica);
-        fprintf(stderr, "rocks: %s%s\n", cause, routing_advice(cause));
+        server_log(HENGE_LOG_ERROR, "%s%s", cause, routing_advice(cause));
     }
     if (status != HENGE_OK) {
         join_workers(&member);
@@ -208,5 +231,7 @@ int main(int argc, char **argv) {
     if (status == HENGE_STOPPED) { /* it may wait for the disk */
         henge_admin_close(member.admin.handle);
     }
-    _exit((left == HENGE_OK || left == HENGE_TIMEOUT) && !has_failed ? 0 : 1);
+    _exit((left == HENGE_OK || left == HENGE_TIMEOUT) && !has_failed
+              ? 0
+              : service_failure_code(&member.settings, member.node, status));
 }

@@ -8,6 +8,7 @@
 #include "examples/frontend/admin.h"
 #include "examples/frontend/drain.h"
 #include "examples/frontend/server.h"
+#include "examples/frontend/service.h"
 
 #include <pthread.h>
 #include <sched.h>
@@ -26,6 +27,7 @@ struct worker {
 
 struct member {
     /* Constant once the workers have started: */
+    struct server_settings settings;
     struct henge_node *node;
     struct henge_replica *replica;
     struct henge_storage storages[HENGE_SHARDS_MAX];
@@ -40,7 +42,7 @@ struct member {
     struct server_admin admin;
     struct drain drain;
     uint64_t usable_bytes; /* for space_correct */
-    bool sigterm_drains;
+    struct service service;
     bool is_leaving; /* a drain or a graceful stop has begun */
     /* Only shard 0 may use the topology, so it keeps a copy of the status for INFO. */
     pthread_mutex_t info_lock;
@@ -55,7 +57,7 @@ struct server_info engine_current_info(struct member *member); /* on worker 0 */
 uint64_t engine_refresh_info(struct member *member, uint64_t now);
 
 /* --- pinning.c: the workers' CPUs --- */
-bool pinning_configure(struct member *member, char *reason); /* reads KV_PIN */
+bool pinning_configure(struct member *member, char *reason);
 /* Call it once all threads have started, because a new one inherits the CPUs of its creator. */
 void pinning_apply(const struct member *member);
 

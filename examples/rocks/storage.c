@@ -6,6 +6,7 @@
  * it. */
 #include "examples/rocks/storage.h"
 
+#include "examples/frontend/log.h"
 #include "examples/rocks/batch.h"
 #include "examples/rocks/damage.h"
 #include "examples/rocks/reads.h"
@@ -43,8 +44,8 @@ struct storage {
 static enum henge_status note_failure(struct storage *storage, enum henge_status status) {
     if (status != HENGE_OK) {
         storage->failure = status;
-        fprintf(stderr, "rocks: this shard accepts no more writes until %s\n",
-                status == HENGE_FULL ? "there is space" : "the member restarts");
+        server_log(HENGE_LOG_ERROR, "this shard accepts no more writes until %s",
+                   status == HENGE_FULL ? "there is space" : "the member restarts");
     }
     return status;
 }
@@ -119,7 +120,7 @@ static enum henge_status run_recovery(const struct job *job) {
             storage->needs_recount |=
                 !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals));
             publish_totals(storage);
-            fprintf(stderr, "rocks: %s accepts writes again\n", storage->database.directory);
+            server_log(HENGE_LOG_WARN, "%s accepts writes again", storage->database.directory);
             storage->failure = HENGE_OK;
         }
         storage->reopened_s = time(NULL);
@@ -424,7 +425,7 @@ static bool start_helpers(struct storage *storage) {
         space_start(&storage->space, &storage->database, storage->batch.totals.bytes)) {
         return true;
     }
-    fprintf(stderr, "rocks: cannot start a thread; check the limit on threads\n");
+    server_log(HENGE_LOG_ERROR, "cannot start a thread; check the limit on threads");
     return false;
 }
 

@@ -24,9 +24,10 @@ static bool take_signal(struct member *member) {
     member->is_leaving = true;
     /* A topology never goes below its replica count, so such a drain would not finish. */
     const struct server_info info = engine_current_info(member);
-    if (signal.ssi_signo != SIGTERM || !member->sigterm_drains ||
+    if (signal.ssi_signo != SIGTERM || member->settings.sigterm != SIGTERM_DRAINS ||
         info.members <= info.topology.replicas ||
         henge_node_set_ring_state(member->node, HENGE_RING_DRAINING) != HENGE_OK) {
+        service_stop(&member->service);
         henge_replica_stop(member->replica, STOP_MS);
     } else {
         drain_begin(&member->drain, now_ns());
@@ -94,6 +95,7 @@ enum henge_status worker_run(struct worker *worker) {
             if (worker->is_serving) {
                 admin_note_topology(&member->admin);
             }
+            service_watch(&member->service, worker->is_serving, now);
             drain_watch(&member->drain, member->node, worker->reader, member->replica, now);
             const uint64_t refresh_ns = engine_refresh_info(member, now);
             next_ns = refresh_ns < next_ns ? refresh_ns : next_ns;

@@ -22,8 +22,8 @@ add_library(fuzz_daemon STATIC daemon.c
     ${PROJECT_SOURCE_DIR}/services/stores/network/store_open.c # without the network stores
     "$<FILTER:$<TARGET_OBJECTS:admin_core>,EXCLUDE,/worker\\.c>")
 henge_tool_settings(fuzz_daemon)
-target_link_libraries(fuzz_daemon PRIVATE admin_requests henged_settings admin_settings admin_log ring_plan tools_common
-    PUBLIC fuzz_hosts topology stores)
+target_link_libraries(fuzz_daemon PRIVATE admin_requests henged_settings daemon_loader admin_settings
+    admin_log ring_plan tools_common PUBLIC fuzz_hosts topology stores)
 target_link_options(fuzz_daemon INTERFACE LINKER:--wrap=resolve_seed,--wrap=clock_ms)
 
 foreach(name config data_dir delta greeting installed keys_file packet probe ring topology_record wire)

@@ -70,7 +70,7 @@ static void daemon_begin(struct henge_admin *daemon) {
     char *arguments[] = {words[0], words[1], words[2], words[3], NULL};
     const struct control_handler handler = {.context = daemon, .handle = request_handle};
     struct reason reason;
-    ASSERT(henged_options_parse(4, arguments, &options) == HENGED_GO_ON);
+    ASSERT(henged_options_parse(4, arguments, &options) == DAEMON_GO_ON);
     admin_log_change(HENGE_LOG_ERROR, false);
     hosts_begin(1);
     ASSERT(host_start(0) == HENGE_OK && host_start(1) == HENGE_OK);

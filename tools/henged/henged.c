@@ -1,7 +1,9 @@
 /* henged.c - the daemon: runs one node and its operator interface (admin/) as a service. */
 #include "admin/support/log.h"
 #include "admin/common/clock.h"
-#include "tools/henged/lint.h"
+#include "tools/daemon/lint.h"
+#include "tools/daemon/notify.h"
+#include "tools/daemon/startup.h"
 #include "tools/henged/options.h"
 #include "tools/henged/own_node.h"
 #include "tools/henged/preflight.h"
@@ -13,14 +15,12 @@
 #include <unistd.h>
 
 /* Implements --validate and --print-config, which may be combined. Returns the exit code. */
-static int inspect(struct own_node *own) {
-    const struct admin_options *options = own->admin.options;
+static int inspect(const struct admin_options *options) {
     if (options->validate) {
         const bool is_host_ready = preflight_run(options);
-        const int code = own_node_validate(own);
-        own_node_close(own, false);
-        if (!is_host_ready || code != HENGED_GO_ON) {
-            return is_host_ready ? code : HENGED_EXIT_FAILURE;
+        const int code = startup_validate(&options->config);
+        if (!is_host_ready || code != DAEMON_GO_ON) {
+            return is_host_ready ? code : DAEMON_EXIT_FAILURE;
         }
     }
     if (options->print_config) {
@@ -28,7 +28,7 @@ static int inspect(struct own_node *own) {
     } else {
         puts("the configuration is valid");
     }
-    return fflush(stdout) == 0 ? HENGED_EXIT_OK : HENGED_EXIT_FAILURE;
+    return fflush(stdout) == 0 ? DAEMON_EXIT_OK : DAEMON_EXIT_FAILURE;
 }
 
 /* A reload reads the file, the environment and the flags again, as at the start. */
@@ -55,7 +55,7 @@ static void announce(const struct own_node *own) {
     if (options->config.insecure != 0) {
         admin_log(HENGE_LOG_WARN, "insecure: packets are neither encrypted nor authenticated");
     }
-    service_ready(options->ready_fd, text);
+    supervisor_ready(options->ready_fd, text);
 }
 
 /* As `henge reload`, but no client waits for the reply: the log has the result. */
@@ -78,7 +78,7 @@ static int loop(struct own_node *own, int signal_fd) {
         const enum service_order order =
             wake == ADMIN_WOKEN ? service_order_take(signal_fd) : SERVICE_GO_ON;
         if (wake == ADMIN_FAILED || order == SERVICE_STOP) {
-            return wake == ADMIN_FAILED ? HENGED_EXIT_FAILURE : HENGED_EXIT_OK;
+            return wake == ADMIN_FAILED ? DAEMON_EXIT_FAILURE : DAEMON_EXIT_OK;
         }
         if (order == SERVICE_RELOAD) {
             reload_order(admin);
@@ -106,19 +106,19 @@ static int run(struct own_node *own, int signal_fd) {
     struct reason reason;
     if (!admin_listen(admin, &reason)) {
         admin_log(HENGE_LOG_ERROR, "%s", reason.text);
-        return HENGED_EXIT_FAILURE;
+        return DAEMON_EXIT_FAILURE;
     }
     if (admin->web.is_open && !web_page_start(&admin->web, admin->options->control)) {
-        return HENGED_EXIT_FAILURE;
+        return DAEMON_EXIT_FAILURE;
     }
     int code = own_node_open(own);
-    if (code == HENGED_GO_ON) {
+    if (code == DAEMON_GO_ON) {
         announce(own);
         code = loop(own, signal_fd);
-        service_stopping();
+        supervisor_stopping();
     }
     /* After a failure, such as a name conflict, the node must not say that it leaves. */
-    own_node_close(own, code == HENGED_EXIT_OK);
+    own_node_close(own, code == DAEMON_EXIT_OK);
     return code;
 }
 
@@ -137,17 +137,17 @@ int main(int argc, char **argv) {
     const bool needs_warnings = options.validate && options.log_level < HENGE_LOG_WARN;
     admin_log_init(needs_warnings ? HENGE_LOG_WARN : options.log_level, options.log_as_json);
     /* Also after an error, which a misspelled variable may explain. */
-    lint_environment();
+    lint_environment(&henged_program);
     lint_values(&options);
-    if (code != HENGED_GO_ON) {
+    if (code != DAEMON_GO_ON) {
         return code;
     }
     if (options.validate || options.print_config) {
-        return inspect(&own);
+        return inspect(&options);
     }
     const int signal_fd = preflight_run(&options) ? service_signals_open() : -1;
     if (signal_fd < 0) {
-        return HENGED_EXIT_FAILURE;
+        return DAEMON_EXIT_FAILURE;
     }
     code = run(&own, signal_fd);
     admin_close(&own.admin, service_is_stop_repeated);

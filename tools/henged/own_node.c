@@ -1,9 +1,7 @@
 /* own_node.c - see own_node.h. */
 #include "tools/henged/own_node.h"
 #include "admin/support/log.h"
-#include "tools/henged/options.h"
-
-#include <string.h>
+#include "tools/daemon/startup.h"
 
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -29,51 +27,6 @@ void own_node_heap_trim(void) {
 #endif
 }
 
-/* Logs the failure, one entry per line of the reason, and returns the exit code. */
-static int failed(const char *what, enum henge_status status, const char *reason) {
-    do {
-        const int bytes = (int)strcspn(reason, "\n");
-        admin_log(HENGE_LOG_ERROR, "%s: %s%s%.*s", what, henge_status_text(status),
-                  bytes > 0 ? ": " : "", bytes, reason);
-        reason += bytes + (reason[bytes] == '\n');
-    } while (reason[0] != '\0');
-    return status == HENGE_INVALID ? HENGED_EXIT_USAGE : HENGED_EXIT_FAILURE;
-}
-
-static int runtime_open(struct own_node *own) {
-    const struct henge_config *config = &own->admin.options->config;
-    char reason[HENGE_REASON_BYTES] = "";
-    const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_DEBUG, .write = admin_log_hook};
-    const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
-    enum henge_status status =
-        henge_runtime_create(config, &options, &own->runtime, reason, sizeof(reason));
-    if (status != HENGE_OK) {
-        return failed("cannot create the runtime", status, reason);
-    }
-    status = henge_runtime_start(own->runtime);
-    if (status != HENGE_OK) {
-        return failed("cannot start the runtime", status, "");
-    }
-    return HENGED_GO_ON;
-}
-
-/* Checks the topology.* settings by opening the store, without connecting to it. */
-static enum henge_status topology_validate(const struct henge_config *config, char *reason_out,
-                                           size_t reason_bytes) {
-    struct henge_topology_store store;
-    struct henge_topology_options options = {.size_bytes = sizeof(options)};
-    if (config->topology_store[0] == '\0' && config->topology_init_members != 0) {
-        admin_log(HENGE_LOG_WARN, "topology.init_members is ignored without topology.store");
-    }
-    const enum henge_status status =
-        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
-    if (status == HENGE_OK && store.close != NULL) {
-        store.close(store.context);
-    }
-    return status;
-}
-
 /* With topology.store, henged is a member that stores no data. */
 static enum henge_status topology_open(const struct own_node *own,
                                        struct henge_topology **topology_out,
@@ -91,49 +44,25 @@ static enum henge_status topology_open(const struct own_node *own,
                                                       HENGE_REASON_BYTES);
 }
 
-/* The store is checked first, so that a bad URL leaves data_dir untouched. Unusable TLS files fail
- * only the validation: a member works without its store, and the files can be repaired in place. */
-static int prepare(struct own_node *own) {
-    char reason[HENGE_REASON_BYTES] = "";
-    const struct henge_config *config = &own->admin.options->config;
-    enum henge_status status = topology_validate(config, reason, sizeof(reason));
-    if (status == HENGE_OK && own->admin.options->validate) {
-        status = henge_store_validate(config, reason, sizeof(reason));
-    }
-    return status == HENGE_OK ? runtime_open(own)
-                              : failed("cannot open topology.store", status, reason);
-}
-
-int own_node_validate(struct own_node *own) {
-    char reason[HENGE_REASON_BYTES] = "";
-    const int code = prepare(own);
-    if (code != HENGED_GO_ON) {
-        return code;
-    }
-    const enum henge_status status =
-        henge_node_check(own->runtime, &own->admin.options->config, reason, sizeof(reason));
-    return status == HENGE_OK ? HENGED_GO_ON : failed("cannot create the node", status, reason);
-}
-
 int own_node_open(struct own_node *own) {
     char reason[HENGE_REASON_BYTES] = "";
-    const int code = prepare(own);
-    if (code != HENGED_GO_ON) {
+    const int code = startup_prepare(&own->admin.options->config, &own->runtime);
+    if (code != DAEMON_GO_ON) {
         return code;
     }
     enum henge_status status = henge_node_create(own->runtime, &own->admin.options->config,
                                                  &own->node, reason, sizeof(reason));
     if (status != HENGE_OK) {
-        return failed("cannot create the node", status, reason);
+        return startup_failed("cannot create the node", status, reason);
     }
     struct henge_topology *topology = NULL;
     status = topology_open(own, &topology, reason);
     if (status != HENGE_OK) {
-        return failed("cannot create the topology", status, reason);
+        return startup_failed("cannot create the topology", status, reason);
     }
     const char *what;
     status = admin_attach(&own->admin, own->node, topology, &what);
-    return status == HENGE_OK ? HENGED_GO_ON : failed(what, status, "");
+    return status == HENGE_OK ? DAEMON_GO_ON : startup_failed(what, status, "");
 }
 
 void own_node_close(struct own_node *own, bool with_leave) {

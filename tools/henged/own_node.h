@@ -10,11 +10,9 @@ struct own_node {
     struct henge_admin admin;
 };
 
-/* Creates the runtime and the node, and attaches the operator interface. Returns HENGED_GO_ON, or
+/* Creates the runtime and the node, and attaches the operator interface. Returns DAEMON_GO_ON, or
  * an exit code after the reason has been logged. */
 int own_node_open(struct own_node *own);
-/* Like own_node_open, but only checks the node's configuration instead of creating the node. */
-int own_node_validate(struct own_node *own);
 /* Destroys what own_node_open has created, also after it has failed. `with_leave`: leaves the
  * cluster first, unless a request has done so. */
 void own_node_close(struct own_node *own, bool with_leave);

@@ -30,16 +30,6 @@ enum service_order service_order_take(int signal_fd);
  * SIGHUP does not end henged. */
 void service_check_terminal(void);
 
-/* Reports that henged is up: sends "READY=1" as sd_notify(3) does, and writes the line "ready" to
- * the descriptor of --ready-fd (-1: none), which it then closes. Failures are only logged. */
-void service_ready(int ready_fd, const char *status_text);
-
-/* Sends a watchdog keep-alive: "WATCHDOG=1". */
-void service_alive(void);
-
-/* Reports that henged has started to leave: "STOPPING=1". */
-void service_stopping(void);
-
 /* True once a second signal has asked henged to stop without further waiting. */
 bool service_is_stop_repeated(void);
 

@@ -1,7 +1,7 @@
 /* watchdog.c - see watchdog.h. */
 #include "tools/henged/watchdog.h"
 #include "admin/support/log.h"
-#include "tools/henged/service.h"
+#include "tools/daemon/notify.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -49,7 +49,7 @@ void watchdog_check(struct watchdog *watchdog, struct henge_node *node, uint64_t
     const char *stalled =
         henge_stats_get(node, &stats) == HENGE_OK ? stalled_loop(watchdog, &stats) : "runtime";
     if (stalled == NULL) {
-        service_alive();
+        supervisor_alive();
         watchdog->turns_io = stats.turns_io;
         watchdog->turns_gossip = stats.turns_gossip;
         watchdog->turns_detector = stats.turns_detector;

@@ -50,6 +50,7 @@ foreach(scenario failures ring_changes mistakes)
 endforeach()
 henge_integration_test(kv_shutdown SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> shutdown)
 henge_waits(20 kv_shutdown)
+henge_integration_test(kv_settings SCRIPT settings.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_volumes SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
 henge_integration_test(kv_deployment SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
@@ -89,13 +90,13 @@ foreach(scenario protocol ring clients)
     henge_waits(10 kv_routing_${scenario})
 endforeach()
 
-set(sources ../frontend/allocator.c ../frontend/buffer.c ../frontend/sizes.c totals.c
+set(sources ../frontend/allocator.c ../frontend/buffer.c ../frontend/log.c ../frontend/sizes.c totals.c
     chain.c disk.c files.c log.c pages.c salvage.c space.c storage.c
     store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})
-target_link_libraries(kv_store_objects PUBLIC henge_shared PkgConfig::LMDB Threads::Threads)
+target_link_libraries(kv_store_objects PUBLIC daemon_parts henge_shared PkgConfig::LMDB Threads::Threads)
 foreach(name store_model store_damage)
     add_executable(kv_${name} ${name}.c)
     target_link_libraries(kv_${name} PRIVATE kv_store_objects)

@@ -2,11 +2,11 @@
 set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
-    ../frontend/allocator.c ../frontend/buffer.c ../frontend/sizes.c)
+    ../frontend/allocator.c ../frontend/buffer.c ../frontend/log.c ../frontend/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 foreach(test storage_check damage reclaim worker)
     henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}
-        LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+        LINK daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures rocks_damage)
@@ -15,6 +15,8 @@ foreach(scenario shutdown descriptors)
         ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})
     henge_waits(20 rocks_${scenario})
 endforeach()
+henge_integration_test(rocks_settings SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/settings.py
+    ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_integration_test(rocks_shards SCRIPT shards.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(10 rocks_shards)
 if(HENGE_SANITIZE STREQUAL "")

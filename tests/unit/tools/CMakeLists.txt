@@ -29,7 +29,7 @@ henge_unit_test(test_henged
     LINK admin_core admin_log tools_common Threads::Threads)
 henge_unit_test(test_henged_options
     SOURCES test_henged_options.c
-    LINK henged_settings admin_settings admin_log tools_common config base)
+    LINK henged_settings daemon_loader admin_settings admin_log tools_common config base)
 henge_unit_test(test_down_sample
     SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/admin/requests/down_sample.c
     LINK ring base)

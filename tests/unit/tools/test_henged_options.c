@@ -59,7 +59,7 @@ Test(henged_options, flags_override_the_environment_which_overrides_the_file) {
     setenv("HENGE_ZONE", "environment", 1);
     setenv("HENGE_ROLE", "environment", 1);
     cr_assert_eq(PARSE("--config", file_path, "--role", "flag", "--bind", "127.0.0.1:0"),
-                 HENGED_GO_ON);
+                 DAEMON_GO_ON);
     cr_expect_str_eq(options.config.name, "from-file");
     cr_expect_str_eq(options.config.region, "file");
     cr_expect_str_eq(options.config.zone, "environment");
@@ -73,7 +73,7 @@ Test(henged_options, the_preset_is_applied_first_wherever_it_is_given) {
     setenv("HENGE_PRESET", "lan", 1);
     cr_assert_eq(PARSE("--config", file_path, "--probe-timeout-max-ms", "150", "--preset", "local",
                        "--name", "n", "--bind", "127.0.0.1:0"),
-                 HENGED_GO_ON, "%s", complaints());
+                 DAEMON_GO_ON, "%s", complaints());
     struct henge_config local;
     henge_config_init(&local, HENGE_PRESET_LOCAL);
     cr_expect_eq(options.config.preset, HENGE_PRESET_LOCAL);
@@ -99,31 +99,31 @@ Test(henged_options, every_key_of_the_library_is_a_flag) {
     }
     cr_expect_gt(argc, 30);
     /* Most refuse this value; all are known: an unknown flag would have ended the process. */
-    cr_expect_eq(henged_options_parse(argc, arguments, &options), HENGED_EXIT_USAGE);
+    cr_expect_eq(henged_options_parse(argc, arguments, &options), DAEMON_EXIT_USAGE);
     cr_expect_not_null(strstr(complaints(), "--probe-period-ms: "));
 }
 
 Test(henged_options, insecure_with_and_without_a_value) {
     cr_assert_eq(PARSE("--name", "n", "--bind", "127.0.0.1:0", "--insecure", "--zone", "a"),
-                 HENGED_GO_ON, "%s", complaints());
+                 DAEMON_GO_ON, "%s", complaints());
     cr_expect_eq(options.config.insecure, 1);
     cr_expect_str_eq(options.config.zone, "a");
-    cr_assert_eq(PARSE("--name", "n", "--insecure", "yes", "--bind", "127.0.0.1:0"), HENGED_GO_ON);
+    cr_assert_eq(PARSE("--name", "n", "--insecure", "yes", "--bind", "127.0.0.1:0"), DAEMON_GO_ON);
     cr_expect_eq(options.config.insecure, 1);
-    cr_expect_eq(PARSE("--name", "n", "--insecure=no", "--bind", "127.0.0.1:0"), HENGED_EXIT_USAGE,
+    cr_expect_eq(PARSE("--name", "n", "--insecure=no", "--bind", "127.0.0.1:0"), DAEMON_EXIT_USAGE,
                  "no key and not insecure");
     cr_expect_eq(options.config.insecure, 0);
 }
 
 Test(henged_options, a_daemon_has_one_thread_unless_told_otherwise) {
-    cr_assert_eq(PARSE("--name", "n", "--bind", "127.0.0.1:0", "--insecure"), HENGED_GO_ON);
+    cr_assert_eq(PARSE("--name", "n", "--bind", "127.0.0.1:0", "--insecure"), DAEMON_GO_ON);
     cr_expect_eq(options.config.threads, 1);
     cr_assert_eq(PARSE("--name", "n", "--bind", "127.0.0.1:0", "--insecure", "--threads", "2"),
-                 HENGED_GO_ON);
+                 DAEMON_GO_ON);
     cr_expect_eq(options.config.threads, 2);
     /* A file of 0.1.0, whose default was three, may name a CPU for each. */
     file_write("affinity = 0,0,0\ninsecure = yes\nbind = 127.0.0.1:0\nname = n\n");
-    cr_assert_eq(PARSE("--config", file_path), HENGED_GO_ON, "%s", complaints());
+    cr_assert_eq(PARSE("--config", file_path), DAEMON_GO_ON, "%s", complaints());
     cr_expect_eq(options.config.threads, 3);
 }
 
@@ -133,7 +133,7 @@ Test(henged_options, each_mistake_is_reported_with_its_place) {
     setenv("HENGE_LOG_LEVEL", "loud", 1);
     cr_expect_eq(
         PARSE("--config", file_path, "--weight", "heavy", "--preset", "moon", "--name", "bad name"),
-        HENGED_EXIT_USAGE);
+        DAEMON_EXIT_USAGE);
     const char *said = complaints();
     static const char *const wanted[] = {"vnodes",      "log_format", "line 4",
                                          "no_such_key", "threads",    "HENGE_LOG_LEVEL",
@@ -145,13 +145,13 @@ Test(henged_options, each_mistake_is_reported_with_its_place) {
 
 Test(henged_options, henged_s_own_settings_count_as_lines_of_the_file) {
     file_write("log_level = info\npreset = local\n\ncontrol = /tmp/x # ours\nvnodes = zero\n");
-    cr_expect_eq(PARSE("--config", file_path, "--insecure", "--name", "n"), HENGED_EXIT_USAGE);
+    cr_expect_eq(PARSE("--config", file_path, "--insecure", "--name", "n"), DAEMON_EXIT_USAGE);
     cr_expect_not_null(strstr(complaints(), "5"));
     cr_expect_str_eq(options.control, "/tmp/x");
 }
 
 Test(henged_options, a_missing_file_is_bad_usage) {
-    cr_expect_eq(PARSE("--config", "/nowhere/henged.conf", "--insecure"), HENGED_EXIT_USAGE);
+    cr_expect_eq(PARSE("--config", "/nowhere/henged.conf", "--insecure"), DAEMON_EXIT_USAGE);
     cr_expect_not_null(strstr(complaints(), "/nowhere/henged.conf"));
 }
 
@@ -163,7 +163,7 @@ Test(henged_options, a_flag_may_be_written_like_a_key_or_a_variable) {
     cr_assert_eq(PARSE("--NAME", "n", "--bind=127.0.0.1:0", "--insecure", "on", "--probe.period_ms",
                        "2s", "--HENGE_ZONE", "--Mixed_Case", "--log_level=Debug",
                        "--Probe_Indirect=2"),
-                 HENGED_GO_ON, "%s", complaints());
+                 DAEMON_GO_ON, "%s", complaints());
     cr_expect_eq(options.config.probe_period_ms, 2000);
     cr_expect_str_eq(options.config.zone, "--Mixed_Case", "a value may look like a flag");
     cr_expect_eq(options.config.probe_indirect, 2);
@@ -174,7 +174,7 @@ Test(henged_options, henged_s_own_settings_may_have_quotes_and_capitals) {
     file_write(
         "\xef\xbb\xbfLog-Level = \"Debug\"\r\ncontrol: '/tmp/a # b' # where\r\ninsecure = true\r\n");
     setenv("HENGE_LOG_FORMAT", "\"json\"", 1); /* as docker --env-file hands it on */
-    cr_assert_eq(PARSE("--config", file_path, "--name", "n"), HENGED_GO_ON, "%s", complaints());
+    cr_assert_eq(PARSE("--config", file_path, "--name", "n"), DAEMON_GO_ON, "%s", complaints());
     cr_expect_eq(options.log_level, HENGE_LOG_DEBUG);
     cr_expect_str_eq(options.control, "/tmp/a # b");
     cr_expect(options.log_as_json);
@@ -182,7 +182,7 @@ Test(henged_options, henged_s_own_settings_may_have_quotes_and_capitals) {
 
 Test(henged_options, a_mistyped_own_setting_gets_a_suggestion) {
     file_write("log_levl = debug\n");
-    cr_expect_eq(PARSE("--config", file_path, "--name", "n", "--insecure"), HENGED_EXIT_USAGE);
+    cr_expect_eq(PARSE("--config", file_path, "--name", "n", "--insecure"), DAEMON_EXIT_USAGE);
     cr_expect_not_null(strstr(complaints(), "line 1: log_levl: unknown setting; did you "
                                             "mean 'log_level'?"));
 }
@@ -248,12 +248,12 @@ Test(henged_options, printed_settings_can_be_read_again) {
                        "--meta", "b=x y", "--meta", "c=\"d, e=f\"", "--meta", "g=h # i", "--zone",
                        "'\"#1\"'", "--role", "r #2", "--join", "10.0.0.1:1,h:2", "--preset", "wan",
                        "--vnodes", "77", "--control", "/tmp/n9.sock"),
-                 HENGED_GO_ON, "%s", complaints());
+                 DAEMON_GO_ON, "%s", complaints());
     struct henge_config before = options.config;
     FILE *out = fopen(file_path, "w");
     admin_options_print(&options, out);
     fclose(out);
-    cr_assert_eq(PARSE("--config", file_path), HENGED_GO_ON, "%s", complaints());
+    cr_assert_eq(PARSE("--config", file_path), DAEMON_GO_ON, "%s", complaints());
     cr_expect_str_eq(options.config.name, "n9");
     cr_expect_str_eq(options.config.metadata, before.metadata);
     cr_expect_str_eq(options.config.metadata, "a=1\nb=x y\nc=d, e=f\ng=h # i");
@@ -268,12 +268,12 @@ Test(henged_options, printed_settings_can_be_read_again) {
 
 Test(henged_options, the_control_path_follows_the_name) {
     setenv("XDG_RUNTIME_DIR", "/run/user/77", 1);
-    cr_assert_eq(PARSE("--name", "n5", "--insecure", "--bind", "127.0.0.1:0"), HENGED_GO_ON);
+    cr_assert_eq(PARSE("--name", "n5", "--insecure", "--bind", "127.0.0.1:0"), DAEMON_GO_ON);
     cr_expect_str_eq(options.control, "/run/user/77/henge-n5.sock");
     unsetenv("XDG_RUNTIME_DIR");
     char wanted[64];
     snprintf(wanted, sizeof(wanted), "/tmp/henge-%u/n5.sock", (unsigned)geteuid());
-    cr_assert_eq(PARSE("--name", "n5", "--insecure", "--bind", "127.0.0.1:0"), HENGED_GO_ON);
+    cr_assert_eq(PARSE("--name", "n5", "--insecure", "--bind", "127.0.0.1:0"), DAEMON_GO_ON);
     cr_expect_str_eq(options.control, wanted);
 }
 
@@ -316,6 +316,6 @@ Test(henged_options, an_own_setting_may_be_followed_by_a_comment) {
     fputs("control = /run/a#1.sock # where else\n#control = /no\n", out);
     fclose(out);
     cr_assert_eq(PARSE("--config", file_path, "--name", "n", "--insecure", "--bind", "127.0.0.1:0"),
-                 HENGED_GO_ON, "%s", complaints());
+                 DAEMON_GO_ON, "%s", complaints());
     cr_expect_str_eq(options.control, "/run/a#1.sock");
 }

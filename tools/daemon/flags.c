@@ -1,5 +1,5 @@
 /* flags.c - see flags.h. */
-#include "tools/henged/flags.h"
+#include "tools/daemon/flags.h"
 
 #include <argp.h>
 #include <ctype.h>
@@ -23,7 +23,8 @@ enum {
 
 /* The sections of the help, in order. The short help has those up to GROUP_OPERATION. */
 enum {
-    GROUP_IDENTITY = 1,
+    GROUP_PROGRAM = 1,
+    GROUP_IDENTITY,
     GROUP_NETWORK,
     GROUP_SECURITY,
     GROUP_OPERATION,
@@ -40,6 +41,8 @@ enum {
 /* What argp knows: a table that exists while the command line is read. The flag with the key
  * KEY_SETTING + i sets settings[i]. */
 static struct flag_table {
+    const struct program *program;
+    struct admin_options defaults;
     struct argp_option options[FLAGS_MAX + GROUP_END]; /* ends with an all-zero entry */
     const struct henge_config_key *settings[FLAGS_MAX];
     char names[FLAGS_MAX][FLAG_NAME_BYTES];
@@ -52,10 +55,11 @@ static bool is_switch(const struct henge_config_key *setting) {
 }
 
 /* `flags` lists a section's flags, where a trailing dash matches any flag with that prefix. The
- * first match wins. henged's unlisted options go under Operation, and the library's go last. */
+ * first match wins. The daemon's unlisted options go under Operation, and the library's go last. */
 static const struct {
     const char *heading, *flags;
 } sections[GROUP_END] = {
+    [GROUP_PROGRAM] = {"Server:", ""},
     [GROUP_IDENTITY] = {"Identity:", "name zone region role meta label data-dir"},
     [GROUP_NETWORK] = {"Network:", "bind advertise join networks datagram-bytes transport"},
     [GROUP_SECURITY] = {"Security:", "key key-file insecure ring-salt exchange-keys verify- "
@@ -94,13 +98,17 @@ static int group_of(const char *flag, int otherwise) {
 
 /* Adds the section headings, which have no name, so nothing may search the table afterwards. */
 static void help_arrange(bool is_short) {
+    const int first = table->program->settings_count > 0 ? GROUP_PROGRAM : GROUP_IDENTITY;
     const int last = is_short ? GROUP_OPERATION : GROUP_END - 1;
     for (size_t i = 0; i < table->options_count; i++) {
         struct argp_option *option = &table->options[i];
-        option->group = group_of(option->name, option->group);
-        option->flags |= is_short && !is_listed(option->name, short_help_flags) ? OPTION_HIDDEN : 0;
+        if (option->group != GROUP_PROGRAM) {
+            option->group = group_of(option->name, option->group);
+            option->flags |=
+                is_short && !is_listed(option->name, short_help_flags) ? OPTION_HIDDEN : 0;
+        }
     }
-    for (int group = GROUP_IDENTITY; group <= last; group++) {
+    for (int group = first; group <= last; group++) {
         table->options[table->options_count++] =
             (struct argp_option){.doc = sections[group].heading, .group = group};
     }
@@ -109,7 +117,7 @@ static void help_arrange(bool is_short) {
 static void table_add(const struct henge_config_key *setting, int group) {
     const size_t index = table->settings_count;
     if (index == FLAGS_MAX || table->options_count == FLAGS_MAX) {
-        fputs("henged: FLAGS_MAX is smaller than the table of settings\n", stderr);
+        fputs("FLAGS_MAX is smaller than the table of settings\n", stderr);
         abort();
     }
     admin_flag_name(setting->key, table->names[index]);
@@ -124,7 +132,16 @@ static void table_add(const struct henge_config_key *setting, int group) {
                              .group = group};
 }
 
-static void table_make(const struct henge_config_key *own) {
+static bool table_has(const char *name) {
+    for (size_t i = 0; i < table->options_count; i++) {
+        if (strcmp(table->options[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void table_make(const struct program *program) {
     static const struct argp_option others[] = {
         {"config", KEY_CONFIG, "FILE", 0,
          "Read settings from FILE; the environment and flags override them", GROUP_OPERATION},
@@ -144,14 +161,21 @@ static void table_make(const struct henge_config_key *own) {
     const struct henge_config_key *setting;
     table = calloc(1, sizeof(*table));
     if (table == NULL) {
-        fputs("henged: out of memory\n", stderr);
+        fprintf(stderr, "%s: out of memory\n", program->name);
         exit(1);
     }
-    for (; own->key != NULL; own++) {
-        table_add(own, GROUP_OPERATION);
+    table->program = program;
+    program->defaults(&table->defaults);
+    for (size_t i = 0; i < program->settings_count; i++) {
+        table_add(&program->settings[i], GROUP_PROGRAM);
+    }
+    for (setting = admin_own_settings; setting->key != NULL; setting++) {
+        table_add(setting, GROUP_OPERATION);
     }
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        table->options[table->options_count++] = others[i];
+        if (!table_has(others[i].name)) { /* a program may make a setting of it */
+            table->options[table->options_count++] = others[i];
+        }
     }
     for (size_t i = 0; (setting = henge_config_describe(i)) != NULL; i++) {
         table_add(setting, GROUP_RESOURCES);
@@ -160,29 +184,43 @@ static void table_make(const struct henge_config_key *own) {
 
 /* ---- what argp calls ---- */
 
+static bool is_of_program(const struct henge_config_key *setting) {
+    for (size_t i = 0; i < table->program->settings_count; i++) {
+        if (setting == &table->program->settings[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds the values and the default to the help of a setting: "... (1..1000; default 100)". argp
  * frees the text. */
 static char *help_filter(int key, const char *text, void *input) {
-    char value[HENGE_ENDPOINT_BYTES] = "";
-    struct henge_config defaults;
+    char value[OPTION_BYTES] = "";
     char *help;
     (void)input;
     if (key < KEY_SETTING || key >= KEY_SETTING + (int)table->settings_count) {
         return (char *)(uintptr_t)text;
     }
     const struct henge_config_key *setting = table->settings[key - KEY_SETTING];
-    admin_daemon_defaults(&defaults);
-    const bool has_default =
-        henge_config_get(&defaults, setting->key, value, sizeof(value)) == HENGE_OK &&
-        value[0] != '\0' && strcmp(value, "unset") != 0;
-    const int length =
-        asprintf(&help, "%s (%s%s%s%s)", text, setting->value_form, has_default ? "; default " : "",
-                 has_default ? value : "", henge_config_can_change(setting->key) ? "; reload" : "");
+    const bool embeds_admin = table->program->embeds_admin;
+    size_t form_bytes = strlen(setting->value_form);
+    if (admin_option_is_own(setting->key) && embeds_admin) {
+        form_bytes = strcspn(setting->value_form, ";"); /* the rest describes henged */
+    }
+    if (!is_of_program(setting) && (embeds_admin || !admin_option_is_own(setting->key))) {
+        admin_option_get(&table->defaults, setting->key, value);
+    }
+    const bool has_default = value[0] != '\0' && strcmp(value, "unset") != 0;
+    const bool reloads = !embeds_admin && henge_config_can_change(setting->key);
+    const int length = asprintf(&help, "%s (%.*s%s%s%s)", text, (int)form_bytes,
+                                setting->value_form, has_default ? "; default " : "",
+                                has_default ? value : "", reloads ? "; reload" : "");
     return length < 0 ? (char *)(uintptr_t)text : help;
 }
 
-/* --insecure stands alone, or with =yes, or with a yes or no after it. henged takes no other
- * arguments, so a word there can mean nothing else. */
+/* --insecure stands alone, or with =yes, or with a yes or no after it. A digit after it
+ * is a positional argument, if the program takes those. */
 static char *switch_value(char *argument, struct argp_state *state) {
     static const char *const words[] = {"yes", "no", "true", "false", "on", "off", "1", "0"};
     static char yes[] = "yes";
@@ -191,7 +229,8 @@ static char *switch_value(char *argument, struct argp_state *state) {
     }
     char *next = state->next < state->argc ? state->argv[state->next] : NULL;
     for (size_t i = 0; next != NULL && i < sizeof(words) / sizeof(words[0]); i++) {
-        if (strcmp(next, words[i]) == 0) {
+        if (strcmp(next, words[i]) == 0 &&
+            (table->program->arguments_help == NULL || !isdigit((unsigned char)next[0]))) {
             state->next++;
             return next;
         }
@@ -199,18 +238,18 @@ static char *switch_value(char *argument, struct argp_state *state) {
     return yes;
 }
 
-static void setting_add(struct henged_flags *flags, const struct henge_config_key *setting,
+static void setting_add(struct daemon_flags *flags, const struct henge_config_key *setting,
                         char *argument, struct argp_state *state) {
     if (flags->count == FLAGS_MAX) {
         argp_error(state, "more than %d settings", FLAGS_MAX);
         return;
     }
-    flags->flags[flags->count++] = (struct henged_flag){
+    flags->flags[flags->count++] = (struct daemon_flag){
         .key = setting->key,
         .value = is_switch(setting) ? switch_value(argument, state) : argument};
 }
 
-/* Of --ready-fd. One that is not open now would be a descriptor of henged's own later. */
+/* Of --ready-fd. One that is not open now would be one of the daemon's own descriptors later. */
 static int descriptor_parse(const char *argument, struct argp_state *state) {
     char *end;
     errno = 0;
@@ -232,7 +271,7 @@ static int exit_code_parse(const char *argument, struct argp_state *state) {
 }
 
 static error_t option_parse(int key, char *argument, struct argp_state *state) {
-    struct henged_flags *flags = state->input;
+    struct daemon_flags *flags = state->input;
     if (key >= KEY_SETTING && key < KEY_SETTING + (int)table->settings_count) {
         setting_add(flags, table->settings[key - KEY_SETTING], argument, state);
         return 0;
@@ -257,6 +296,11 @@ static error_t option_parse(int key, char *argument, struct argp_state *state) {
         argp_state_help(state, state->out_stream, ARGP_HELP_STD_HELP);
         return 0;
     case ARGP_KEY_ARG:
+        if (table->program->arguments_help != NULL && state->arg_num < PROGRAM_ARGUMENTS_MAX &&
+            argument[strspn(argument, " \t+0123456789")] == '\0') {
+            flags->arguments[state->arg_num] = argument;
+            return 0;
+        }
         argp_error(state, "unexpected argument: %s%s", argument,
                    access(argument, F_OK) == 0 ? " (to read a config file, use --config FILE)"
                                                : "");
@@ -294,7 +338,8 @@ static void suggest(const char *flag) {
     snprintf(typed, sizeof(typed), "%.*s", (int)name_bytes(flag), flag);
     const char *nearest = henge_config_suggest(typed, names);
     if (nearest != NULL) {
-        fprintf(stderr, "henged: unknown flag '--%s'; did you mean '--%s'?\n", typed, nearest);
+        fprintf(stderr, "%s: unknown flag '--%s'; did you mean '--%s'?\n", table->program->name,
+                typed, nearest);
         exit(2);
     }
 }
@@ -378,40 +423,23 @@ static void abbreviations_preserve(const char *new_flag) {
     }
 }
 
-#define SUMMARY "Runs one node of a henge cluster in the foreground.\v"
-
-static const char short_help[] = SUMMARY
-    "Example:\n"
-    "  henge keygen cluster.key\n"
-    "  henged --key-file cluster.key --bind eth0 --join 10.0.0.1\n\n"
-    "These are the most common options. Run `henged --help-all` for the rest, and for environment "
-    "variables, signals and exit codes.";
-
-static const char full_help[] = SUMMARY
-    "Every setting can also be given in the config file (probe.period_ms = 1s) or in the "
-    "environment (HENGE_PROBE_PERIOD_MS=1s). Flags override the environment, which overrides the "
-    "file. HENGE_CONFIG names the config file, and HENGE_CONTROL names the control socket for both "
-    "henged and henge. `henge reload` applies settings marked \"reload\" without a restart.\n\n"
-    "On SIGTERM or SIGINT, henged leaves the cluster and exits; a second signal exits immediately. "
-    "SIGHUP reloads the settings, unless henged's terminal has been closed, in which case it acts "
-    "like SIGTERM. SIGINT and SIGHUP stay ignored if they were ignored at startup, as under nohup "
-    "or in a script's background job.\n\n"
-    "Exit codes: 0 clean exit, 2 invalid usage or configuration, 1 any other failure.";
-
-void henged_flags_parse(int argc, char **argv, const struct henge_config_key *own,
-                        struct henged_flags *flags_out) {
-    table_make(own);
+void daemon_flags_parse(const struct program *program, int argc, char **argv,
+                        struct daemon_flags *flags_out) {
+    static char version[FLAG_NAME_BYTES];
+    table_make(program);
     const bool is_short = arguments_tidy(argc, argv);
     abbreviations_preserve("exit-code-on-conflict");
     abbreviations_preserve("topology-");
     help_arrange(is_short);
     const struct argp argp = {.options = table->options,
                               .parser = option_parse,
-                              .doc = is_short ? short_help : full_help,
+                              .args_doc = program->arguments_help,
+                              .doc = is_short ? program->short_help : program->full_help,
                               .help_filter = help_filter};
-    *flags_out = (struct henged_flags){.ready_fd = -1, .conflict_exit_code = 1};
+    *flags_out = (struct daemon_flags){.ready_fd = -1, .conflict_exit_code = 1};
+    snprintf(version, sizeof(version), "%s " HENGE_VERSION, program->name);
     /* Assigned, not defined: a definition of ours would be hidden from libc's argp. */
-    argp_program_version = "henged " HENGE_VERSION;
+    argp_program_version = version;
     argp_err_exit_status = 2;
     /* Starts the help text after the longest flag. If a flag is longer than argp's default of 29
      * columns, glibc 2.36 sometimes prints the help before it. */
@@ -420,7 +448,7 @@ void henged_flags_parse(int argc, char **argv, const struct henge_config_key *ow
     free(table);
     table = NULL;
     if (error != 0) {
-        fprintf(stderr, "henged: %s\n", strerror(error));
+        fprintf(stderr, "%s: %s\n", program->name, strerror(error));
         exit(2);
     }
 }

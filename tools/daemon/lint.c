@@ -1,7 +1,8 @@
 /* lint.c - see lint.h. */
-#include "tools/henged/lint.h"
+#include "tools/daemon/lint.h"
 #include "admin/common/utf8.h"
 #include "admin/support/log.h"
+#include "tools/daemon/loader.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -25,8 +26,8 @@ static const char *suspicion_of(const char *value, bool is_from_file) {
         return "contains an invisible character; retype the value";
     }
     if (matches_any(value, variables)) {
-        return "looks like an unexpanded variable, which henged uses literally; substitute it "
-               "before henged starts";
+        return "looks like an unexpanded variable, which is used literally; substitute it "
+               "before the daemon starts";
     }
     if (matches_any(value, comments)) {
         return "seems to include a comment or terminator, which is part of the value; only '#' "
@@ -72,54 +73,74 @@ void lint_values(const struct admin_options *options) {
 
 static bool is_used_elsewhere(const char *entry) {
     static const char *const patterns[] = {
-        /* henged itself, the bindings, and the project's tools and tests */
-        "HENGE_CONFIG=*", "HENGE_LIBRARY=*", "HENGE_ADMIN_LIBRARY=*", "HENGE_BIN=*",
-        "HENGE_RELEASED_BIN=*", "HENGE_INSTALLED_BIN=*", "HENGE_USE_SYSTEM=*", "HENGE_SIM=*",
-        "HENGE_RESULTS=*", "HENGE_README_WORK=*", "HENGE_PEERS_NAMESPACE=*", "HENGE_DEMO_*",
-        "HENGE_TEST_*",
+        /* the bindings, and the project's tools and tests */
+        "HENGE_LIBRARY=*", "HENGE_ADMIN_LIBRARY=*", "HENGE_BIN=*", "HENGE_RELEASED_BIN=*",
+        "HENGE_INSTALLED_BIN=*", "HENGE_USE_SYSTEM=*", "HENGE_SIM=*", "HENGE_RESULTS=*",
+        "HENGE_README_WORK=*", "HENGE_PEERS_NAMESPACE=*", "HENGE_DEMO_*", "HENGE_TEST_*",
+        "KV_PROGRAM=*", "KV_DIRECTORY=*",
         /* passed to event handlers */
         "HENGE_EVENT=*", "HENGE_SELF=*", "HENGE_MEMBER=*", "HENGE_MEMBER_ADDRESS=*",
         "HENGE_MEMBER_ZONE=*", "HENGE_MEMBER_ROLE=*", "HENGE_REASON=*", "HENGE_RING_FINGERPRINT=*",
-        /* set by Kubernetes for a Service whose name starts with "henge" */
-        "HENGE*_SERVICE_HOST=*", "HENGE*_SERVICE_PORT*", "HENGE*_PORT_[0-9]*", "HENGE*_PORT=*://*",
-        NULL};
+        /* set by Kubernetes for a Service whose name starts like the variables */
+        "*_SERVICE_HOST=*", "*_SERVICE_PORT*", "*_PORT_[0-9]*", "*_PORT=*://*", NULL};
     return matches_any(entry, patterns);
 }
 
-static bool is_setting(const char *name) {
-    char known[FLAG_NAME_BYTES];
-    const struct henge_config_key *row;
-    for (size_t i = 0; (row = admin_option_describe(i)) != NULL; i++) {
-        admin_variable_name(row->key, known);
-        if (strcmp(name, known) == 0) {
-            return true;
-        }
+/* `key` is a setting's, or "config". */
+static void variable_of(const struct program *program, const char *key,
+                        char name_out[FLAG_NAME_BYTES]) {
+    if (strcmp(key, "config") == 0) {
+        snprintf(name_out, FLAG_NAME_BYTES, "%s", program->config_variable);
+    } else if (program_setting_find(program, key) >= 0) {
+        program_variable_name(program, key, name_out);
+    } else {
+        admin_variable_name(key, name_out);
     }
-    return false;
 }
 
-static void variable_warn(const char *name) {
-    static const char *const others[] = {"config", NULL};
-    char nearest[FLAG_NAME_BYTES] = "";
-    const char *key = admin_own_key_find(name);
-    key = key != NULL ? key : henge_config_suggest(name, others);
-    if (key != NULL) {
-        admin_variable_name(key, nearest);
+/* The loader has rejected an invalid value, unless the program embeds the operator interface. */
+static void admin_variable_lint(const char *name, const char *key) {
+    struct admin_options unused = {0};
+    char reason[HENGE_REASON_BYTES];
+    const char *value = getenv(name);
+    if (value != NULL && value[0] != '\0' &&
+        admin_option_set(&unused, key, value, reason, sizeof(reason)) != HENGE_OK) {
+        admin_log(HENGE_LOG_WARN, "environment: %s is invalid: %s", name, reason);
     }
+}
+
+static void variable_lint(const struct program *program, const char *name, size_t prefix_bytes) {
+    char nearest[FLAG_NAME_BYTES] = "";
+    char advice[2 * FLAG_NAME_BYTES];
+    const char *key = program_key_suggest(program, name + prefix_bytes, "config");
+    if (key != NULL) {
+        variable_of(program, key, nearest);
+    }
+    if (key != NULL && strcmp(name, nearest) == 0) {
+        if (program->embeds_admin && admin_option_is_own(key)) {
+            admin_variable_lint(name, key);
+        }
+        return;
+    }
+    snprintf(advice, sizeof(advice), key != NULL ? "did you mean %s?" : "see '%s --help-all'",
+             key != NULL ? nearest : program->name);
     char *shown = utf8_reveal(name);
-    admin_log(HENGE_LOG_WARN, "environment: %s is not a setting and is ignored; %s%s%s",
-              shown != NULL ? shown : "", key != NULL ? "did you mean " : "see 'henged --help-all'",
-              nearest, key != NULL ? "?" : "");
+    admin_log(HENGE_LOG_WARN, "environment: %s is not a setting and is ignored; %s",
+              shown != NULL ? shown : "", advice);
     free(shown);
 }
 
-void lint_environment(void) {
+static bool has_prefix(const char *name, const char *prefix) {
+    return prefix != NULL && strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+void lint_environment(const struct program *program) {
     for (char **entry = environ; entry != NULL && *entry != NULL; entry++) {
         char name[2 * FLAG_NAME_BYTES];
         snprintf(name, sizeof(name), "%.*s", (int)strcspn(*entry, "="), *entry);
-        if (strncmp(name, "HENGE_", strlen("HENGE_")) == 0 && !is_used_elsewhere(*entry) &&
-            !is_setting(name)) {
-            variable_warn(name);
+        const char *prefix = has_prefix(name, "HENGE_") ? "HENGE_" : program->prefix;
+        if (has_prefix(name, prefix) && !is_used_elsewhere(*entry)) {
+            variable_lint(program, name, strlen(prefix));
         }
     }
 }

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""settings.py PROGRAM: the config file, flags, variables and exit codes of kv or rocks, and what it
+reports to a service manager."""
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.process import Process  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
+
+PROGRAM = os.path.abspath(sys.argv[1])
+IS_KV = "rocks" not in Path(PROGRAM).name
+BASE = {key: value for key, value in os.environ.items() if not key.startswith(("HENGE_", "KV_"))}
+
+
+def run(*arguments, **variables):
+    return subprocess.run([PROGRAM, *arguments], env=BASE | variables, capture_output=True, text=True,
+                          timeout=PATIENCE_S)
+
+
+def fails(code, message, *arguments, **variables):
+    done = run(*arguments, **variables)
+    assert done.returncode == code and message in done.stderr, done
+
+
+def sources(directory):
+    """Flags override variables, which override the file, and the output can be read again."""
+    Path("a.conf").write_text(f"""port = 0\ntimeout_ms = 1\nstream_mb = 1\nsizes_mb = 1\nzone = a
+        name = one\ninsecure = yes\ndata_dir = {directory}\ntopology.store = file://{directory}/t\n""")
+    done = run("--print-config", "--sizes-mb=3", "7001", KV_CONFIG="a.conf", KV_STREAM_MB="2",
+               KV_SIZES_MB="2", KV_PORT="overridden", HENGE_ZONE="b")
+    assert not done.stderr and {"port = 7001", "timeout_ms = 1", "stream_mb = 2", "sizes_mb = 3",
+                                "zone = b", "threads = 3"} <= set(done.stdout.splitlines()), done
+    Path("b.conf").write_text(done.stdout)
+    assert run("--config=b.conf", "--print-config").stdout == done.stdout
+    files = set(os.listdir())
+    done = run("--config=a.conf", "--validate", KV_PORT="tcp://10.0.0.1:6379", HENGE_HTTP="")
+    assert (done.returncode, done.stderr) == (0, "") and set(os.listdir()) == files, done
+    assert "--timeout-ms" in run("--help").stdout
+    assert run("--version").stdout.startswith("henge-kv " if IS_KV else "henge-rocks ")
+
+
+def mistakes():
+    Path("c.conf").write_text("timeout_sm = 5\nstream_mb = 0\n")
+    fails(2, "line 1: timeout_sm: unknown setting; did you mean 'timeout_ms'", "--config=c.conf", "0")
+    fails(2, "c.conf: stream_mb must be a number", "--config=c.conf", "0")
+    fails(2, "did you mean '--sigterm'", "--sigtrem=stop", "0")
+    for arguments in ([], ["65536"], ["0", "0"], ["0", "3", "3"], ["x"]):
+        assert run(*arguments).returncode == 2, arguments
+    fails(2, "KV_SIGTERM must be", "0", KV_SIGTERM="never")
+    fails(1, "HENGE_WEIGHT", "0", HENGE_WEIGHT="heavy")
+    for key in ("weight", "log_level", "http"):
+        fails(2, key, "--config=a.conf", "--validate", **{"HENGE_" + key.upper(): "nonsense"})
+    fails(2, "topology.store", "--config=a.conf", "--validate", "--cluster-port=0", HENGE_TOPOLOGY_STORE="")
+
+
+def warnings(directory):
+    """What released versions ignored does not prevent a start. The file configures the interface."""
+    ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR", "KV_TIMEOUT": "did you mean KV_TIMEOUT_MS",
+               "KV_ZONE": "did you mean HENGE_ZONE", "HENGE_CONFIG": "did you mean KV_CONFIG",
+               "HENGE_LOG_LEVEL": "is invalid", "KV_SHARDS" if IS_KV else "KV_MAP_MB": "is ignored"}
+    with open("a.conf", "a") as file:
+        file.write(f"log_format = json\ncontrol = {directory}/one.sock\n")
+    server = Process("one", f"{directory}/one.log")
+    server.launch([PROGRAM, "--config=a.conf"], env=BASE | dict.fromkeys(ignored, "x"), stdout=subprocess.DEVNULL)
+    until(lambda: not os.path.exists("one.sock") and f"no control socket\n{server.log()}")
+    server.kill()
+    messages = [json.loads(line)["message"] for line in server.log().splitlines()]
+    for name, advice in ignored.items():
+        assert any(f" {name} " in each and advice in each for each in messages), (name, messages)
+
+
+def service(directory):
+    """A restarted member is ready once it has caught up, and a twin exits with the conflict's code."""
+    def await_message(text):
+        while text not in manager.recv(1024).decode():
+            pass
+
+    with KvCluster(PROGRAM, directory, controlled=True, logged=True, PRESET="local") as cluster, \
+            socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind("notify")
+        manager.settimeout(PATIENCE_S)
+        member = cluster.members[2]
+        member.stop(signal.SIGINT)
+        member.spawn(NOTIFY_SOCKET=f"{directory}/notify")
+        await_message("READY=1")
+        own = json.loads(member.henge("--json", "info").stdout)["topology"]["self"]
+        assert (own["status"], own["presence"]) == ("UP", "recorded"), own
+        await_message("STATUS=serving")
+        twin = cluster.add("twin", member.zone)
+        done = twin.run_to_exit(HENGE_NAME=member.name, KV_EXIT_CODE_ON_CONFLICT="3")
+        assert done.returncode == 3, done
+        member.signal(signal.SIGINT)
+        await_message("STOPPING=1")
+
+
+with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
+    os.chdir(scratch)
+    sources(scratch)
+    mistakes()
+    warnings(scratch)
+    service(scratch)
