@@ -5,8 +5,9 @@
  * data when the topology changes, repairs replicas and collects tombstones. docs/replication.md is
  * the guide, and examples/replica.c is a complete store.
  *
- * Each member creates one replica, with one shard per worker thread. A worker runs this whenever
- * its shard's descriptor is readable, after submitting operations, and at next_ns:
+ * Each member has one replica, with one shard per worker thread. henge/server.h creates both. In an
+ * engine that has its own threads, a worker runs this whenever its shard's descriptor is readable,
+ * after submitting operations, and at next_ns:
  *
  *     if (henge_shard_poll(shard, now_ns, &next_ns) != HENGE_OK) {
  *         ... the replica has stopped; henge_replica_reason says why ...
@@ -98,6 +99,10 @@ HENGE_PUBLIC void henge_update_delete(struct henge_update *update);
 /* Sets the `value` of the operation's result. See henge_update_set. [non-blocking] */
 HENGE_PUBLIC void henge_update_reply(struct henge_update *update, const void *reply,
                                      size_t reply_bytes);
+
+/* Cancels the effects of all these calls, also of later ones. The operation is not executed, and
+ * fails with HENGE_INVALID. [non-blocking] */
+HENGE_PUBLIC void henge_update_reject(struct henge_update *update);
 
 /* Sets the key's expiry time, or clears it with 0. Without this call the key keeps the one that it
  * has, also after henge_update_set. A time that has passed deletes the key, and an absent key is
@@ -224,6 +229,11 @@ HENGE_PUBLIC void henge_replica_stop(struct henge_replica *replica, uint32_t tim
  * before henge_node_destroy. [may block] */
 HENGE_PUBLIC void henge_replica_destroy(struct henge_replica *replica);
 
+/* Like henge_replica_destroy, but first completes the unfinished operations and scans with
+ * HENGE_STOPPED. Their callbacks run on the calling thread, and cannot submit any more.
+ * [may block] */
+HENGE_PUBLIC void henge_replica_close(struct henge_replica *replica);
+
 /* Explains why henge_shard_poll has failed, and what to do. Returns "" while the replica is running
  * and after a graceful stop. Any thread. [wait-free] */
 HENGE_PUBLIC const char *henge_replica_reason(const struct henge_replica *replica);
@@ -296,7 +306,8 @@ struct henge_result {
      *   HENGE_FULL         The primary or too many other owners are down to their reserve of
      *                      disk space, or the primary has no memory for the result.
      *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
-     *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
+     *   HENGE_INVALID      A key, value or reply exceeds the primary's limits, or the update
+     *                      function has rejected the operation.
      *   HENGE_UNSUPPORTED  The primary has no update function, its release lacks this kind or
      *                      henge_terms, or some member does not support expiry.
      *   HENGE_STALE        The key's version is not the if_version of henge_terms.
@@ -393,6 +404,22 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_replica_submit_with(struct henge_replica *replica, const struct henge_operation *operation,
                           const struct henge_terms *terms);
 
+/* Executes an operation, and waits for its result. Leave `done` NULL. `terms` may be NULL too. The
+ * result's `value` is a copy, followed by a zero byte, which henge_result_release frees.
+ *
+ * A rejected operation is not executed, and has the status of henge_replica_submit, with HENGE_BUSY
+ * for HENGE_FULL. If there is no memory for the copy, the status is HENGE_NO_MEMORY, and an update
+ * is in doubt.
+ *
+ * A thread that polls a shard must not call this, because it would wait for itself. Inside a poll,
+ * and with `threads = 0`, it fails with HENGE_INVALID. [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK struct henge_result
+henge_replica_execute(struct henge_replica *replica, const struct henge_operation *operation,
+                      const struct henge_terms *terms);
+
+/* Frees the value of a result of henge_replica_execute, if it has one. Any thread. [may block] */
+HENGE_PUBLIC void henge_result_release(struct henge_result *result);
+
 /* Says that nobody waits for the operation any longer. A read, or a write that has not been sent,
  * completes in the next poll, normally as not executed. A write that is in flight reports its real
  * outcome, so cancelling leaves nothing in doubt. If most callers give up, later operations are
@@ -436,6 +463,7 @@ struct henge_replica_stats {
     uint64_t keys_unsettled;       /* at present: those that some owner may lack, or in doubt */
     uint64_t rescans_pending;      /* at present: shards that have lost track of some such keys */
 };
+typedef struct henge_replica_stats henge_replica_stats_t;
 
 /* Set size_bytes first. Any thread. [wait-free] */
 HENGE_PUBLIC void henge_replica_stats(const struct henge_replica *replica,

@@ -107,6 +107,11 @@ struct henge_scan {
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_shard_scan(struct henge_shard *shard,
                                                                  const struct henge_scan *scan);
 
+/* Like henge_shard_scan, but for any thread, under the rules of henge_replica_submit. A page that
+ * the shard has no capacity for fails with HENGE_FULL. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_replica_scan(struct henge_replica *replica,
+                                                                   const struct henge_scan *scan);
+
 #ifdef __cplusplus
 }
 #endif

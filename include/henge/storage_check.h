@@ -50,6 +50,7 @@ struct henge_storage_check {
     uint32_t value_bytes_max; /* likewise (1 MiB) */
     uint32_t timeout_ms;      /* for one call, in real time (30000) */
 };
+typedef struct henge_storage_check henge_storage_check_t;
 
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times
  * out ends the run. The rules about power failures are skipped without a `crash` hook, and those

@@ -284,6 +284,7 @@ struct henge_topology_plan {
     bool may_be_rolled_back;
     uint8_t padding[7];
 };
+typedef struct henge_topology_plan henge_topology_plan_t;
 
 /* Checks changes against this node's epoch without making them, and needs no store. Fails as their
  * CHANGE_ENDED would, unless the store is at fault. O(virtual nodes). [may block: allocates] */
@@ -357,6 +358,7 @@ struct henge_topology_status {
     bool is_unmanaged;
     uint8_t unused[7];
 };
+typedef struct henge_topology_status henge_topology_status_t;
 
 enum henge_roster_status { HENGE_ROSTER_UP = 0, HENGE_ROSTER_CATCHING_UP, HENGE_ROSTER_DOWN };
 

@@ -32,6 +32,7 @@ struct henge_transport_check {
     /* Called for each rule; `problem` is NULL if the rule holds. May be NULL. */
     void (*report)(void *context, const char *rule, const char *problem);
 };
+typedef struct henge_transport_check henge_transport_check_t;
 
 /* Runs all checks and returns the number of violated rules. The adapter must have no open
  * endpoints. Any thread. [may block] */

@@ -11,15 +11,18 @@ enum { MEMORY_DIVISOR = 16 }; /* of memory_bytes_max; only the last submission m
 
 struct submission {
     struct mail mail; /* must be first */
-    struct henge_operation operation;
-    struct henge_terms terms; /* size_bytes is 0 if there are none */
+    size_t size_bytes;
     uint64_t submitted_ns;
-    uint8_t bytes[]; /* the key and the value */
+    bool is_scan;
+    union {
+        struct {
+            struct henge_operation operation;
+            struct henge_terms terms; /* size_bytes is 0 if there are none */
+        };
+        struct henge_scan scan;
+    };
+    uint8_t bytes[]; /* the key and the value, or the bounds */
 };
-
-static size_t submission_bytes(const struct henge_operation *operation) {
-    return sizeof(struct submission) + operation->key_bytes + operation->value_bytes;
-}
 
 /* Relaxed, here and below: the mailbox orders the submission itself. */
 static enum henge_status reserve(struct henge_shard *shard, size_t bytes) {
@@ -38,16 +41,12 @@ static void unreserve(struct henge_shard *shard, size_t bytes) {
     atomic_fetch_sub_explicit(&shard->handoff.submitted_bytes, bytes, memory_order_relaxed);
 }
 
-static enum henge_status post(struct henge_replica *replica, struct henge_operation operation,
-                              struct henge_terms terms) {
-    if (operation.ticket_out != NULL) {
-        return HENGE_INVALID;
-    }
-    const uint64_t hash = replica->options.hash(operation.key, operation.key_bytes);
-    struct henge_shard *shard = replica->shards[lane_index(hash, replica->options.shards)];
-    const size_t bytes = submission_bytes(&operation);
+/* Allocates a submission, which must then be delivered. */
+static enum henge_status prepare(struct henge_shard *shard, size_t extra_bytes,
+                                 struct submission **submission_out) {
+    const size_t bytes = sizeof(struct submission) + extra_bytes;
     const enum henge_status status =
-        replica_is_stopping(replica) ? HENGE_STOPPED : reserve(shard, bytes);
+        replica_is_stopping(shard->replica) ? HENGE_STOPPED : reserve(shard, bytes);
     if (status != HENGE_OK) {
         return status;
     }
@@ -57,17 +56,61 @@ static enum henge_status post(struct henge_replica *replica, struct henge_operat
         unreserve(shard, bytes);
         return HENGE_FULL;
     }
-    submission->operation = operation;
-    submission->terms = terms;
-    submission->submitted_ns = runtime_now_ns(replica->node->runtime);
-    submission->operation.key = memcpy(submission->bytes, operation.key, operation.key_bytes);
-    if (operation.value_bytes > 0) {
-        submission->operation.value =
-            memcpy(submission->bytes + operation.key_bytes, operation.value, operation.value_bytes);
-    }
+    submission->size_bytes = bytes;
+    submission->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
+    *submission_out = submission;
+    return HENGE_OK;
+}
+
+static const void *copy_to(uint8_t *place, const void *bytes, size_t count) {
+    return count > 0 ? memcpy(place, bytes, count) : place;
+}
+
+static void deliver(struct henge_shard *shard, struct submission *submission) {
     mailbox_post(&shard->handoff.submissions, &submission->mail);
     messenger_wake(shard->messenger);
-    return HENGE_OK;
+}
+
+static enum henge_status post(struct henge_replica *replica, struct henge_operation operation,
+                              struct henge_terms terms) {
+    if (operation.ticket_out != NULL) {
+        return HENGE_INVALID;
+    }
+    const uint64_t hash = replica->options.hash(operation.key, operation.key_bytes);
+    struct henge_shard *shard = replica->shards[lane_index(hash, replica->options.shards)];
+    struct submission *submission;
+    const enum henge_status status =
+        prepare(shard, operation.key_bytes + operation.value_bytes, &submission);
+    if (status == HENGE_OK) {
+        operation.key = copy_to(submission->bytes, operation.key, operation.key_bytes);
+        operation.value = copy_to(submission->bytes + operation.key_bytes, operation.value,
+                                  operation.value_bytes);
+        submission->is_scan = false;
+        submission->operation = operation;
+        submission->terms = terms;
+        deliver(shard, submission);
+    }
+    return status;
+}
+
+enum henge_status henge_replica_scan(struct henge_replica *replica,
+                                     const struct henge_scan *given) {
+    struct henge_scan scan;
+    if (!scan_read(replica, given, &scan)) {
+        return HENGE_INVALID;
+    }
+    struct henge_shard *shard = replica->shards[lane_index(scan.hash, replica->options.shards)];
+    struct submission *submission;
+    const enum henge_status status =
+        prepare(shard, scan.from_bytes + scan.until_bytes, &submission);
+    if (status == HENGE_OK) {
+        scan.from = copy_to(submission->bytes, scan.from, scan.from_bytes);
+        scan.until = copy_to(submission->bytes + scan.from_bytes, scan.until, scan.until_bytes);
+        submission->is_scan = true;
+        submission->scan = scan;
+        deliver(shard, submission);
+    }
+    return status;
 }
 
 enum henge_status henge_replica_submit(struct henge_replica *replica,
@@ -90,6 +133,9 @@ enum henge_status henge_replica_submit_with(struct henge_replica *replica,
 
 /* The time in the mailbox counts toward the timeout. */
 static enum henge_status start(struct henge_shard *shard, struct submission *submission) {
+    if (submission->is_scan) {
+        return scan_start(shard, &submission->scan, submission->submitted_ns);
+    }
     struct henge_operation *operation = &submission->operation;
     const uint32_t timeout_ms =
         operation->timeout_ms != 0 ? operation->timeout_ms : shard->replica->options.timeout_ms;
@@ -106,18 +152,26 @@ static enum henge_status start(struct henge_shard *shard, struct submission *sub
     return status == HENGE_FULL ? HENGE_BUSY : status; /* in a result, FULL means disk space */
 }
 
+static void reject(const struct submission *submission, enum henge_status status) {
+    if (submission->is_scan) {
+        const struct henge_page page = {.status = status, .next = &submission->scan};
+        submission->scan.done(submission->scan.context, &page);
+    } else {
+        const struct henge_result result = {.outcome = HENGE_NOT_EXECUTED, .status = status};
+        submission->operation.done(submission->operation.context, &result);
+    }
+}
+
 static void take(struct henge_shard *shard, enum henge_status closing_status) {
     for (struct mail *mail = mailbox_take_all(&shard->handoff.submissions); mail != NULL;) {
         struct submission *submission = (struct submission *)mail;
-        const struct henge_operation *operation = &submission->operation;
-        const size_t bytes = submission_bytes(operation);
+        const size_t bytes = submission->size_bytes;
         mail = mail_next(mail);
-        const struct henge_result rejection = {
-            .outcome = HENGE_NOT_EXECUTED,
-            .status = shard->is_closed ? closing_status : start(shard, submission)};
+        const enum henge_status status =
+            shard->is_closed ? closing_status : start(shard, submission);
         unreserve(shard, bytes);
-        if (rejection.status != HENGE_OK) {
-            operation->done(operation->context, &rejection);
+        if (status != HENGE_OK) {
+            reject(submission, status);
         }
         memory_release(&shard->handoff.submissions_memory, submission, bytes, HENGE_MEMORY_CORE);
     }

@@ -236,6 +236,14 @@ void henge_replica_destroy(struct henge_replica *replica) {
     memory_release(&last, replica, sizeof(*replica), HENGE_MEMORY_CORE);
 }
 
+void henge_replica_close(struct henge_replica *replica) {
+    counter_set(&replica->stop_timeout_ms, 1); /* rejects whatever the callbacks submit */
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        shard_close(replica->shards[i], HENGE_STOPPED);
+    }
+    henge_replica_destroy(replica);
+}
+
 /* --- Control --- */
 
 void henge_replica_stop(struct henge_replica *replica, uint32_t timeout_ms) {

@@ -2,13 +2,13 @@
 #include "henge/scan.h"
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
-#include "services/replica/plumbing/state.h"
+#include "services/replica/intake.h"
 #include "services/replica/requests/gather.h"
 
 enum { FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_scan, context), PAGE_KEYS = 100 };
 
-static bool is_valid_bound(const struct henge_shard *shard, const void *key, size_t key_bytes) {
-    return key_bytes <= shard->replica->options.key_bytes_max && (key != NULL || key_bytes == 0);
+static bool is_valid_bound(const struct henge_replica *replica, const void *key, size_t key_bytes) {
+    return key_bytes <= replica->options.key_bytes_max && (key != NULL || key_bytes == 0);
 }
 
 static bool fits_kind(const struct henge_scan *scan) {
@@ -21,30 +21,43 @@ static bool fits_kind(const struct henge_scan *scan) {
     return false;
 }
 
-enum henge_status henge_shard_scan(struct henge_shard *shard, const struct henge_scan *given) {
-    const struct henge_replica *replica = shard->replica;
+bool scan_read(const struct henge_replica *replica, const struct henge_scan *given,
+               struct henge_scan *scan_out) {
     struct henge_scan scan = {.size_bytes = sizeof(scan)};
     /* To ignore a field of a later release would run another scan. */
     if (!caller_struct_has_size(given, FIRST_BYTES) ||
         !caller_struct_is_known(given, FIRST_BYTES, sizeof(scan))) {
-        return HENGE_INVALID;
+        return false;
     }
     caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given);
-    if (scan.done == NULL || !fits_kind(&scan) ||
-        !is_valid_bound(shard, scan.from, scan.from_bytes) ||
-        !is_valid_bound(shard, scan.until, scan.until_bytes)) {
-        return HENGE_INVALID;
-    }
-    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
-        return HENGE_STOPPED;
-    }
     scan.keys_max =
         scan.keys_max != 0 ? (uint32_t)time_earlier(scan.keys_max, HENGE_PAGE_KEYS_MAX) : PAGE_KEYS;
+    *scan_out = scan;
+    return scan.done != NULL && fits_kind(&scan) &&
+           is_valid_bound(replica, scan.from, scan.from_bytes) &&
+           is_valid_bound(replica, scan.until, scan.until_bytes);
+}
+
+enum henge_status scan_start(struct henge_shard *shard, const struct henge_scan *scan,
+                             uint64_t submitted_ns) {
+    if (shard->is_stopping) {
+        return HENGE_STOPPED;
+    }
     if (shard->submitted_ns == 0) {
-        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
+        shard->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
     }
     const pthread_t outer = blocks_enter(&shard->blocks);
-    const bool has_begun = gather_begin(shard, &scan, shard->submitted_ns);
+    const bool has_begun =
+        gather_begin(shard, scan, time_earlier(submitted_ns, shard->submitted_ns));
     blocks_leave(&shard->blocks, outer);
     return has_begun ? HENGE_OK : HENGE_FULL;
+}
+
+enum henge_status henge_shard_scan(struct henge_shard *shard, const struct henge_scan *given) {
+    struct henge_scan scan;
+    if (!scan_read(shard->replica, given, &scan)) {
+        return HENGE_INVALID;
+    }
+    return replica_is_stopping(shard->replica) ? HENGE_STOPPED
+                                               : scan_start(shard, &scan, TIME_NEVER);
 }

@@ -16,6 +16,8 @@ enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 #define PAUSE_NS (250 * NS_PER_MS)
 #define WITHHOLD_NS (100 * NS_PER_MS)
 
+_Thread_local bool is_polling_shard;
+
 /* --- Creation --- */
 
 static void lists_init(struct henge_shard *shard) {
@@ -121,8 +123,10 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                               : status;
 }
 
-/* Releases everything with which a shard that no longer runs could block its member. */
-static void shard_close(struct henge_shard *shard, enum henge_status status) {
+void shard_close(struct henge_shard *shard, enum henge_status status) {
+    if (shard->is_closed) {
+        return;
+    }
     shard->is_stopping = shard->is_closed = true;
     dispatch_end_all(shard, status);
     gathers_end_all(shard, status);
@@ -134,9 +138,7 @@ static void shard_close(struct henge_shard *shard, enum henge_status status) {
 
 void shard_destroy(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
-    if (!shard->is_closed) {
-        shard_close(shard, HENGE_OK);
-    }
+    shard_close(shard, HENGE_OK);
     jobs_free(shard);
     copy_destroy(shard, shard->restore.copy);
     rescan_free(shard);
@@ -472,7 +474,9 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
 enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
                                    uint64_t *next_ns_out) {
     const pthread_t outer = blocks_enter(&shard->blocks);
+    is_polling_shard = true;
     const enum henge_status status = poll_shard(shard, now_ns, next_ns_out);
+    is_polling_shard = false;
     blocks_leave(&shard->blocks, outer);
     return status;
 }

@@ -62,13 +62,20 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
     return HENGE_OK;
 }
 
-bool operation_read(const struct henge_replica *replica, const struct henge_operation *given,
-                    struct henge_operation *operation_out) {
+bool operation_copy(const struct henge_operation *given, struct henge_operation *operation_out) {
     *operation_out = (struct henge_operation){.size_bytes = sizeof(*operation_out)};
     if (!caller_struct_has_size(given, FIRST_BYTES)) {
         return false;
     }
     caller_struct_read(operation_out, sizeof(*operation_out), FIRST_BYTES, given);
+    return true;
+}
+
+bool operation_read(const struct henge_replica *replica, const struct henge_operation *given,
+                    struct henge_operation *operation_out) {
+    if (!operation_copy(given, operation_out)) {
+        return false;
+    }
     if (!operation_traits(operation_out->kind).has_argument) {
         operation_out->value_bytes = 0;
     }

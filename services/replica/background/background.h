@@ -208,6 +208,9 @@ void member_step(struct henge_shard *shard, bool is_idle);
 
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                                const struct henge_storage *storage);
+/* Releases everything with which a shard that no longer runs could block its member. Its operations
+ * complete with `status`; with HENGE_OK, their callbacks do not run. */
+void shard_close(struct henge_shard *shard, enum henge_status status);
 void shard_destroy(struct henge_shard *shard);
 
 #endif

@@ -26,6 +26,7 @@ struct update_call {
                 size_t size);
     struct henge_key_info (*info)(struct update_call *call);
     struct henge_record_version (*next_version)(struct update_call *call);
+    bool is_rejected;
     bool sets_expiry; /* henge_update_expire sets these */
     uint64_t expires_ms;
 };

@@ -140,6 +140,10 @@ void henge_update_reply(struct henge_update *update, const void *reply, size_t r
     call->act(call, UPDATE_REPLY, reply, reply_bytes);
 }
 
+void henge_update_reject(struct henge_update *update) {
+    ((struct update_call *)update)->is_rejected = true;
+}
+
 void henge_update_expire(struct henge_update *update, uint64_t expires_ms) {
     struct update_call *call = (struct update_call *)update;
     call->sets_expiry = true;
@@ -204,6 +208,9 @@ static enum henge_status run_update(struct application *batch, struct operation 
     operation->result.code = options->update(options->context, &update.call.input);
     operation->result.value = operation->reply.bytes;
     operation->result.value_bytes = operation->reply.size;
+    if (update.call.is_rejected) {
+        return HENGE_INVALID;
+    }
     return update.status != HENGE_OK ? update.status : apply_effect(&update);
 }
 

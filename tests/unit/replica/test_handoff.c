@@ -1,6 +1,7 @@
 /* Operations that pass between the shards of a member, and the connections that this saves. */
 #include "core/runtime/inbox.h"
 #include "core/runtime/runtime_internal.h"
+#include "henge/scan.h"
 #include "services/replica/plumbing/state.h"
 #include "tests/unit/replica/members.h"
 #include <string.h>
@@ -17,6 +18,9 @@ static uint32_t count_up(void *context, struct henge_update *update) {
     }
     henge_update_set(update, &(uint8_t){(uint8_t)reply[0]}, 1);
     henge_update_reply(update, reply, update->command);
+    if (update->argument_bytes > 0 && *(const char *)update->argument == '!') {
+        henge_update_reject(update);
+    }
     return 0;
 }
 
@@ -214,6 +218,79 @@ Test(handoff, destroying_a_replica_runs_no_callback) {
     }
     replicas_close(&replicas.members[0]);
     cr_expect_eq(in_flight, BURST * KEYS);
+}
+
+static uint32_t keys_listed;
+static enum henge_status page_status;
+
+static void listed(void *context, const struct henge_page *page) {
+    (void)context;
+    keys_listed += (uint32_t)page->count;
+    page_status = page->status;
+    if (page->next == NULL ||
+        henge_replica_scan(replicas.members[0].replica, page->next) != HENGE_OK) {
+        in_flight--;
+    }
+}
+
+static void post_scan(void) {
+    const struct henge_scan scan = {.size_bytes = sizeof(scan), .keys_max = 7, .done = listed};
+    cr_assert_eq(henge_replica_scan(replicas.members[0].replica, &scan), HENGE_OK);
+    in_flight++;
+}
+
+Test(handoff, a_scan_for_the_replica_lists_every_key) {
+    form(3, (uint32_t[]){3, 1, 2}, false);
+    post_updates();
+    REPLICAS_AWAIT(in_flight == 0);
+    post_scan();
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect(page_status == HENGE_OK && keys_listed == KEYS, "%u keys", keys_listed);
+}
+
+static void post_again(void *context, const struct henge_result *result) {
+    ended(context, result);
+    cr_expect(result->outcome == HENGE_DONE || result->status == HENGE_STOPPED);
+    cr_expect(result->outcome == HENGE_DONE || post_put(1) == HENGE_STOPPED);
+}
+
+Test(handoff, closing_a_replica_completes_everything) {
+    struct henge_replica *replica;
+    uint64_t next_ns;
+    form(3, (uint32_t[]){3, 3, 3}, true);
+    replica = replicas.members[0].replica;
+    for (uint32_t key = 0; key < KEYS; key++) {
+        struct henge_operation update = update_of(&key, sizeof(uint32_t));
+        update.done = post_again;
+        cr_assert_eq(henge_replica_submit(replica, &update), HENGE_OK);
+    }
+    post_scan();
+    for (uint32_t i = 0; i < 2; i++) { /* this leaves operations at every stage */
+        cr_assert_eq(henge_shard_poll(henge_replica_shard(replica, i), replicas.now_ms * NS_PER_MS,
+                                      &next_ns),
+                     HENGE_OK);
+    }
+    post_scan();
+    cr_assert_eq(in_flight, KEYS + 2);
+    henge_replica_close(replica);
+    replicas.members[0].replica = NULL;
+    cr_expect(in_flight == 0 && page_status == HENGE_STOPPED, "%u in flight", in_flight);
+}
+
+Test(handoff, a_rejected_update_has_no_effect) {
+    const struct henge_operation update = {.size_bytes = sizeof(update),
+                                           .kind = HENGE_OP_UPDATE,
+                                           .value = "!",
+                                           .value_bytes = 1,
+                                           .done = ended};
+    form(3, (uint32_t[]){1, 1, 1}, false);
+    for (uint32_t i = 0; i < 3; i++) {
+        in_flight++;
+        cr_assert_eq(henge_replica_submit(replicas.members[i].replica, &update), HENGE_OK);
+        REPLICAS_AWAIT(in_flight == 0);
+        cr_expect(last_result.outcome == HENGE_NOT_EXECUTED && last_result.status == HENGE_INVALID);
+        cr_expect_eq(replicas_count(i), 0);
+    }
 }
 
 static void post_and_stop(void *context, const struct henge_result *result) {
