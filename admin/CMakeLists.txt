@@ -1,4 +1,5 @@
-# libhenge-admin (henge/admin.h). As in cmake/library.cmake, both the shared and the static library
+# libhenge-admin (henge/admin.h and henge/server.h).
+# As in cmake/library.cmake, both the shared and the static library
 # export only henge_*. henged links the same objects, because it runs server.h on its main thread.
 function(henge_tool_settings target)
     target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
@@ -38,6 +39,8 @@ henge_tool_parts(admin_requests
     requests/requests.c requests/stop_request.c support/callback.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)
+henge_tool_parts(replica_server replica_server/commands.c replica_server/server.c
+    replica_server/signals.c replica_server/workers.c)
 set(HENGE_ADMIN_PARTS
     admin_server admin_requests admin_core admin_settings admin_log ring_plan tools_common)
 set(HENGE_ADMIN_PARTS ${HENGE_ADMIN_PARTS} PARENT_SCOPE)
@@ -50,30 +53,35 @@ foreach(part admin_interface ${HENGE_ADMIN_PARTS})
     list(APPEND admin_objects $<TARGET_OBJECTS:${part}>)
 endforeach()
 
-add_library(henge_admin_shared SHARED ${admin_objects})
+add_library(henge_admin_shared SHARED ${admin_objects} $<TARGET_OBJECTS:replica_server>)
 set_target_properties(henge_admin_shared PROPERTIES
     OUTPUT_NAME henge-admin EXPORT_NAME admin LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
     INSTALL_RPATH $ORIGIN)
 target_link_options(henge_admin_shared PRIVATE LINKER:--gc-sections)
 target_link_libraries(henge_admin_shared PUBLIC henge_shared
-    PRIVATE PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
+    PRIVATE henge_stores_shared PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
 
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
-    set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-admin.o)
-    add_custom_command(OUTPUT ${joined}
-        COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${admin_objects}
-        COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_admin_*"
-            "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
-        DEPENDS ${admin_objects}
-        COMMAND_EXPAND_LISTS VERBATIM)
-    add_library(henge_admin_static STATIC ${joined})
+    # The server is a separate member, so that only its users have to link libhenge-stores.
+    set(server_objects $<TARGET_OBJECTS:replica_server>)
+    foreach(member admin server)
+        set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-${member}.o)
+        add_custom_command(OUTPUT ${joined}
+            COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${${member}_objects}
+            COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_${member}_*"
+                "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
+            DEPENDS ${${member}_objects}
+            COMMAND_EXPAND_LISTS VERBATIM)
+        list(APPEND archive_members ${joined})
+    endforeach()
+    add_library(henge_admin_static STATIC ${archive_members})
 else()
-    add_library(henge_admin_static STATIC ${admin_objects})
+    add_library(henge_admin_static STATIC ${admin_objects} $<TARGET_OBJECTS:replica_server>)
 endif()
 set_target_properties(henge_admin_static PROPERTIES
     OUTPUT_NAME henge-admin EXPORT_NAME admin_static LINKER_LANGUAGE C)
-add_dependencies(henge_admin_static admin_interface ${HENGE_ADMIN_PARTS})
-target_link_libraries(henge_admin_static INTERFACE henge_static ${CMAKE_DL_LIBS}
+add_dependencies(henge_admin_static replica_server admin_interface ${HENGE_ADMIN_PARTS})
+target_link_libraries(henge_admin_static INTERFACE henge_stores_static ${CMAKE_DL_LIBS}
     $<BUILD_INTERFACE:PkgConfig::JANSSON> $<INSTALL_INTERFACE:jansson>)
 
 add_library(henge::admin ALIAS henge_admin_shared)

@@ -1,37 +1,22 @@
-/* replica.c - a complete replicated, durable and linearizable store: LMDB plus henge/replica.h.
- * Build: cc replica.c $(pkg-config --cflags --libs henge-stores henge lmdb)
- * Start three of these, each with its own name, port and empty directory:
- *
- *     HENGE_NAME=a HENGE_BIND=127.0.0.1:7001 HENGE_DATA_DIR=a HENGE_JOIN=127.0.0.1:7001 \
- *     HENGE_INSECURE=yes HENGE_TOPOLOGY_STORE=file:///tmp/topology \
- *     HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_TOPOLOGY_PLACEMENT=partitions ./replica
- *
- * Then type `put KEY VALUE`, `get KEY`, `delete KEY` or `append KEY TEXT` into any of them. At the
- * end of its input, a process hands over its primaries and exits. */
+/* replica.c - a complete replicated, durable and linearizable store: LMDB plus henge/server.h.
+ * Build: cc replica.c $(pkg-config --cflags --libs henge-admin lmdb)
+ * Start three of these with the settings of docs/tutorial.md. Then type `put KEY VALUE`, `get KEY`,
+ * `delete KEY` or `append KEY TEXT` into any of them, and run `henge status`. At the end of its
+ * input, a process hands over its primaries and exits. */
 #include <endian.h>
-#include <henge/henge.h>
-#include <henge/replica.h>
+#include <henge/server.h>
 #include <lmdb.h>
-#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <time.h>
 
 enum { KEY_MAX = 256, VALUE_MAX = 4096 };
-
-/* --- Storage. One transaction stays open, and a sync commits it. --- */
 static MDB_env *env;
-static MDB_txn *txn;
+static MDB_txn *txn; /* one stays open, and a sync commits it */
 static MDB_dbi db;
 static MDB_val state_key = {1, ""}; /* sorts before every record */
 
 /* An LMDB key is the big-endian hash and the key, so a cursor visits the records in hash order. */
-struct position {
-    uint64_t hash;
-    char key[KEY_MAX];
-};
-
 struct header { /* precedes the value */
     struct henge_record_version version;
     uint64_t is_deleted;
@@ -46,11 +31,12 @@ static bool check(int error) {
     return error == 0;
 }
 
-static MDB_val encode(const struct henge_record *record, struct position *position) {
+static MDB_val encode(const struct henge_record *record) {
+    static char bytes[sizeof(uint64_t) + KEY_MAX];
     check(record->key_bytes <= KEY_MAX ? 0 : MDB_BAD_VALSIZE);
-    position->hash = htobe64(record->hash);
-    memcpy(position->key, record->key, record->key_bytes);
-    return (MDB_val){sizeof(uint64_t) + record->key_bytes, position};
+    memcpy(bytes, &(uint64_t){htobe64(record->hash)}, sizeof(uint64_t));
+    memcpy(bytes + sizeof(uint64_t), record->key, record->key_bytes);
+    return (MDB_val){sizeof(uint64_t) + record->key_bytes, bytes};
 }
 
 static struct henge_record decode(MDB_val key, MDB_val value) {
@@ -67,18 +53,15 @@ static struct henge_record decode(MDB_val key, MDB_val value) {
                                  .is_deleted = header.is_deleted != 0};
 }
 
-/* Returns a record of version zero if the key is absent. */
-static struct henge_record find(MDB_val key) {
+static struct henge_record find(MDB_val key) { /* has version zero if the key is absent */
     MDB_val value;
     return check(mdb_get(txn, db, &key, &value)) ? decode(key, value) : (struct henge_record){0};
 }
 
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
-    struct position position;
-    const struct henge_record record = find(encode(key, &position));
-    if (record.key != NULL) {
+    const struct henge_record record = find(encode(key));
+    if (record.key != NULL)
         henge_storage_yield(call, &record);
-    }
     henge_storage_done(call, HENGE_OK);
 }
 
@@ -89,9 +72,8 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
     for (MDB_cursor_op how = MDB_SET_RANGE; check(mdb_cursor_get(cursor, &key, &value, how));
          how = MDB_NEXT) {
         const struct henge_record record = decode(key, value);
-        if (record.hash > last || !henge_storage_yield(call, &record)) {
+        if (record.hash > last || !henge_storage_yield(call, &record))
             break;
-        }
     }
     mdb_cursor_close(cursor);
     henge_storage_done(call, HENGE_OK);
@@ -101,9 +83,7 @@ static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
     for (const struct henge_record *record = records; record < records + count; record++) {
         const struct header header = {record->version, record->is_deleted};
-        struct position position;
-        MDB_val key = encode(record, &position);
-        MDB_val value = {sizeof(header) + record->value_bytes, NULL};
+        MDB_val key = encode(record), value = {sizeof(header) + record->value_bytes, NULL};
         if (henge_record_version_is_newer(record->version, find(key).version)) {
             check(mdb_put(txn, db, &key, &value, MDB_RESERVE));
             memcpy(value.mv_data, &header, sizeof(header));
@@ -116,11 +96,9 @@ static void merge(void *context, struct henge_storage_call *call,
 static void erase(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
     for (const struct henge_record *record = records; record < records + count; record++) {
-        struct position position;
-        MDB_val key = encode(record, &position);
-        if (!henge_record_version_is_newer(find(key).version, record->version)) {
+        MDB_val key = encode(record);
+        if (!henge_record_version_is_newer(find(key).version, record->version))
             check(mdb_del(txn, db, &key, NULL));
-        }
     }
     henge_storage_done(call, HENGE_OK);
 }
@@ -148,29 +126,19 @@ static void measure_space(void *context, struct henge_space *space) {
     space->free_bytes += file.me_last_pgno > used ? (file.me_last_pgno - used) * tree.ms_psize : 0;
 }
 
-static struct henge_storage storage_open(const char *directory) {
-    struct henge_storage storage = {.size_bytes = sizeof(storage),
-                                    .get = get,
-                                    .scan = scan,
-                                    .merge = merge,
-                                    .remove = erase,
-                                    .save = save,
-                                    .sync = commit};
+static enum henge_status open_storage(void *context, const char *path, struct henge_storage *out) {
     MDB_val state;
+    *out = (struct henge_storage){sizeof(*out), .get = get, scan, merge, erase, save, commit};
     check(mdb_env_create(&env));
     check(mdb_env_set_mapsize(env, (size_t)1 << 36));
-    check(mdb_env_open(env, directory, 0, 0600));
+    check(mdb_env_open(env, path, 0, 0600));
     check(mdb_env_sync(env, true)); /* a killed process may not have synced its last commit */
     check(mdb_txn_begin(env, NULL, 0, &txn));
     check(mdb_dbi_open(txn, NULL, 0, &db));
-    if (check(mdb_get(txn, db, &state_key, &state))) {
-        memcpy(&storage.state, state.mv_data, sizeof(storage.state));
-    }
-    return storage;
+    if (check(mdb_get(txn, db, &state_key, &state)))
+        memcpy(&out->state, state.mv_data, sizeof(out->state));
+    return HENGE_OK;
 }
-
-/* --- Commands, one at a time --- */
-static bool is_busy;
 
 /* Runs on the key's primary, atomically with respect to all other operations on the key. */
 static uint32_t append(void *context, struct henge_update *update) {
@@ -182,86 +150,50 @@ static uint32_t append(void *context, struct henge_update *update) {
     return 0;
 }
 
-static void print_result(void *context, const struct henge_result *result) {
-    static const char *const outcomes[] = {"ok", "not executed: ", "in doubt: "};
-    const char *separator = result->value != NULL ? " " : "";
-    printf("%s%s%.*s\n", outcomes[result->outcome],
-           result->outcome != HENGE_DONE ? henge_status_text(result->status) : separator,
-           (int)result->value_bytes, result->value != NULL ? (const char *)result->value : "");
-    is_busy = false;
-}
-
-static void execute(struct henge_shard *shard, char *line) {
+static void *read_commands(void *server) {
     static const char *const names[] = {"get", "exists", "put", "delete", "append"};
-    struct henge_operation operation = {.size_bytes = sizeof(operation), .done = print_result};
-    const char *name = strsep(&line, " ");
-    while (operation.kind <= HENGE_OP_UPDATE && strcmp(name, names[operation.kind]) != 0) {
-        operation.kind++;
+    static const char *const outcomes[] = {"ok", "not executed:", "in doubt:"};
+    for (char line[2 * VALUE_MAX], *rest; (rest = fgets(line, sizeof(line), stdin)) != NULL;) {
+        line[strcspn(line, "\r\n")] = '\0';
+        const char *name = strsep(&rest, " "), *key = rest != NULL ? strsep(&rest, " ") : "";
+        const size_t value_bytes = rest != NULL ? strlen(rest) : 0;
+        struct henge_operation op = {sizeof(op), .key = key, strlen(key), rest, value_bytes};
+        while (op.kind <= HENGE_OP_UPDATE && strcmp(name, names[op.kind]) != 0)
+            op.kind++;
+        struct henge_result result = henge_replica_execute(henge_server_replica(server), &op, NULL);
+        const char *text = result.status ? henge_status_text(result.status) : result.value;
+        printf("%s%s%s\n", outcomes[result.outcome], text ? " " : "", text ? text : "");
+        fflush(stdout);
+        henge_result_release(&result);
     }
-    operation.key = strsep(&line, " ");
-    operation.key_bytes = operation.key != NULL ? strlen(operation.key) : 0;
-    operation.value = line;
-    operation.value_bytes = line != NULL ? strlen(line) : 0;
-    const enum henge_status status = henge_shard_submit(shard, &operation);
-    is_busy = status == HENGE_OK;
-    if (!is_busy) {
-        printf("not executed: %s\n", henge_status_text(status));
-    }
-}
-
-static void serve(struct henge_replica *replica) {
-    struct henge_shard *shard = henge_replica_shard(replica, 0);
-    char line[2 * VALUE_MAX];
-    for (struct timespec now; clock_gettime(CLOCK_MONOTONIC, &now) == 0;) {
-        const uint64_t now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-        uint64_t next_ns;
-        if (henge_shard_poll(shard, now_ns, &next_ns) != HENGE_OK) {
-            break;
-        }
-        const uint64_t ms = (next_ns - now_ns) / 1000000 + (next_ns > now_ns);
-        struct pollfd fds[] = {{henge_shard_fd(shard), POLLIN, 0}, {0, POLLIN, 0}};
-        poll(fds, is_busy || feof(stdin) ? 1 : 2, ms < 1000 ? (int)ms : 1000);
-        if (fds[1].revents != 0 && fgets(line, sizeof(line), stdin) != NULL) {
-            line[strcspn(line, "\r\n")] = '\0';
-            execute(shard, line);
-        } else if (fds[1].revents != 0) {
-            henge_replica_stop(replica, 5000);
-        }
-    }
+    henge_server_stop(server);
+    return NULL;
 }
 
 int main(void) {
     struct henge_config config;
-    struct henge_node *node;
-    struct henge_replica *replica;
-    struct henge_storage storage;
-    struct henge_topology_store store;
-    struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
-    const struct henge_replica_options options = {.size_bytes = sizeof(options),
-                                                  .storages = &storage,
-                                                  .topology = &topology,
+    const char *directory = config.data_dir;
+    const struct henge_replica_options replica = {.size_bytes = sizeof(replica),
                                                   .update = append,
                                                   .key_bytes_max = KEY_MAX,
                                                   .value_bytes_max = VALUE_MAX,
                                                   .measure_space = measure_space};
+    const struct henge_server_options options = {sizeof(options), &config, &replica,
+                                                 .open = open_storage, .directories = &directory};
     char reason[HENGE_REASON_BYTES] = "set HENGE_DATA_DIR and HENGE_TOPOLOGY_STORE";
-    setvbuf(stdin, NULL, _IONBF, 0); /* poll cannot see buffered input */
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    struct henge_server *server;
+    pthread_t reader;
     henge_config_init(&config, HENGE_PRESET_LAN);
     if (getenv("HENGE_DATA_DIR") == NULL || getenv("HENGE_TOPOLOGY_STORE") == NULL ||
-        henge_config_load_environment(&config, reason, sizeof(reason)) != HENGE_OK) {
+        henge_config_load_environment(&config, reason, sizeof(reason)) != HENGE_OK)
         return fprintf(stderr, "replica: %s\n", reason), 2;
-    }
-    storage = storage_open(config.data_dir);
-    const enum henge_status opened = henge_open(&config, NULL, 1000, &node, reason, sizeof(reason));
-    if ((opened != HENGE_OK && opened != HENGE_TIMEOUT) ||
-        henge_topology_configure(&config, &topology, &store, reason, sizeof(reason)) != HENGE_OK ||
-        henge_replica_create(node, &options, &replica, reason, sizeof(reason)) != HENGE_OK) {
+    if (henge_server_open(&options, &server, reason, sizeof(reason)) != HENGE_OK)
         return fprintf(stderr, "replica: %s\n", reason), 1;
-    }
-    serve(replica);
-    const bool has_failed = fprintf(stderr, "%s", henge_replica_reason(replica)) > 0;
-    henge_replica_destroy(replica);
-    henge_close(node, 1000);
-    return has_failed;
+    check(pthread_create(&reader, NULL, read_commands, server));
+    const enum henge_status status = henge_server_wait(server); /* also for `henge leave` */
+    fputs(henge_replica_reason(henge_server_replica(server)), stderr);
+    pthread_cancel(reader);
+    pthread_join(reader, NULL);
+    henge_server_close(server);
+    return status != HENGE_OK;
 }

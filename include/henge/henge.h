@@ -9,7 +9,7 @@
  *                        consistent, so nodes disagree during a change or a partition.
  *                        reader.h, ring.h; examples/embed.c
  *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
- *                        replica.h, storage.h; examples/replica.c
+ *                        server.h, storage.h, replica.h; examples/replica.c
  *
  * Headers that are not listed at the end of this file, such as replica.h, admin.h and inline.h,
  * must be included separately.
@@ -23,9 +23,10 @@
  *                   memory, within its configured limits.
  *   [may block]     May wait or allocate memory.
  *
- * Process-wide effects. henge installs no signal handlers. It aborts the process only if an
- * internal invariant is violated or a call breaks a rule that is documented as fatal, and then
- * writes the reason to stderr. It prints nothing else unless asked to (henge_log_to_stderr).
+ * Process-wide effects. henge installs no signal handlers unless asked to (server.h). It aborts the
+ * process only if an internal invariant is violated or a call breaks a rule that is documented as
+ * fatal, and then writes the reason to stderr. It prints nothing else, except through
+ * henge_log_to_stderr.
  *
  * Runtimes are independent of each other, but the library does keep some global state: a
  * mutex-protected registry of runtimes, which detects stale handles and forks, and counters that
@@ -42,7 +43,10 @@
  *   that the caller's struct lacks. An older library ignores fields that it does not know, except
  *   in henge_config and henge_messenger_options, where it rejects any that is nonzero.
  * - Every other struct keeps its size and field offsets. Additions use existing padding or come as
- *   new functions. */
+ *   new functions.
+ *
+ * C++. A function hides a struct of the same name, so each such struct also has an alias that ends
+ * in _t, such as henge_replica_stats_t. henge.hpp and server.hpp have RAII wrappers. */
 #ifndef HENGE_HENGE_H
 #define HENGE_HENGE_H
 

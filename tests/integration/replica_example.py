@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart and a
-graceful stop.
+"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart, a
+graceful stop, and the operator's commands.
 
 Usage: replica_example.py EXAMPLE"""
 import os
@@ -12,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.ports import free_port  # noqa: E402
 from harness.process import Process, henge_variables  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 EXAMPLE = sys.argv[1]
 KEYS = [f"key{i}" for i in range(30)]
@@ -20,6 +21,7 @@ KEYS = [f"key{i}" for i in range(30)]
 def start(root, ports, name):
     (root / name).mkdir(exist_ok=True)
     settings = dict(NAME=name, BIND=f"127.0.0.1:{ports[name]}", DATA_DIR=root / name,
+                    CONTROL=root / f"{name}.sock",
                     INSECURE="yes", JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
                     TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3,
                     TOPOLOGY_STALL_MS=60000)  # a pause on a busy machine causes no failover
@@ -40,14 +42,19 @@ def ask(process, command):
     raise AssertionError(f"{command}: {reply}")
 
 
+def henge(root, name, *words):
+    return subprocess.run([f"{os.environ['HENGE_BIN']}/henge", "-s", root / f"{name}.sock", *words],
+                          text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+
+
 def expect_all(process, value):
     replies = {ask(process, f"get {key}") for key in KEYS}
     assert replies == {value}, replies
 
 
 def main(root, members):
-    ports = {name: free_port() for name in "abc"}
-    members.update({name: start(root, ports, name) for name in ports})
+    ports = {name: free_port() for name in "abcd"}
+    members.update({name: start(root, ports, name) for name in "abc"})
     for key in KEYS:
         assert ask(members["a"], f"put {key} x") == "ok"
         assert ask(members["b"], f"append {key} y") == "ok xy"
@@ -61,6 +68,18 @@ def main(root, members):
         assert ask(members["b"], f"append {key} z") == "ok xyz"
     members["a"] = start(root, ports, "a")
     expect_all(members["a"], "ok xyz")
+
+    assert "too few members" in henge(root, "a", "drain").stdout
+    members["d"] = start(root, ports, "d")
+    expect_all(members["d"], "ok xyz")
+    until(lambda: henge(root, "c", "drain").returncode)
+    assert members["c"].wait(120) == 0
+    members["c"] = members.pop("d")
+    assert henge(root, "a", "leave").returncode == 0
+    assert members["a"].wait(60) == 0
+    members["a"] = start(root, ports, "a")
+    expect_all(members["a"], "ok xyz")
+    until(lambda: henge(root, "a", "wait", "--settled").returncode)
 
     members["b"].stdin.close()
     assert members["b"].wait(60) == 0

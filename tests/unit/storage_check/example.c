@@ -56,7 +56,8 @@ static enum henge_status open_example(void *context, const char *directory,
         return HENGE_NO_MEMORY;
     }
     enter(instance);
-    const struct henge_storage_state state = storage_open(directory).state;
+    const enum henge_status status = open_storage(context, directory, storage_out);
+    const struct henge_storage_state state = storage_out->state;
     *storage_out = (struct henge_storage){.size_bytes = sizeof(*storage_out),
                                           .context = instance,
                                           .state = state,
@@ -66,10 +67,10 @@ static enum henge_status open_example(void *context, const char *directory,
                                           .remove = erase_in,
                                           .save = save_in,
                                           .sync = commit_in};
-    return HENGE_OK;
+    return status;
 }
 
-/* This loses all unsynced writes, so it also serves as a crash. */
+/* This loses all uncommitted writes, so as a crash it shows that `sync` commits. */
 static void close_example(void *engine) {
     enter(engine);
     mdb_txn_abort(txn);

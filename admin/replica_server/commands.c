@@ -1,0 +1,91 @@
+/* commands.c - see commands.h. */
+#include "admin/replica_server/commands.h"
+
+#include <henge/henge.h>
+#include <stdio.h>
+
+static enum henge_status metrics(void *context, struct henge_admin_metrics *out, char *reason_out,
+                                 size_t reason_bytes) {
+    const struct henge_admin_options *given = &((struct commands *)context)->given;
+    return given->metrics(given->context, out, reason_out, reason_bytes);
+}
+
+static enum henge_status ready(void *context, char *reason_out, size_t reason_bytes) {
+    const struct henge_admin_options *given = &((struct commands *)context)->given;
+    return given->ready(given->context, reason_out, reason_bytes);
+}
+
+static enum henge_status reload(void *context, struct henge_config *config, char *reason_out,
+                                size_t reason_bytes) {
+    const struct henge_admin_options *given = &((struct commands *)context)->given;
+    return given->reload(given->context, config, reason_out, reason_bytes);
+}
+
+static enum henge_status leave(void *context, char *reason_out, size_t reason_bytes) {
+    const struct commands *commands = context;
+    if (commands->given.leave != NULL) {
+        return commands->given.leave(commands->given.context, reason_out, reason_bytes);
+    }
+    henge_replica_stop(commands->replica, commands->stop_timeout_ms);
+    return HENGE_OK;
+}
+
+/* Moves the member between the ring states ACTIVE and DRAINING. */
+static enum henge_status change_state(const struct commands *commands, enum henge_ring_state state,
+                                      char *reason_out, size_t reason_bytes) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    struct henge_member self;
+    enum henge_status status = henge_reader_create(commands->node, "server commands", &reader);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    henge_reader_begin(reader, &view);
+    const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    status = henge_members_by_slot(view, henge_view_self(view), &self);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    if (status != HENGE_OK || self.ring_state == state) {
+        return status;
+    }
+    const char *obstacle = NULL;
+    if (commands->replicas == 0) {
+        obstacle = "the cluster has not formed yet";
+    } else if (self.ring_state != HENGE_RING_ACTIVE && self.ring_state != HENGE_RING_DRAINING) {
+        obstacle = "this member is still fetching its keys";
+    } else if (state == HENGE_RING_DRAINING && owners <= commands->replicas) {
+        obstacle = "too few members would remain to take over the keys; add one first";
+    } else {
+        return henge_node_set_ring_state(commands->node, state);
+    }
+    snprintf(reason_out, reason_bytes, "%s", obstacle);
+    return HENGE_REFUSED;
+}
+
+static enum henge_status drain(void *context, char *reason_out, size_t reason_bytes) {
+    const struct henge_admin_options *given = &((struct commands *)context)->given;
+    return given->drain != NULL
+               ? given->drain(given->context, reason_out, reason_bytes)
+               : change_state(context, HENGE_RING_DRAINING, reason_out, reason_bytes);
+}
+
+static enum henge_status activate(void *context, char *reason_out, size_t reason_bytes) {
+    const struct henge_admin_options *given = &((struct commands *)context)->given;
+    return given->activate != NULL
+               ? given->activate(given->context, reason_out, reason_bytes)
+               : change_state(context, HENGE_RING_ACTIVE, reason_out, reason_bytes);
+}
+
+struct henge_admin_options commands_options(struct commands *commands) {
+    struct henge_admin_options options = commands->given;
+    options.size_bytes = sizeof(options);
+    options.topology = henge_replica_topology(commands->replica);
+    options.context = commands;
+    options.metrics = options.metrics != NULL ? metrics : NULL;
+    options.ready = options.ready != NULL ? ready : NULL;
+    options.reload = options.reload != NULL ? reload : NULL;
+    options.leave = leave;
+    options.drain = drain;
+    options.activate = activate;
+    return options;
+}

@@ -1,0 +1,213 @@
+/* henge/server.h with a storage that keeps nothing: threads, failures to start, and shutdown. */
+#include <ftw.h>
+#include <henge/henge.h>
+#include <henge/server.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REQUIRE(condition)                                                                         \
+    ((condition) ? (void)0                                                                         \
+                 : (fprintf(stderr, "line %d: %s (%s)\n", __LINE__, #condition, reason), abort()))
+
+enum { SHARDS = 2, PATIENCE_MS = 120000 };
+
+static char root[] = "/tmp/henge-server.XXXXXX", reason[HENGE_REASON_BYTES];
+static struct henge_config config;
+static struct henge_server *server;
+static atomic_int open_storages, pending, syncs_on_other_cpus;
+static int required_cpu = -1;
+static const char *failing_directory = "none";
+
+static void get(void *engine, struct henge_storage_call *call, const struct henge_record *key) {
+    (void)key;
+    REQUIRE(pthread_equal(*(pthread_t *)engine, pthread_self()));
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void scan(void *engine, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    (void)first, (void)last;
+    get(engine, call, NULL);
+}
+
+static void merge(void *engine, struct henge_storage_call *call, const struct henge_record *records,
+                  size_t count) {
+    (void)count;
+    get(engine, call, records);
+}
+
+static void save(void *engine, struct henge_storage_call *call,
+                 const struct henge_storage_state *state) {
+    (void)state;
+    get(engine, call, NULL);
+}
+
+static void commit(void *engine, struct henge_storage_call *call) {
+    syncs_on_other_cpus += required_cpu >= 0 && sched_getcpu() != required_cpu;
+    get(engine, call, NULL);
+}
+
+static enum henge_status open_storage(void *context, const char *directory,
+                                      struct henge_storage *out) {
+    (void)context;
+    if (strstr(directory, failing_directory) != NULL) {
+        return HENGE_FULL;
+    }
+    pthread_t *thread = malloc(sizeof(*thread));
+    REQUIRE(thread != NULL);
+    *thread = pthread_self();
+    *out =
+        (struct henge_storage){sizeof(*out), thread, .get = get, scan, merge, merge, save, commit};
+    open_storages++;
+    return HENGE_OK;
+}
+
+static void close_storage(void *engine) {
+    REQUIRE(pthread_equal(*(pthread_t *)engine, pthread_self()));
+    free(engine);
+    open_storages--;
+}
+
+/* Returns the options of a new cluster, which forms once it has this many members. */
+static struct henge_server_options options_for(const char *members) {
+    static const struct henge_replica_options replica = {sizeof(replica), .shards = SHARDS};
+    static unsigned clusters;
+    char directory[64], store[96];
+    snprintf(directory, sizeof(directory), "%s/%u", root, clusters++);
+    snprintf(store, sizeof(store), "file://%s.topology", directory);
+    const char *const settings[][2] = {{"name", "a"},
+                                       {"bind", "127.0.0.1:0"},
+                                       {"insecure", "yes"},
+                                       {"data_dir", directory},
+                                       {"topology.store", store},
+                                       {"topology.replicas", "1"},
+                                       {"topology.init_members", members}};
+    henge_config_init(&config, HENGE_PRESET_LOCAL);
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        REQUIRE(henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason)) ==
+                HENGE_OK);
+    }
+    return (struct henge_server_options){sizeof(struct henge_server_options), &config, &replica,
+                                         .open = open_storage, .close = close_storage};
+}
+
+static void start(const struct henge_server_options *options) {
+    REQUIRE(henge_server_open(options, &server, reason, sizeof(reason)) == HENGE_OK);
+    REQUIRE(open_storages == SHARDS);
+}
+
+static void fails(const struct henge_server_options *options, enum henge_status status,
+                  const char *text) {
+    struct henge_server *other;
+    const int before = open_storages;
+    REQUIRE(henge_server_open(options, &other, reason, sizeof(reason)) == status);
+    REQUIRE(other == NULL && strstr(reason, text) != NULL && open_storages == before);
+}
+
+static struct henge_operation put_of(const uint32_t *key) {
+    return (struct henge_operation){sizeof(struct henge_operation), HENGE_OP_PUT, .key = key,
+                                    .key_bytes = sizeof(*key), .timeout_ms = PATIENCE_MS};
+}
+
+static struct henge_result put(uint32_t key) {
+    const struct henge_operation operation = put_of(&key);
+    return henge_replica_execute(henge_server_replica(server), &operation, NULL);
+}
+
+static void a_failed_start_closes_everything(void) {
+    struct henge_server_options options = options_for("1");
+    const struct henge_admin_options admin = {sizeof(admin), .http = "no port"};
+    fails(NULL, HENGE_INVALID, "`open`");
+    failing_directory = "shard-1";
+    fails(&options, HENGE_FULL, "shard-1");
+    failing_directory = "none";
+    options.cpus = (const int[SHARDS]){-1, 1 << 20};
+    fails(&options, HENGE_INVALID, "cannot run on CPU");
+    options = options_for("1");
+    options.directories = (const char *const[SHARDS]){root, root};
+    fails(&options, HENGE_BUSY, "in use");
+    options = options_for("1");
+    options.admin = &admin;
+    fails(&options, HENGE_INVALID, "http");
+    options = options_for("1");
+    config.insecure = false;
+    fails(&options, HENGE_INVALID, "key");
+    config.threads = 0;
+    fails(&options, HENGE_UNSUPPORTED, "threads");
+    config.data_dir[0] = '\0';
+    fails(&options, HENGE_INVALID, "data_dir");
+}
+
+static void completed(void *context, const struct henge_result *result) {
+    (void)context;
+    REQUIRE(result->outcome == HENGE_NOT_EXECUTED && result->status == HENGE_STOPPED);
+    REQUIRE(put(0).status == HENGE_INVALID); /* it would wait for this thread */
+    pending--;
+}
+
+static void a_stop_completes_what_waits_for_the_cluster(void) {
+    struct henge_server_options options = options_for("2");
+    options.stop_timeout_ms = 10;
+    start(&options);
+    fails(&options, HENGE_BUSY, "in use");
+    for (uint32_t key = 0; key < 100; key++) {
+        struct henge_operation operation = put_of(&key);
+        operation.done = completed;
+        pending++;
+        REQUIRE(henge_replica_submit(henge_server_replica(server), &operation) == HENGE_OK);
+    }
+    REQUIRE(henge_server_wait_ready(server, 10) == HENGE_TIMEOUT);
+    henge_server_close(server);
+    REQUIRE(pending == 0 && open_storages == 0);
+}
+
+static void *put_until_stopped(void *unused) {
+    struct henge_result result = put(0);
+    for (uint32_t key = 1; result.outcome == HENGE_DONE; key++) {
+        if (key == 200 && --pending == 0) {
+            raise(SIGTERM);
+        }
+        result = put(key);
+    }
+    REQUIRE(pending == 0 && result.status == HENGE_STOPPED);
+    return unused;
+}
+
+static void a_signal_stops_it_under_load(void) {
+    struct henge_server_options options = options_for("1");
+    pthread_t clients[3];
+    required_cpu = sched_getcpu();
+    options.cpus = (const int[SHARDS]){required_cpu, required_cpu};
+    options.handles_signals = true;
+    start(&options);
+    fails(&options, HENGE_BUSY, "handles_signals");
+    REQUIRE(henge_server_wait_ready(server, PATIENCE_MS) == HENGE_OK);
+    pending = 3;
+    for (size_t i = 0; i < 3; i++) {
+        REQUIRE(pthread_create(&clients[i], NULL, put_until_stopped, NULL) == 0);
+    }
+    REQUIRE(henge_server_wait(server) == HENGE_OK);
+    REQUIRE(open_storages == 0 && syncs_on_other_cpus == 0);
+    REQUIRE(put(0).status == HENGE_STOPPED && henge_server_wait_ready(server, 0) == HENGE_STOPPED);
+    for (size_t i = 0; i < 3; i++) {
+        pthread_join(clients[i], NULL);
+    }
+    henge_server_close(server);
+    REQUIRE(signal(SIGTERM, SIG_DFL) == SIG_IGN);
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk) {
+    (void)status, (void)kind, (void)walk;
+    return remove(path);
+}
+
+int main(void) {
+    REQUIRE(mkdtemp(root) != NULL && signal(SIGTERM, SIG_IGN) != SIG_ERR);
+    a_failed_start_closes_everything();
+    a_stop_completes_what_waits_for_the_cluster();
+    a_signal_stops_it_under_load();
+    return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
