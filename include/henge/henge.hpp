@@ -11,12 +11,16 @@
  *
  * Setup failures throw henge::error. Lookups never throw or allocate. For everything else, pass
  * node.get(), reader.get() or section.view() to the C API. The threading rules are those of the C
- * API: a node can be shared between threads, and a reader is used by one thread at a time. */
+ * API: a node can be shared between threads, and a reader is used by one thread at a time.
+ * server.hpp wraps the replicated store. */
 #ifndef HENGE_HENGE_HPP
 #define HENGE_HENGE_HPP
 
 #include <henge/henge.h>
 
+#include <algorithm>
+#include <cstring>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -52,19 +56,96 @@ class config {
         require(henge_config_load(&all, path.c_str(), reason, sizeof(reason)), reason);
         return *this;
     }
+    config &load_environment() {
+        char reason[HENGE_REASON_BYTES] = "";
+        require(henge_config_load_environment(&all, reason, sizeof(reason)), reason);
+        return *this;
+    }
 
     henge_config all;
 };
+
+/* A custom allocator. It must be thread-safe, and outlive the node or server that uses it. */
+class allocator {
+  public:
+    virtual ~allocator() = default;
+    /* `alignment` is a power of two. Return nullptr or throw if out of memory. */
+    virtual void *allocate(std::size_t bytes, std::size_t alignment, henge_memory_tag tag) = 0;
+    virtual void release(void *block, std::size_t bytes, henge_memory_tag tag) noexcept = 0;
+};
+
+struct runtime_options {
+    /* Receives a line at a time, on any thread, and must not call henge. Exceptions are ignored. */
+    std::function<void(henge_log_level, std::string_view line)> log;
+    henge_log_level log_level = HENGE_LOG_WARN;
+    henge::allocator *allocator = nullptr;
+};
+
+namespace detail {
+
+/* Presents runtime_options to the C API, which keeps pointers to this object. */
+class runtime {
+  public:
+    explicit runtime(runtime_options options) : given(std::move(options)) {
+        log = {sizeof(log), this, given.log_level, write};
+        memory = {sizeof(memory), given.allocator, allocate, resize, release};
+        all.size_bytes = sizeof(all);
+        all.log = given.log ? &log : nullptr;
+        all.allocator = given.allocator != nullptr ? &memory : nullptr;
+    }
+    runtime(const runtime &) = delete;
+    runtime &operator=(const runtime &) = delete;
+
+    const henge_runtime_options *get() const { return &all; }
+
+  private:
+    static void write(void *self, henge_log_level level, const char *line) noexcept {
+        try {
+            static_cast<runtime *>(self)->given.log(level, line);
+        } catch (...) { /* there is nowhere to report it */
+        }
+    }
+    static void *allocate(void *from, size_t bytes, size_t alignment,
+                          henge_memory_tag tag) noexcept {
+        try {
+            return static_cast<allocator *>(from)->allocate(bytes, alignment, tag);
+        } catch (...) {
+            return nullptr;
+        }
+    }
+    static void *resize(void *from, void *block, size_t old_bytes, size_t new_bytes,
+                        size_t alignment, henge_memory_tag tag) noexcept {
+        void *resized = allocate(from, new_bytes, alignment, tag);
+        if (resized != nullptr && block != nullptr) {
+            std::memcpy(resized, block, (std::min)(old_bytes, new_bytes));
+            release(from, block, old_bytes, tag);
+        }
+        return resized;
+    }
+    static void release(void *from, void *block, size_t bytes, henge_memory_tag tag) noexcept {
+        static_cast<allocator *>(from)->release(block, bytes, tag);
+    }
+
+    runtime_options given;
+    henge_log log = {};
+    henge_allocator memory = {};
+    henge_runtime_options all = {};
+};
+
+} // namespace detail
 
 /* A cluster node. The destructor leaves the cluster; destroy the node's readers first. */
 class node {
   public:
     /* A join timeout does not throw: the node keeps retrying in the background. */
     explicit node(const config &settings, unsigned join_ms = 5000, unsigned leave_ms = 1000)
-        : closing_ms(leave_ms) {
+        : node(settings, runtime_options(), join_ms, leave_ms) {}
+    node(const config &settings, runtime_options options, unsigned join_ms = 5000,
+         unsigned leave_ms = 1000)
+        : runtime(std::move(options)), closing_ms(leave_ms) {
         char reason[HENGE_REASON_BYTES] = "";
         const henge_status status =
-            henge_open(&settings.all, nullptr, join_ms, &self, reason, sizeof(reason));
+            henge_open(&settings.all, runtime.get(), join_ms, &self, reason, sizeof(reason));
         if (status != HENGE_TIMEOUT) {
             require(status, reason);
         }
@@ -76,6 +157,7 @@ class node {
     henge_node *get() const { return self; }
 
   private:
+    detail::runtime runtime;
     henge_node *self = nullptr;
     unsigned closing_ms;
 };

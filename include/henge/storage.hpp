@@ -1,0 +1,328 @@
+/* henge/storage.hpp - C++17 wrappers for a storage engine, its update function and their tests.
+ *
+ * Derive from henge::storage, with a constructor that takes the directory:
+ *
+ *     class my_storage : public henge::storage { ... };
+ *
+ *     const henge::engine engine = henge::engine_of<my_storage>();
+ *     unsigned violations = henge::check_storage(engine) + henge::simulate(engine, 1);
+ *
+ * Then run it with henge/server.hpp. henge/storage.h has the contract. No exception escapes into
+ * the C library. */
+#ifndef HENGE_STORAGE_HPP
+#define HENGE_STORAGE_HPP
+
+#include <henge/henge.hpp>
+#include <henge/storage_check.h>
+
+#include <cstdio>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace henge {
+
+using version = henge_record_version;
+
+inline bool is_newer(version one, version other) {
+    return henge_record_version_is_newer(one, other);
+}
+
+namespace detail {
+inline std::string_view view(const void *bytes, size_t count) {
+    return {static_cast<const char *>(bytes), count};
+}
+inline const char *bytes(std::string_view text) {
+    return text.data() != nullptr ? text.data() : "";
+}
+} // namespace detail
+
+/* As in struct henge_record. The bytes are valid until the call has completed. */
+struct record {
+    uint64_t hash = 0;
+    henge::version version = {};
+    std::string_view key = {}, value = {};
+    bool is_deleted = false, is_newest = false;
+};
+
+/* A storage call, which completes successfully when the callback returns. To complete it later, on
+ * any thread, move it away and call `done`. It fails if it is destroyed before that. */
+class call {
+  public:
+    explicit call(henge_storage_call *raw) noexcept : self(raw) {}
+    call(call &&other) noexcept : self(std::exchange(other.self, nullptr)) {}
+    call &operator=(call other) noexcept {
+        std::swap(self, other.self);
+        return *this;
+    }
+    ~call() { done(HENGE_SYSTEM); }
+
+    /* Returns false if a scan should stop. */
+    bool yield(const record &found) noexcept {
+        const henge_record raw = {found.hash,
+                                  found.version,
+                                  detail::bytes(found.key),
+                                  found.key.size(),
+                                  detail::bytes(found.value),
+                                  found.value.size(),
+                                  found.is_deleted,
+                                  false};
+        return self != nullptr && henge_storage_yield(self, &raw);
+    }
+    /* See henge_storage_damaged. This completes the call. */
+    void damaged(uint64_t first, uint64_t last) noexcept {
+        if (self != nullptr) {
+            henge_storage_damaged(self, first, last);
+        }
+        done();
+    }
+    void done(henge_status status = HENGE_OK) noexcept {
+        if (self != nullptr) {
+            henge_storage_done(std::exchange(self, nullptr), status);
+        }
+    }
+
+  private:
+    henge_storage_call *self;
+};
+
+/* One shard's storage, which one thread constructs, calls and destroys. An exception fails the
+ * call, as HENGE_FULL if it is a henge::error with that status, and is printed on stderr. The
+ * destructor must complete or destroy any calls that were moved away. */
+class storage {
+  public:
+    virtual ~storage() = default;
+
+    /* Returns what `save` last stored, or zeros. It is called once, after the constructor. */
+    virtual henge_storage_state state() = 0;
+    virtual void get(call &result, uint64_t hash, std::string_view key) = 0;
+    virtual void scan(call &result, uint64_t first, uint64_t last) = 0;
+    virtual void merge(call &result, const std::vector<record> &records) = 0;
+    virtual void remove(call &result, const std::vector<record> &records) = 0;
+    virtual void save(call &result, const henge_storage_state &state) = 0;
+    virtual void sync(call &result) = 0;
+
+    /* These are optional, and used only if they have a public override. */
+    virtual void discard(call &, uint64_t /* first */, uint64_t /* last */) {}
+    virtual void scan_group(call &, const henge_group_range &) {}
+    /* For the tests: loses what a power failure could. The destructor follows. */
+    virtual void crash() {}
+
+    virtual bool allows_expiry() const { return false; }
+};
+
+/* How to open a storage, and which optional callbacks it has. */
+struct engine {
+    std::function<std::unique_ptr<storage>(const std::string &directory)> open;
+    bool has_discard = false, has_scan_group = false, has_crash = false;
+};
+
+/* Opens each storage as Storage(directory, arguments...). The arguments are copied. */
+template <class Storage, class... Arguments> engine engine_of(Arguments... arguments) {
+    return {[=](const std::string &directory) -> std::unique_ptr<storage> {
+                return std::make_unique<Storage>(directory, arguments...);
+            },
+            !std::is_same_v<decltype(&Storage::discard), decltype(&storage::discard)>,
+            !std::is_same_v<decltype(&Storage::scan_group), decltype(&storage::scan_group)>,
+            !std::is_same_v<decltype(&Storage::crash), decltype(&storage::crash)>};
+}
+
+/* The input and the effects of an update function, as in struct henge_update. */
+class update {
+  public:
+    explicit update(henge_update *raw) noexcept : self(raw) {}
+
+    uint32_t command() const { return self->command; }
+    std::string_view key() const { return detail::view(self->key, self->key_bytes); }
+    std::string_view argument() const { return detail::view(self->argument, self->argument_bytes); }
+    std::optional<std::string_view> value() const {
+        return self->value != nullptr ? std::optional(detail::view(self->value, self->value_bytes))
+                                      : std::nullopt;
+    }
+    henge_key_info info() const { return henge_update_info(self); }
+    version next_version() { return henge_update_next_version(self); }
+
+    void set(std::string_view to) { henge_update_set(self, detail::bytes(to), to.size()); }
+    void remove() { henge_update_delete(self); }
+    void expire(uint64_t expires_ms) { henge_update_expire(self, expires_ms); }
+    void reply(std::string_view text) {
+        henge_update_reply(self, detail::bytes(text), text.size());
+    }
+
+  private:
+    henge_update *self;
+};
+
+/* Returns the result's code. If it throws, the operation is not executed, and fails with
+ * HENGE_INVALID. */
+using update_function = std::function<uint32_t(update &)>;
+
+namespace detail {
+
+/* Call it while handling an exception. */
+inline henge_status storage_failure() noexcept {
+    try {
+        throw;
+    } catch (const std::exception &failure) {
+        const auto *own = dynamic_cast<const error *>(&failure);
+        std::fprintf(stderr, "storage: %s\n", failure.what());
+        return own != nullptr && own->status == HENGE_FULL ? HENGE_FULL : HENGE_SYSTEM;
+    } catch (...) {
+        return HENGE_SYSTEM;
+    }
+}
+
+/* The context of a struct henge_storage. */
+class storage_adapter {
+  public:
+    static henge_status open(const engine &of, const char *directory, henge_storage *out) noexcept {
+        try {
+            auto self = std::make_unique<storage_adapter>();
+            self->opened = of.open(directory);
+            out->state = self->opened->state();
+            out->allows_expiry = self->opened->allows_expiry();
+            out->context = self.release();
+        } catch (...) {
+            return storage_failure();
+        }
+        out->size_bytes = sizeof(*out);
+        out->get = get;
+        out->scan = forward<&storage::scan>;
+        out->merge = write<&storage::merge>;
+        out->remove = write<&storage::remove>;
+        out->save = pass<henge_storage_state, &storage::save>;
+        out->sync = sync;
+        out->discard = of.has_discard ? forward<&storage::discard> : nullptr;
+        out->scan_group =
+            of.has_scan_group ? pass<henge_group_range, &storage::scan_group> : nullptr;
+        return HENGE_OK;
+    }
+    static void close(void *self) noexcept { delete static_cast<storage_adapter *>(self); }
+    static void crash(void *self) noexcept {
+        static_cast<storage_adapter *>(self)->opened->crash();
+        close(self);
+    }
+
+  private:
+    template <class Body>
+    static void run(void *context, henge_storage_call *raw, const Body &body) noexcept {
+        call result(raw);
+        try {
+            body(*static_cast<storage_adapter *>(context), result);
+            result.done();
+        } catch (...) {
+            result.done(storage_failure());
+        }
+    }
+    static void get(void *context, henge_storage_call *raw, const henge_record *key) noexcept {
+        run(context, raw, [&](storage_adapter &self, call &result) {
+            self.opened->get(result, key->hash, view(key->key, key->key_bytes));
+        });
+    }
+    static void sync(void *context, henge_storage_call *raw) noexcept {
+        run(context, raw, [](storage_adapter &self, call &result) { self.opened->sync(result); });
+    }
+    template <auto Method>
+    static void forward(void *context, henge_storage_call *raw, uint64_t first,
+                        uint64_t last) noexcept {
+        run(context, raw, [&](storage_adapter &self, call &result) {
+            (*self.opened.*Method)(result, first, last);
+        });
+    }
+    template <class Argument, auto Method>
+    static void pass(void *context, henge_storage_call *raw, const Argument *argument) noexcept {
+        run(context, raw, [&](storage_adapter &self, call &result) {
+            (*self.opened.*Method)(result, *argument);
+        });
+    }
+    template <auto Method>
+    static void write(void *context, henge_storage_call *raw, const henge_record *records,
+                      size_t count) noexcept {
+        run(context, raw, [&](storage_adapter &self, call &result) {
+            self.batch.clear();
+            for (const henge_record *each = records; each != records + count; each++) {
+                self.batch.push_back({each->hash, each->version, view(each->key, each->key_bytes),
+                                      view(each->value, each->value_bytes), each->is_deleted,
+                                      each->is_newest});
+            }
+            (*self.opened.*Method)(result, self.batch);
+        });
+    }
+
+    std::vector<record> batch; /* of the one write that is in flight */
+    std::unique_ptr<storage> opened;
+};
+
+inline uint32_t run_update(const update_function &function, henge_update *raw) noexcept {
+    try {
+        update input(raw);
+        return function(input);
+    } catch (...) {
+        henge_update_reject(raw);
+        return 0;
+    }
+}
+
+} // namespace detail
+
+/* As in struct henge_storage_check and struct henge_simulation. A field of 0 has its default. */
+struct check_options {
+    std::string directory;
+    uint32_t key_bytes_max = 0, value_bytes_max = 0;
+    uint32_t duration_s = 0; /* of a simulation */
+    update_function update;  /* for a simulation */
+    runtime_options runtime; /* a simulation uses its log */
+};
+
+namespace detail {
+
+struct check_context {
+    const engine &of;
+    const check_options &options;
+
+    henge_storage_check_t hooks() {
+        henge_storage_check_t check = {};
+        check.size_bytes = sizeof(check);
+        check.context = this;
+        check.open = [](void *self, const char *directory, henge_storage *out) noexcept {
+            return storage_adapter::open(static_cast<check_context *>(self)->of, directory, out);
+        };
+        check.close = storage_adapter::close;
+        check.crash = of.has_crash ? storage_adapter::crash : nullptr;
+        check.directory = options.directory.empty() ? nullptr : options.directory.c_str();
+        check.key_bytes_max = options.key_bytes_max;
+        check.value_bytes_max = options.value_bytes_max;
+        return check;
+    }
+};
+
+} // namespace detail
+
+/* Runs henge_storage_check, which prints the violated rules and returns their number. */
+inline unsigned check_storage(const engine &of, const check_options &options = {}) {
+    detail::check_context context = {of, options};
+    const henge_storage_check_t check = context.hooks();
+    return henge_storage_check(&check);
+}
+
+/* Runs henge_storage_simulate, which returns 0 if all results were linearizable. */
+inline unsigned simulate(const engine &of, uint64_t seed, const check_options &options = {}) {
+    detail::check_context context = {of, options};
+    const detail::runtime runtime(options.runtime);
+    const henge_storage_check_t check = context.hooks();
+    henge_simulation simulation = {};
+    simulation.size_bytes = sizeof(simulation);
+    simulation.seed = seed;
+    simulation.duration_s = options.duration_s;
+    simulation.log = runtime.get()->log;
+    if (options.update) {
+        simulation.update = [](void *self, henge_update *raw) noexcept {
+            return detail::run_update(static_cast<detail::check_context *>(self)->options.update,
+                                      raw);
+        };
+    }
+    return henge_storage_simulate(&check, &simulation, nullptr);
+}
+
+} // namespace henge
+#endif

@@ -1,0 +1,139 @@
+/* server.cpp DIRECTORY - henge/server.hpp, with three members in one process and the storage of
+ * examples/replica.cpp. */
+#define main example_main
+#include "examples/replica.cpp" /* NOLINT(bugprone-suspicious-include) */
+#undef main
+
+#include <atomic>
+#include <list>
+#include <set>
+
+#define REQUIRE(condition)                                                                         \
+    ((condition) ? void() : (std::cerr << "line " << __LINE__ << ": " #condition "\n", abort()))
+
+using henge::operation;
+
+struct asynchronous_storage : log_storage {
+    using log_storage::log_storage;
+    void sync(henge::call &call) override {
+        log_storage::sync(call);
+        completion =
+            std::async(std::launch::async, [later = std::move(call)]() mutable { later.done(); });
+    }
+    bool allows_expiry() const override { return true; }
+    std::future<void> completion;
+};
+
+struct forgetful_storage : log_storage {
+    using log_storage::log_storage;
+    void sync(henge::call &) override {}
+};
+
+struct dropping_storage : log_storage {
+    using log_storage::log_storage;
+    void sync(henge::call &call) override {
+        log_storage::sync(call);
+        const henge::call dropped = std::move(call);
+    }
+};
+
+struct counting_allocator : henge::allocator {
+    void *allocate(size_t bytes, size_t alignment, henge_memory_tag) override {
+        void *block = nullptr;
+        held += bytes;
+        return posix_memalign(&block, std::max(alignment, sizeof(void *)), bytes) == 0 ? block
+                                                                                       : nullptr;
+    }
+    void release(void *block, size_t bytes, henge_memory_tag) noexcept override {
+        held -= bytes;
+        free(block);
+    }
+    std::atomic<size_t> held = 0;
+};
+
+static void use(const henge::client &one, const henge::client &other) {
+    std::vector<std::future<henge::result>> puts;
+    puts.reserve(50);
+    for (int i = 0; i < 50; i++) {
+        puts.push_back(one.submit(operation::put("key" + std::to_string(i), i == 0 ? "" : "x")));
+    }
+    for (auto &put : puts) {
+        REQUIRE(put.get());
+    }
+    REQUIRE(other.execute(operation::get("key0")).value == "");
+    REQUIRE(!other.execute(operation::get("absent")).value);
+    REQUIRE(other.execute(operation::update("count", 0, "")).value == "1");
+    const henge::result thrown = other.execute(operation::update("key1", 0, ""));
+    REQUIRE(thrown.outcome == HENGE_NOT_EXECUTED && thrown.status == HENGE_INVALID);
+    REQUIRE(one.submit(operation::get(std::string(1 << 20, 'k'))).get().status == HENGE_INVALID);
+
+    operation lock = operation::put("lock", "mine");
+    lock.if_version = henge::version{};
+    lock.ttl_ms = 3600000;
+    const henge::result taken = one.submit(lock).get();
+    REQUIRE(taken && taken.info.expires_ms > taken.info.now_ms);
+    REQUIRE(other.execute(lock).status == HENGE_STALE);
+
+    std::set<std::string> keys;
+    std::optional<henge::scan> next = henge::scan{};
+    for (next->keys_max = 7; next;) {
+        const henge::page page = other.submit(*next).get();
+        REQUIRE(page);
+        for (const henge::entry &entry : page.entries) {
+            REQUIRE(keys.insert(entry.key).second);
+        }
+        next = page.next;
+    }
+    REQUIRE(keys.size() == 52 && one.stats().operations_done == 51);
+}
+
+static void run_cluster(const std::string &root, counting_allocator &memory) {
+    std::atomic<int> lines = 0;
+    std::list<henge::server> servers;
+    henge::server_options options;
+    options.runtime = {[&](henge_log_level, std::string_view) { lines++; }, HENGE_LOG_DEBUG,
+                       &memory};
+    options.replica.shards = 2;
+    options.replica.timeout_ms = 120000;
+    options.update = increment;
+    options.config.emplace().set("bind", "127.0.0.1:0").set("insecure", "yes");
+    options.config->set("topology.store", "file://" + root + "/topology");
+    options.config->set("topology.init_members", "3").set("topology.stall_ms", "60000");
+    for (const char *name : {"a", "b", "c"}) {
+        options.config->set("name", name).set("data_dir", root + "/" + name);
+        servers.emplace_back(henge::engine_of<asynchronous_storage>(), options);
+        const henge_address address = henge_node_address(servers.front().node());
+        options.config->set("join", "127.0.0.1:" + std::to_string(address.port));
+    }
+    REQUIRE(servers.back().wait_ready(120000) && memory.held > 0 && lines > 0);
+    use(servers.front().client(), servers.back().client());
+    servers.front().stop();
+    servers.front().wait();
+    REQUIRE(servers.front().client().submit(operation::get("key1")).get().status == HENGE_STOPPED);
+    REQUIRE(servers.back().client().execute(operation::get("key1")).value == "x");
+    try {
+        const henge::server second(henge::engine_of<log_storage>(), options);
+        REQUIRE(false);
+    } catch (const henge::error &error) {
+        REQUIRE(error.status == HENGE_BUSY);
+    }
+}
+
+int main(int argc, char **argv) try {
+    REQUIRE(argc == 2);
+    henge::check_options small;
+    small.value_bytes_max = small.key_bytes_max = 64;
+    REQUIRE(henge::check_storage(henge::engine_of<forgetful_storage>(), small) > 0);
+    REQUIRE(henge::check_storage(henge::engine_of<dropping_storage>(), small) > 0);
+    REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
+    char option[] = "--check";
+    char *arguments[] = {argv[0], option};
+    REQUIRE(example_main(2, arguments) == 0);
+    counting_allocator memory;
+    run_cluster(argv[1], memory);
+    REQUIRE(memory.held == 0);
+    return 0;
+} catch (const std::exception &failure) {
+    std::cerr << failure.what() << '\n';
+    return 1;
+}

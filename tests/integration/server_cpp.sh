@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Builds and runs server.cpp. Exit codes: 0 passed, 1 failed, 77 there is no C++ compiler.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+library=$(dirname "${HENGE_BIN:?HENGE_BIN names the directory of henge and henged}")
+command -v g++ >/dev/null || exit 77
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export LD_LIBRARY_PATH=$library:$HENGE_BIN
+g++ -std=c++17 -Wall -Wextra -Wpedantic -Wconversion -Werror -pthread -I"$root/include" -I"$root" \
+    "$root/tests/integration/server.cpp" -L"$library" -L"$HENGE_BIN" -lhenge-admin -lhenge -o "$work/server"
+[ ! -w /dev/shm ] || export TMPDIR=/dev/shm # the checks make thousands of syncs
+"$work/server" "$work"
