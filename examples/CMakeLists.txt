@@ -11,6 +11,8 @@ if(TARGET henge_static)
 
     if(HENGE_PROGRAMS) # they need libhenge-admin
         add_subdirectory(frontend)
+    endif()
+    if(TARGET example_frontend)
         add_subdirectory(kv)
         add_subdirectory(rocks)
     endif()

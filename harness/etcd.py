@@ -33,11 +33,11 @@ class Certificates:
                      "-addext", "keyUsage=keyCertSign", "-out", self.ca)
         self.issue(self.cert, "extendedKeyUsage=serverAuth,clientAuth")
 
-    def issue(self, path: str, extension: str) -> str:
+    def issue(self, path: str, extension: str, names: str = "IP:127.0.0.1,DNS:store.test") -> str:
         """Writes another certificate for the same key, and returns its path."""
         self.openssl("req", "-x509", "-days", "2", "-subj", "/O=henge", "-key", self.key,
                      "-CA", self.ca, "-CAkey", self.ca_key, "-addext", extension,
-                     "-addext", "subjectAltName=IP:127.0.0.1,DNS:store.test",
+                     "-addext", f"subjectAltName={names}",
                      "-addext", "basicConstraints=CA:FALSE", "-out", path)
         return path
 

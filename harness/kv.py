@@ -3,12 +3,15 @@ import os
 import select
 import shutil
 import signal
+import ssl
 import subprocess
 import threading
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any, Optional
 
 from harness.daemons import Daemon, henge
+from harness.etcd import Certificates
 from harness.ports import free_port
 from harness.process import Process, henge_variables
 from harness.resp import Client
@@ -23,6 +26,8 @@ class KvProcess(Process):
     """What the members on loopback have in common with those in namespaces."""
     port: int  # for clients
     directory: str  # its data_dir
+    tls: Optional[ssl.SSLContext] = None  # what its clients need
+    password: Optional[str] = None
 
     def command(self) -> list[object]:
         raise NotImplementedError
@@ -31,7 +36,7 @@ class KvProcess(Process):
         raise NotImplementedError
 
     def client(self, timeout_s: float = PATIENCE_S) -> Client:
-        return Client(self.port, self.host, timeout_s)
+        return Client(self.port, self.host, timeout_s, tls=self.tls, password=self.password)
 
     def run_to_exit(self, **variables: str) -> "subprocess.CompletedProcess[str]":
         """Runs another process with this member's settings, for a start that should fail."""
@@ -112,7 +117,7 @@ class Member(KvProcess):
         self.ask = self.client()
         if "cluster-port" in words:
             self.cluster_port = int(words[5])
-            self.direct = Client(self.cluster_port)
+            self.direct = Client(self.cluster_port, self.host, tls=self.tls, password=self.password)
 
     def read_http_port(self) -> int:
         """With HENGE_HTTP, kv prints the URL of its status page once, after its ports."""
@@ -233,6 +238,26 @@ class KvCluster:
             done = self.henge("topology", *arguments)
             return done.returncode != 0 and f"{arguments}: {done.stderr}"
         until(problem)
+
+
+class ProtectedCluster(KvCluster):
+    """Its clients need TLS and a password: PASSWORD, or USER_PASSWORD for the user "app"."""
+    PASSWORD, USER_PASSWORD = "open-sesame", "with:a-colon"
+
+    def __init__(self, program: str, directory: str, size: int = 3, **arguments: Any) -> None:
+        self.certificates = Certificates(directory)
+        self.tls = ssl.create_default_context(cafile=self.certificates.ca)
+        self.password_file = Path(directory, "passwords")
+        self.password_file.write_text(f"# clients\n{self.PASSWORD}\n\napp:{self.USER_PASSWORD}\r\n")
+        super().__init__(program, directory, size, **arguments)
+        self.variables |= {"KV_PASSWORD_FILE": str(self.password_file),
+                           "KV_TLS_CERT_FILE": self.certificates.cert,
+                           "KV_TLS_KEY_FILE": self.certificates.key}
+
+    def add(self, name: str, zone: str) -> Member:
+        member = super().add(name, zone)
+        member.tls, member.password = self.tls, self.PASSWORD
+        return member
 
 
 class Load(threading.Thread):

@@ -1,5 +1,6 @@
 """A client for the Redis protocol (RESP2)."""
 import socket
+import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Optional
 
@@ -33,9 +34,15 @@ class Client:
     """Replies are None, an int, a str, an Error or a list of those. A reply that does not arrive
     raises OSError."""
 
-    def __init__(self, port: int, host: str = LOOPBACK, timeout_s: float = PATIENCE_S) -> None:
+    def __init__(self, port: int, host: str = LOOPBACK, timeout_s: float = PATIENCE_S, *,
+                 tls: Optional[ssl.SSLContext] = None, password: Optional[str] = None) -> None:
         self.socket = socket.create_connection((host, port), timeout_s)
+        if tls:
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.input = self.socket.makefile("rb")
+        if password is not None:
+            assert (reply := self("auth", password)) == "OK", reply
 
     def __enter__(self) -> "Client":
         return self

@@ -1,7 +1,15 @@
 # The Redis front end that kv and rocks share. frontend.h gives an overview.
-add_library(example_frontend OBJECT admin.c allocator.c buffer.c client.c commands.c drain.c
-    glob.c keys.c layout.c log.c operations.c replicated.c replies.c resp.c routing.c scans.c server.c
-    service.c session.c settings.c settings_table.c sizes.c slots.c updates.c)
+pkg_check_modules(FRONTEND_TLS IMPORTED_TARGET GLOBAL openssl>=3)
+if(NOT FRONTEND_TLS_FOUND)
+    message(STATUS "Not building examples/kv and examples/rocks, which need OpenSSL 3 (libssl-dev)")
+    return()
+endif()
+
+add_library(example_frontend OBJECT admin.c allocator.c buffer.c client.c commands.c
+    credentials.c drain.c endpoints.c glob.c keys.c layout.c log.c newcomers.c operations.c passwords.c
+    replicated.c replies.c resp.c routing.c scans.c server.c service.c session.c settings.c
+    settings_table.c sizes.c slots.c tls.c updates.c)
 target_include_directories(example_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the examples'.
-target_link_libraries(example_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared)
+target_link_libraries(example_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
+    PkgConfig::FRONTEND_TLS)

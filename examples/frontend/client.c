@@ -13,10 +13,15 @@
  *
  * A client that exceeds the limits of a key, a value or a command (33 MiB and 262,144 arguments) is
  * disconnected. If a client closes both sides of its connection, the first reply resets it, which
- * discards the commands that had not reached this host yet. */
+ * discards the commands that had not reached this host yet.
+ *
+ * Until it has authenticated, a client may send 256 commands of less than 16 KiB each, and may be
+ * disconnected in favor of a new connection: see newcomers.h. */
+#include "examples/frontend/credentials.h"
 #include "examples/frontend/routing.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -33,8 +38,10 @@ enum {
     HEAVY_BYTES = 64 * 1024, /* a client that holds no more is never evicted */
     STALLED_MS = 2000,       /* nor is one whose socket has moved data this recently */
     EVICTION_MS = 250,       /* between searches for one, while a client waits for memory */
-    TURN_MS = 4,     /* then the engine is polled, because an operation needs several polls */
-    GAVE_UP_MS = 100 /* see has_given_up */
+    TURN_MS = 4,      /* then the engine is polled, because an operation needs several polls */
+    GAVE_UP_MS = 100, /* see has_given_up */
+    GRACE_MS = 100,   /* see may_replace */
+    GRACE_MS_MAX = 1000
 };
 
 struct client {
@@ -42,6 +49,7 @@ struct client {
     STAILQ_ENTRY(client) ready;  /* in clients->ready */
     TAILQ_ENTRY(client) waiting; /* in clients->waiting, while session.wait has a cause */
     int fd;
+    struct tls *tls; /* NULL for plaintext */
     struct buffer in;
     size_t used;                /* by the command that has run last, or is the job */
     size_t missing;             /* as in struct command */
@@ -57,9 +65,12 @@ struct client {
     bool has_hung_up; /* it has shut down its side, possibly behind input that is still unread */
     bool is_at_end;   /* nothing more will be read */
     bool is_evicted;
+    struct newcomer newcomer;
+    uint64_t first_turn_ms; /* of a newcomer, or 0 */
 };
 
 static atomic_size_t total; /* of all threads */
+static atomic_size_t threads;
 
 size_t clients_total(void) {
     return atomic_load_explicit(&total, memory_order_relaxed);
@@ -111,11 +122,16 @@ static bool run_commands(struct client *client) {
         const ssize_t used = resp_read(buffer_bytes(in), buffer_size(in), &command);
         client->needs_input = used == 0;
         client->missing = command.missing;
-        if (used < 0) {
-            resp_write_text(replies_now(&session->replies), "-ERR Protocol error");
+        const char *error = used < 0 ? "-ERR Protocol error" : NULL;
+        if (session->needs_password && used >= 0) {
+            error =
+                session_limit_newcomer(session, (size_t)used, buffer_size(in) + command.missing);
         }
-        if (used <= 0) {
-            session->is_ending = used < 0 || client->is_at_end;
+        if (error != NULL) {
+            session_reply(session, error);
+        }
+        if (error != NULL || used == 0) {
+            session->is_ending = error != NULL || client->is_at_end;
             return !session->is_ending;
         }
         client->used = (size_t)used;
@@ -165,14 +181,16 @@ static bool reserve_input(struct client *client) {
 static size_t read_input(struct client *client, size_t limit) {
     struct buffer *in = &client->in;
     const size_t room = smaller(in->room - in->end, limit);
-    const ssize_t got = read(client->fd, in->memory + in->end, room);
+    const ssize_t got = client->tls != NULL ? tls_read(client->tls, in->memory + in->end, room)
+                                            : read(client->fd, in->memory + in->end, room);
     in->end += got > 0 ? (size_t)got : 0;
     /* After a short read, epoll reports further input. It does not report a hangup twice, so in
      * that case keep reading until end of file. A client whose input has had to wait may have more
      * in its own buffers, which is no younger. */
     const struct clients *clients = client->session.clients;
     const bool has_waited = clients->limits.delay_ms_max > 0 && client->unread_ms < clients->now_ms;
-    client->has_input = got == (ssize_t)room || (got > 0 && (client->has_hung_up || has_waited));
+    client->has_input = got == (ssize_t)room || (got > 0 && (client->has_hung_up || has_waited)) ||
+                        (client->tls != NULL && tls_has_input(client->tls));
     client->is_at_end = got == 0 || (got < 0 && errno != EAGAIN);
     client->needs_input = false;
     client->input_ms = client->unread_ms;
@@ -212,8 +230,9 @@ static bool send_output(struct client *client, size_t *moved) {
         if (size == 0) {
             return buffer_size(out) > 0;
         }
-        const ssize_t sent = client->session.is_gone
-                                 ? (ssize_t)size
+        const ssize_t sent = client->session.is_gone ? (ssize_t)size
+                             : client->tls != NULL
+                                 ? tls_send(client->tls, buffer_bytes(out), size)
                                  : send(client->fd, buffer_bytes(out), size, MSG_NOSIGNAL);
         if (sent < 0 && errno != EAGAIN) {
             lose_connection(client);
@@ -231,7 +250,11 @@ static bool send_output(struct client *client, size_t *moved) {
 /* --- A client's turn --- */
 static void close_client(struct client *client) {
     struct clients *clients = client->session.clients;
+    if (client->tls != NULL) {
+        tls_close(client->tls);
+    }
     close(client->fd);
+    newcomers_remove(&clients->newcomers, &client->newcomer);
     client->is_ready = true; /* failing its job must not schedule it again */
     operations_close(&client->session);
     buffer_free(&client->session.name);
@@ -309,12 +332,24 @@ static bool serve(struct client *client) {
     return can_read || can_send || (was_blocked && sent > 0);
 }
 
+static void update_newcomer(struct client *client) {
+    struct clients *clients = client->session.clients;
+    client->first_turn_ms = client->first_turn_ms != 0 ? client->first_turn_ms : clients->now_ms;
+    if (!client->session.needs_password &&
+        (client->tls == NULL || tls_is_established(client->tls))) {
+        newcomers_remove(&clients->newcomers, &client->newcomer);
+    }
+}
+
 static void client_turn(struct client *client) {
     struct session *session = &client->session;
     struct clients *clients = session->clients;
     const struct wait before = session->wait;
     session->wait = (struct wait){0};
     const bool has_work = !client->is_evicted && serve(client);
+    if (client->newcomer.group != NULL) {
+        update_newcomer(client);
+    }
     const bool has_replies = session->replies.count > 0 || buffer_size(&session->replies.out) > 0;
     const bool is_over =
         client->is_evicted || (session->is_ending && (session->is_gone || !has_replies));
@@ -453,7 +488,8 @@ uint64_t clients_due_ns(const struct clients *clients) {
 /* A client that hangs up right after its last command wants it executed, and if it has only shut
  * down its sending side, also answered. One that first waited in vain for a reply has timed out,
  * and is probably retrying elsewhere. Both send the same FIN, so the silence before it decides. The
- * kernel measures that, so a delay in this process does not count. */
+ * kernel measures that, so a delay in this process does not count. TLS's close_notify breaks the
+ * silence, so the commands of a client that sends it are executed. */
 static bool has_given_up(const struct client *client) {
     struct tcp_info info;
     socklen_t size = sizeof(info);
@@ -478,14 +514,67 @@ void client_ready(struct client *client, bool has_hung_up) {
     touch(client);
 }
 
+/* --- New connections --- */
+static bool is_crowded(const struct clients *clients, size_t clients_max) {
+    const size_t count = clients->newcomers.count, all = clients_total();
+    return count > 0 && (all >= clients_max || count >= newcomers_limit(all, clients_max, threads));
+}
+
+static struct client *victim_of(const struct clients *clients) {
+    return (struct client *)(void *)((char *)newcomers_victim(&clients->newcomers) -
+                                     offsetof(struct client, newcomer));
+}
+
+/* In a burst of genuine clients, the oldest is usually about to finish, or waits for its turn. */
+static bool may_replace(const struct client *client) {
+    return client->first_turn_ms != 0 &&
+           monotonic_ms() - client->first_turn_ms >= (client->is_ready ? GRACE_MS_MAX : GRACE_MS);
+}
+
+bool clients_may_accept(const struct clients *clients, size_t clients_max) {
+    return !is_crowded(clients, clients_max) || may_replace(victim_of(clients));
+}
+
+static void replace(struct client *client) {
+    struct clients *clients = client->session.clients;
+    if (client->is_ready) {
+        STAILQ_REMOVE(&clients->ready, client, client, ready);
+        clients->ready_count--;
+    }
+    clients->evicted++;
+    client->is_ready = false;
+    client->is_evicted = true;
+    client_turn(client);
+}
+
+int clients_make_way(struct clients *clients, size_t clients_max, int fd) {
+    while (is_crowded(clients, clients_max) && may_replace(victim_of(clients))) {
+        replace(victim_of(clients));
+    }
+    if (fd < DESCRIPTORS_MAX || clients->newcomers.count == 0) {
+        return fd;
+    }
+    replace(victim_of(clients));
+    const int lower = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    return lower >= 0 && close(fd) == 0 ? lower : fd;
+}
+
 void client_open(struct clients *clients, int fd, bool is_cluster_port) {
     const int yes = 1;
     struct client *client = allocate(sizeof(*client));
     *client = (struct client){
         .session = {.replies = {.is_cluster_port = is_cluster_port, .completed = reply_completed},
                     .clients = clients,
-                    .id = ++clients->last_id},
+                    .id = ++clients->last_id,
+                    .needs_password = credentials_require_password()},
         .fd = fd};
+    if (credentials_require_tls()) {
+        client->tls = credentials_open_tls(fd);
+        client->is_evicted = client->tls == NULL;
+    }
+    if (client->session.needs_password || client->tls != NULL) {
+        newcomers_add(&clients->newcomers, &client->newcomer, fd);
+    }
     operations_open(&client->session);
     clients->by_fd[fd] = client;
     clients->count++;
@@ -494,6 +583,7 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
 }
 
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
+    threads++;
     clients->engine = engine;
     clients->limits = limits;
     /* Only the pages that commands have needed become resident. */

@@ -1,4 +1,5 @@
 /* commands.c - validates a command, and answers it or passes it to the engine. */
+#include "examples/frontend/credentials.h"
 #include "examples/frontend/keys.h"
 #include "examples/frontend/scans.h"
 #include "examples/frontend/routing.h"
@@ -48,6 +49,7 @@ static void run_info(struct session *session, const struct command *command) {
     if (session->clients->routing != NULL) {
         routing_describe(&text);
     }
+    credentials_describe(&text);
     engine->describe(engine->self, &text);
     resp_write_value(replies_now(&session->replies), buffer_bytes(&text), buffer_size(&text));
     buffer_free(&text);
@@ -148,7 +150,7 @@ static void run_script(struct session *session, const struct command *command) {
 
 /* --- Dispatch --- */
 enum { ANY = RESP_ARGUMENTS_MAX };
-enum { READS = 1, WRITES = 2, MANY_KEYS = 4, PAIRS = 8, RUNS_IN_TRANSACTION = 16 };
+enum { READS = 1, WRITES = 2, MANY_KEYS = 4, PAIRS = 8, RUNS_IN_TRANSACTION = 16, NO_AUTH = 32 };
 
 static void run_command(struct session *session, const struct command *command);
 
@@ -196,10 +198,10 @@ static const struct definition {
     {"primary", 2, 2, run_primary, 0},
     {"command", 1, ANY, run_command, 0},
     {"config", 3, 4, run_config, 0},
-    {"hello", 1, ANY, session_hello, 0},
+    {"hello", 1, ANY, session_hello, NO_AUTH},
     {"client", 2, ANY, session_client, 0},
     {"select", 2, 2, session_select, 0},
-    {"auth", 2, 3, session_auth, 0},
+    {"auth", 2, 3, session_auth, NO_AUTH},
     {"watch", 2, ANY, run_watch, 0},
     {"multi", 1, ANY, run_multi, RUNS_IN_TRANSACTION},
     {"exec", 1, 1, run_exec, RUNS_IN_TRANSACTION},
@@ -207,7 +209,7 @@ static const struct definition {
     {"eval", 1, ANY, run_script, 0},
     {"evalsha", 1, ANY, run_script, 0},
     {"script", 1, ANY, run_script, 0},
-    {"quit", 1, 1, run_quit, RUNS_IN_TRANSACTION},
+    {"quit", 1, 1, run_quit, RUNS_IN_TRANSACTION | NO_AUTH},
     {"repair", 1, 1, run_repair, 0},
     {"cluster", 2, ANY, layout_command, 0},
     {"readonly", 1, 1, run_cluster_mode, 0},
@@ -296,7 +298,10 @@ void command_run(struct session *session, const struct command *command) {
     const bool is_valid = definition != NULL && command->count >= definition->least &&
                           command->count <= definition->most &&
                           ((definition->flags & PAIRS) == 0 || command->count % 2 == 1);
-    if (is_valid && session->is_in_transaction && (definition->flags & RUNS_IN_TRANSACTION) == 0) {
+    if (is_valid && session->needs_password && (definition->flags & NO_AUTH) == 0) {
+        session_reply(session, NO_PASSWORD_ERROR);
+    } else if (is_valid && session->is_in_transaction &&
+               (definition->flags & RUNS_IN_TRANSACTION) == 0) {
         session_reply(session, "+QUEUED");
     } else if (is_valid) {
         if (!redirect(session, definition, command)) {

@@ -9,6 +9,8 @@
 #ifndef EXAMPLES_FRONTEND_FRONTEND_H
 #define EXAMPLES_FRONTEND_FRONTEND_H
 
+#include "examples/frontend/newcomers.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -278,6 +280,7 @@ struct clients {
     size_t unused_bytes;
     uint64_t retry_ms;
     uint64_t eviction_ms; /* when to look for a stalled client again */
+    struct newcomers newcomers;
 };
 
 /* A command on keys, some of whose operations have not started. It points into the input. */
@@ -303,11 +306,13 @@ struct session {
     size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
     uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
     size_t dropped;             /* replies that are STALE or DROPPED */
+    size_t newcomer_commands;   /* sent while needs_password */
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
         uint64_t deadline_ms;
     } wait;
+    bool needs_password;    /* it may only authenticate or quit */
     bool is_pipelining;     /* it has sent a command without waiting for the previous reply */
     bool is_late;           /* the input has waited for longer than delay_ms_max */
     bool is_gone;           /* replies can no longer be sent */
@@ -317,6 +322,10 @@ struct session {
 
 void session_reply(struct session *session, const char *text); /* a status or an error */
 void session_reject_option(struct session *session, struct slice name);
+/* Bounds the memory and time that a client without the password can take. `complete` is the size of
+ * its next command, or 0 if that needs at least `expected` bytes. Returns the error with which to
+ * close the connection, or NULL. */
+const char *session_limit_newcomer(struct session *session, size_t complete, size_t expected);
 void session_hello(struct session *session, const struct command *command);
 void session_client(struct session *session, const struct command *command);
 void session_select(struct session *session, const struct command *command);
@@ -340,11 +349,17 @@ void operations_close(struct session *session);  /* those in flight continue */
 /* --- commands.c: the command table --- */
 void command_run(struct session *session, const struct command *command);
 #define NOT_AN_INTEGER_ERROR "-ERR value is not an integer or out of range"
+#define NO_PASSWORD_ERROR "-NOAUTH Authentication required."
 #define MISSING_ARGUMENT_ERROR "-ERR syntax error: the last option lacks its argument"
 #define OUT_OF_MEMORY "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed"
 
 /* --- client.c: the sockets --- */
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits);
+/* Returns false while new connections should stay in the backlog, because a newcomer would have to
+ * make way that has not had its chance yet. */
+bool clients_may_accept(const struct clients *clients, size_t clients_max);
+/* Disconnects newcomers to make way for the accepted socket `fd`. Returns its new descriptor. */
+int clients_make_way(struct clients *clients, size_t clients_max, int fd);
 /* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
 void client_open(struct clients *clients, int fd, bool is_cluster_port);
 void client_ready(struct client *client, bool has_hung_up);

@@ -5,6 +5,7 @@
  * assigned, because many clients reject a table that has gaps: this member stands in for a primary
  * that it cannot reach. In a minority it would attract commands that it cannot serve, and its epoch
  * may be outdated, so it then gives no table, and the client asks another member. */
+#include "examples/frontend/credentials.h"
 #include "examples/frontend/routing.h"
 
 #include <inttypes.h>
@@ -62,7 +63,7 @@ static void find_ranges(struct layout *layout) {
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
         const uint32_t member = routing_member(layout->view, slot, NULL);
         if (member != previous) {
-            const bool is_known = routing_endpoint(layout->view, member, &endpoint);
+            const bool is_known = endpoint_find(layout->view, member, &endpoint);
             layout->ranges[layout->count++] = (struct range){
                 .first = (uint16_t)slot,
                 .member = (uint16_t)(is_known ? member : henge_view_self(layout->view))};
@@ -78,8 +79,8 @@ static void find_ranges(struct layout *layout) {
 
 static struct endpoint endpoint_at(const struct layout *layout, size_t index) {
     struct endpoint endpoint;
-    return routing_endpoint(layout->view, layout->ranges[index].member, &endpoint) ? endpoint
-                                                                                   : layout->self;
+    return endpoint_find(layout->view, layout->ranges[index].member, &endpoint) ? endpoint
+                                                                                : layout->self;
 }
 
 /* A node ID is 40 hexadecimal digits. It is derived from the name, so it survives a restart. */
@@ -136,13 +137,17 @@ static void write_shard_node(const struct layout *layout, const struct endpoint 
                                       {"role", "master"},
                                       {"health", "online"}};
     const size_t count = sizeof(strings) / sizeof(strings[0]);
-    resp_write_map(out, count + 2, layout->is_resp3);
+    resp_write_map(out, count + 2 + credentials_require_tls(), layout->is_resp3);
     for (size_t i = 0; i < count; i++) {
         resp_write_string(out, strings[i][0]);
         resp_write_string(out, strings[i][1]);
     }
     resp_write_string(out, "port");
     resp_write_number(out, ':', endpoint->cluster_port);
+    if (credentials_require_tls()) { /* some clients read only this one, and others only `port` */
+        resp_write_string(out, "tls-port");
+        resp_write_number(out, ':', endpoint->cluster_port);
+    }
     resp_write_string(out, "replication-offset");
     resp_write_number(out, ':', 0);
 }
@@ -239,7 +244,7 @@ static void answer(struct session *session, const struct subcommand *subcommand,
     layout->is_in_minority = !reaches_most_primaries(layout->view);
     if (layout->is_in_minority && subcommand->is_table) {
         resp_write_text(out, "-CLUSTERDOWN this member reaches too few of the others; ask another");
-    } else if (routing_endpoint(layout->view, henge_view_self(layout->view), &layout->self)) {
+    } else if (endpoint_find(layout->view, henge_view_self(layout->view), &layout->self)) {
         find_ranges(layout);
         subcommand->write(layout, out);
     } else {

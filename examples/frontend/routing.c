@@ -3,7 +3,7 @@
  * `CLUSTER SLOTS` and `CLUSTER SHARDS` list the cluster ports, so a library that uses them can
  * start from either port. `CLUSTER NODES` lists the kind of port on which it was received.
  * `redis-cli -c` fetches no table, and is redirected only if it starts from a cluster port. Each
- * member is listed at the IP address that henge advertises, as a primary without replicas. kv also
+ * member is listed at its endpoint (see endpoints.h), as a primary without replicas. kv also
  * answers `CLUSTER INFO`, MYID and KEYSLOT, and accepts READONLY, READWRITE and ASKING, which have
  * no effect.
  *
@@ -11,6 +11,7 @@
  *
  * - Its keys are in different slots. Redis would reply CROSSSLOT.
  * - The primary is suspected or dead. The command waits for the new primary.
+ * - Only one of this member and the primary requires a password, or TLS.
  * - The slot's primary or owners changed in the last second or two, so other members might redirect
  *   the client back.
  *
@@ -26,15 +27,11 @@
  * the variable, and restart them with it. */
 #include "examples/frontend/routing.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define PORTS_KEY "kv.ports" /* the value is "PLAIN CLUSTER" */
 
 /* Members receive an epoch at different times. If the old primary redirected immediately, the new
  * one could send the client straight back, until the client gave up. So for this long after a
@@ -43,18 +40,6 @@ enum { SPREAD_NS = 1000 * 1000000 };
 
 /* Commands on the cluster port for another member's keys, on all threads. */
 static atomic_uint_fast64_t redirected, forwarded;
-
-bool routing_configure(struct henge_config *config, uint16_t plain_port, uint16_t cluster_port,
-                       char *reason) {
-    char pair[32];
-    snprintf(pair, sizeof(pair), PORTS_KEY "=%u %u", plain_port, cluster_port);
-    if (config->topology_store[0] == '\0') {
-        snprintf(reason, HENGE_REASON_BYTES,
-                 "KV_CLUSTER_PORT needs a managed topology; set HENGE_TOPOLOGY_STORE");
-        return false;
-    }
-    return henge_config_set(config, "meta", pair, reason, HENGE_REASON_BYTES) == HENGE_OK;
-}
 
 const char *routing_advice(const char *reason) {
     return strstr(reason, "key hash") != NULL ? ": set KV_CLUSTER_PORT on all members or on none"
@@ -67,27 +52,6 @@ void routing_set_hash(struct henge_replica_options *options) {
     options->partitions_max = SLOTS;
 }
 
-bool routing_endpoint(const struct henge_view *view, uint32_t member, struct endpoint *out) {
-    struct henge_member found;
-    struct sockaddr_storage name;
-    const char *ports = henge_members_by_slot(view, member, &found) == HENGE_OK
-                            ? henge_member_metadata_get(&found, PORTS_KEY)
-                            : NULL;
-    if (ports == NULL) {
-        return false;
-    }
-    char *end;
-    out->name = found.name;
-    out->plain_port = (uint16_t)strtoul(ports, &end, 10);
-    out->cluster_port = (uint16_t)strtoul(end, NULL, 10);
-    henge_address_to_sockaddr(&found.address, &name);
-    const void *host = name.ss_family == AF_INET6
-                           ? (const void *)&((struct sockaddr_in6 *)&name)->sin6_addr
-                           : (const void *)&((struct sockaddr_in *)&name)->sin_addr;
-    return out->cluster_port != 0 &&
-           inet_ntop(name.ss_family, host, out->host, sizeof(out->host)) != NULL;
-}
-
 uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out) {
     const uint32_t primary =
         henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), since_epoch_out);
@@ -96,11 +60,18 @@ uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *
                                                                        : henge_view_self(view);
 }
 
-static bool are_all_up(const struct henge_view *view) {
+static bool is_listed(const struct henge_view *view, uint32_t member) {
+    struct endpoint unused;
+    return member != HENGE_NO_SLOT && henge_view_is_up(view, member) &&
+           endpoint_find(view, member, &unused);
+}
+
+static bool are_all_listed(const struct henge_view *view) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     struct henge_member member;
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        if (!henge_view_is_up(view, member.slot)) {
+        if (member.weight > 0 ? !is_listed(view, member.slot)
+                              : !henge_view_is_up(view, member.slot)) {
             return false;
         }
     }
@@ -111,9 +82,11 @@ bool routing_stands_in(const struct routing *routing) {
     const struct henge_view *view;
     bool stands_in = false;
     henge_reader_begin(routing->reader, &view);
-    for (uint32_t slot = are_all_up(view) ? SLOTS : 0; slot < SLOTS && !stands_in; slot++) {
+    uint32_t listed = henge_view_self(view);
+    for (uint32_t slot = are_all_listed(view) ? SLOTS : 0; slot < SLOTS && !stands_in; slot++) {
         const uint32_t primary = henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), NULL);
-        stands_in = primary == HENGE_NO_SLOT || !henge_view_is_up(view, primary);
+        stands_in = primary != listed && !is_listed(view, primary);
+        listed = primary;
     }
     henge_reader_end(routing->reader);
     return stands_in;
@@ -158,13 +131,13 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
     }
     /* Each key is a separate operation, so keys of several slots can be forwarded. */
     const bool redirects = !is_local && is_one_slot && since_epoch <= routing->stable_epoch &&
-                           routing_endpoint(view, member, &target);
+                           endpoint_find(view, member, &target);
     henge_reader_end(routing->reader);
     if (!is_local) {
         atomic_fetch_add_explicit(redirects ? &redirected : &forwarded, 1, memory_order_relaxed);
     }
     if (redirects) {
-        char text[INET6_ADDRSTRLEN + 32];
+        char text[ENDPOINT_HOST_BYTES + 32];
         snprintf(text, sizeof(text), "-MOVED %u %s:%u", slot, target.host, target.cluster_port);
         resp_write_text(replies_now(&session->replies), text);
     }

@@ -9,10 +9,10 @@
 #ifndef EXAMPLES_FRONTEND_ROUTING_H
 #define EXAMPLES_FRONTEND_ROUTING_H
 
+#include "examples/frontend/endpoints.h"
 #include "examples/frontend/frontend.h"
 
 #include <henge/replica.h>
-#include <netinet/in.h>
 
 /* --- slots.c: the key hash. It decides where keys are stored, so it must never change. --- */
 enum { SLOT_BITS = 14, SLOTS = 1 << SLOT_BITS, SLOT_HASH_ID = 1 };
@@ -28,24 +28,12 @@ struct routing {
     uint64_t next_epoch, stable_ns; /* a later epoch, and when it becomes stable */
 };
 
-/* Where clients reach a member. */
-struct endpoint {
-    const char *name; /* belongs to the view */
-    char host[INET6_ADDRSTRLEN];
-    uint16_t plain_port, cluster_port;
-};
-
-/* Adds the ports to the member's metadata. `reason` has HENGE_REASON_BYTES. */
-bool routing_configure(struct henge_config *config, uint16_t plain_port, uint16_t cluster_port,
-                       char *reason);
 /* Returns text to append to a reason from the replica, which does not know kv's settings. */
 const char *routing_advice(const char *reason);
 void routing_set_hash(struct henge_replica_options *options);
-/* Returns false if the member is not listed, or advertises no ports. */
-bool routing_endpoint(const struct henge_view *view, uint32_t member, struct endpoint *out);
 /* Returns the slot's primary, or this member if that is not alive. */
 uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out);
-/* Whether routing_member returns this member for a slot of which it is not the primary. */
+/* Whether the table of slots names this member for a slot of which it is not the primary. */
 bool routing_stands_in(const struct routing *routing);
 void routing_turn(struct routing *routing); /* call it before each batch of commands */
 /* Replies with MOVED and returns true if the client should send a command on these keys

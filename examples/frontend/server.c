@@ -1,7 +1,11 @@
 #include "examples/frontend/server.h"
 
+#include "examples/frontend/credentials.h"
+#include "examples/frontend/log.h"
+
 #include <errno.h>
 #include <inttypes.h>
+#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,6 +19,22 @@
 enum { BACKLOG = 511 };
 
 /* --- Settings --- */
+static struct credential_files credential_files_of(const struct server_settings *settings) {
+    return (struct credential_files){
+        settings->password_file,
+        {settings->tls_cert_file, settings->tls_key_file, settings->tls_client_ca_file}};
+}
+
+static uint16_t port_or_zero(uint64_t setting) {
+    return setting != SETTING_UNSET ? (uint16_t)setting : 0;
+}
+
+static struct endpoint_options endpoint_options_of(const struct server_settings *settings) {
+    return (struct endpoint_options){settings->client_bind, settings->announce_host,
+                                     port_or_zero(settings->announce_port),
+                                     port_or_zero(settings->announce_cluster_port)};
+}
+
 bool server_check(const struct server_settings *settings, char *reason) {
     const struct henge_config *config = &settings->config;
     if (settings->cluster_port != SETTING_UNSET && config->topology_store[0] == '\0') {
@@ -23,7 +43,14 @@ bool server_check(const struct server_settings *settings, char *reason) {
             "cluster_port (KV_CLUSTER_PORT) needs a managed topology; set topology.store (HENGE_TOPOLOGY_STORE)");
         return false;
     }
-    return true;
+    const struct credential_files files = credential_files_of(settings);
+    const struct endpoint_options options = endpoint_options_of(settings);
+    if (settings->cluster_port == SETTING_UNSET &&
+        (options.announce_host[0] != '\0' || options.announce_port != 0 ||
+         options.announce_cluster_port != 0)) {
+        server_log(HENGE_LOG_WARN, "the announce_* settings are ignored without cluster_port");
+    }
+    return endpoint_check(&options, reason) && credentials_check(&files, reason);
 }
 
 struct time_limits server_time_limits(const struct server_settings *settings) {
@@ -82,12 +109,9 @@ static bool enable_keepalive(int fd) {
            setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes)) == 0;
 }
 
-static int listen_on(const struct henge_config *config, uint16_t *port, enum listener_kind kind) {
-    struct henge_address address;
+static int listen_on(struct henge_address address, uint16_t *port, enum listener_kind kind) {
     struct sockaddr_storage name;
-    if (henge_config_address(config, *port, &address) != HENGE_OK) {
-        return -1;
-    }
+    address.port = *port;
     socklen_t size = henge_address_to_sockaddr(&address, &name);
     const int fd = socket(name.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     /* The first listener binds without SO_REUSEPORT, or it could join another process's port. */
@@ -103,17 +127,27 @@ static int listen_on(const struct henge_config *config, uint16_t *port, enum lis
     return fd;
 }
 
-bool server_listen(struct henge_config *config, struct ports *ports, enum listener_kind kind,
+bool server_listen(struct server_settings *settings, struct ports *ports, enum listener_kind kind,
                    struct listeners *listeners_out, char *reason) {
-    *listeners_out = (struct listeners){listen_on(config, &ports->plain, kind), -1};
+    const struct credential_files files = credential_files_of(settings);
+    const struct endpoint_options options = endpoint_options_of(settings);
+    const bool is_first = kind != FURTHER_LISTENER;
+    if (is_first && (!credentials_open(&files, reason) ||
+                     !endpoint_resolve(&options, &settings->config, &ports->address, reason))) {
+        return false;
+    }
+    *listeners_out = (struct listeners){listen_on(ports->address, &ports->plain, kind), -1};
     if (listeners_out->plain < 0 ||
         (ports->has_cluster &&
-         (listeners_out->cluster = listen_on(config, &ports->cluster, kind)) < 0)) {
-        snprintf(reason, HENGE_REASON_BYTES, "cannot listen on %.100s, port %d: %s", config->bind,
+         (listeners_out->cluster = listen_on(ports->address, &ports->cluster, kind)) < 0)) {
+        snprintf(reason, HENGE_REASON_BYTES, "cannot listen on %.100s, port %d: %s",
+                 options.bind[0] != '\0' ? options.bind : settings->config.bind,
                  listeners_out->plain < 0 ? ports->plain : ports->cluster, strerror(errno));
         return false;
     }
-    return !ports->has_cluster || routing_configure(config, ports->plain, ports->cluster, reason);
+    return !is_first || !ports->has_cluster ||
+           endpoint_publish(&options, ports->address, ports->plain, ports->cluster,
+                            &settings->config, reason);
 }
 
 bool server_watch(int epoll, int fd, uint32_t epoll_events) {
@@ -133,9 +167,10 @@ bool server_accept(int epoll, const struct listeners *listeners, int listener,
         return false;
     }
     /* A loop iteration can be long under load, so one connection for each would be too few. */
-    for (int i = 0, fd;
-         i < BACKLOG && (fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;
+    for (int i = 0, fd; i < BACKLOG && clients_may_accept(clients, clients_max) &&
+                        (fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;
          i++) {
+        fd = clients_make_way(clients, clients_max, fd);
         if (clients_total() < clients_max &&
             server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
             client_open(clients, fd, listener == listeners->cluster);

@@ -11,6 +11,7 @@
 
 /* A port of 0 is replaced by the one that the kernel assigns. */
 struct ports {
+    struct henge_address address; /* set by server_listen */
     uint16_t plain, cluster;
     bool has_cluster; /* cluster_port is set: see routing.h */
 };
@@ -33,8 +34,8 @@ struct listeners {
     int plain, cluster; /* the latter is -1 without a cluster port */
 };
 
-/* Listens on the same IP address as henge, and adds a cluster port to the metadata in `config`. */
-bool server_listen(struct henge_config *config, struct ports *ports, enum listener_kind kind,
+/* The first call also loads the credentials, and adds a cluster port to the member's metadata. */
+bool server_listen(struct server_settings *settings, struct ports *ports, enum listener_kind kind,
                    struct listeners *listeners_out, char *reason);
 bool server_watch(int epoll, int fd, uint32_t epoll_events);
 bool server_watch_listeners(int epoll, const struct listeners *listeners);

@@ -1,10 +1,11 @@
 /* session.c - immediate replies, and the commands that clients send to set up a connection. */
-#include "examples/frontend/frontend.h"
+#include "examples/frontend/credentials.h"
+#include "examples/frontend/passwords.h"
 
 #include <ctype.h>
 #include <stdio.h>
 
-enum { NAME_BYTES_MAX = 1024 };
+enum { NAME_BYTES_MAX = 1024, NEWCOMER_COMMANDS_MAX = 256 };
 
 static const char bad_name[] =
     "-ERR a client name has at most 1024 printable characters, without spaces";
@@ -60,22 +61,69 @@ static void write_properties(struct session *session) {
     resp_write_number(out, '*', 0);
 }
 
+const char *session_limit_newcomer(struct session *session, size_t complete, size_t expected) {
+    if ((complete > 0 ? complete : expected) >= INPUT_MIN) {
+        return "-ERR Protocol error: unauthenticated bulk length";
+    }
+    session->newcomer_commands += complete > 0;
+    return session->newcomer_commands > NEWCOMER_COMMANDS_MAX ? NO_PASSWORD_ERROR : NULL;
+}
+
+/* Replies only if it fails. As in Redis, a failure does not undo an earlier success. */
+static bool authenticate(struct session *session, struct slice user, struct slice password) {
+    /* Accepting any password would suggest that it protects the data. */
+    const char *error =
+        !credentials_require_password()
+            ? "-ERR AUTH called without any password configured; kv does not authenticate clients"
+        : !credentials_accept(user, password)
+            ? "-WRONGPASS invalid username-password pair or user is disabled."
+            : NULL;
+    if (error != NULL) {
+        session_reply(session, error);
+    } else {
+        session->needs_password = false;
+    }
+    return error == NULL;
+}
+
+/* Applies the options of HELLO, or replies with an error. */
+static bool apply_options(struct session *session, const struct command *command) {
+    const struct slice *user = NULL, *name = NULL;
+    for (size_t i = 2; i < command->count; i += 2) {
+        const struct slice *option = &command->arguments[i];
+        if (resp_is_word(*option, "auth") && !credentials_require_password()) {
+            return authenticate(session, *option, *option); /* fails, whatever follows */
+        }
+        if (resp_is_word(*option, "auth") && user == NULL && i + 2 < command->count) {
+            user = &command->arguments[++i];
+        } else if (resp_is_word(*option, "setname") && name == NULL && i + 1 < command->count) {
+            name = option + 1;
+        } else {
+            session_reply(session, "-ERR syntax error");
+            return false;
+        }
+    }
+    if (user != NULL && !authenticate(session, user[0], user[1])) {
+        return false;
+    }
+    const char *error =
+        session->needs_password
+            ? "-NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+        : name != NULL && !set_name(session, *name) ? bad_name
+                                                    : NULL;
+    if (error != NULL) {
+        session_reply(session, error);
+    }
+    return error == NULL;
+}
+
 /* HELLO [2|3 [AUTH user password] [SETNAME name]] */
 void session_hello(struct session *session, const struct command *command) {
-    const struct slice *arguments = command->arguments;
     int64_t version = session->replies.is_resp3 ? 3 : 2;
     if (command->count > 1 &&
-        (!resp_parse_integer(arguments[1], &version) || version < 2 || version > 3)) {
+        (!resp_parse_integer(command->arguments[1], &version) || version < 2 || version > 3)) {
         session_reply(session, "-NOPROTO unsupported protocol version");
-    } else if (command->count > 2 && (resp_is_word(arguments[2], "auth") ||
-                                      (command->count > 4 && resp_is_word(arguments[4], "auth")))) {
-        session_auth(session, command);
-    } else if (command->count > 2 &&
-               (command->count != 4 || !resp_is_word(arguments[2], "setname"))) {
-        session_reply(session, "-ERR syntax error");
-    } else if (command->count > 2 && !set_name(session, arguments[3])) {
-        session_reply(session, bad_name);
-    } else {
+    } else if (apply_options(session, command)) {
         session->replies.is_resp3 = version == 3;
         write_properties(session);
     }
@@ -109,10 +157,10 @@ void session_select(struct session *session, const struct command *command) {
                   exists ? "+OK" : "-ERR DB index is out of range; kv has only database 0");
 }
 
-/* Accepting a password would suggest that it protects the data. */
+/* AUTH [user] password */
 void session_auth(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(
-        session,
-        "-ERR AUTH called without any password configured; kv does not authenticate clients");
+    const struct slice user = command->count == 3 ? command->arguments[1] : DEFAULT_USER;
+    if (authenticate(session, user, command->arguments[command->count - 1])) {
+        session_reply(session, "+OK");
+    }
 }

@@ -15,6 +15,9 @@ enum { SIGTERM_DRAINS, SIGTERM_STOPS };
  * SETTING_UNSET, and such a text is "". A choice is the index of its word. */
 struct server_settings {
     uint64_t port, cluster_port;
+    const char *client_bind, *announce_host;
+    uint64_t announce_port, announce_cluster_port;
+    const char *password_file, *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     uint64_t mode, sigterm, exit_code_on_conflict;
     uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
     uint64_t map_mb;                        /* kv */

@@ -19,6 +19,26 @@ const struct setting_row setting_rows[] = {
     {NUMBER(cluster_port, 0, UINT16_MAX),
      .description =
          "Second client port, on which Redis Cluster clients are redirected to a key's primary. It decides where keys are stored, so set it on all members from their first start, or on none."},
+    {TEXT(client_bind, "IP address or host name"),
+     .description =
+         "Address of the client ports, if it is not that of bind. Set it to serve clients on another network than the cluster's, or to 0.0.0.0 for all. Upgrade all members first if clients use SCAN on the cluster port."},
+    {TEXT(announce_host, "IP address or host name"),
+     .description =
+         "Host at which cluster clients are told to reach this member, in MOVED and CLUSTER replies. Set it behind NAT, or to the name in the TLS certificate. The default is a specific client_bind, or else the advertised address. Members of earlier releases ignore it."},
+    {NUMBER(announce_port, 1, UINT16_MAX),
+     .description = "Port that is announced in place of port, if NAT maps it to another."},
+    {NUMBER(announce_cluster_port, 1, UINT16_MAX),
+     .description = "Port that is announced in place of cluster_port, if NAT maps it to another."},
+    {TEXT(password_file, "path"),
+     .description =
+         "Requires clients to authenticate with AUTH or HELLO. Each line is PASSWORD, for the user named default, or USER:PASSWORD, which is also the form for a password with a colon. Lines that start with # are comments. A user can have several passwords, and all users have full access. Changes take effect within about a second, for later logins."},
+    {TEXT(tls_cert_file, "path"),
+     .description =
+         "PEM certificate, followed by any intermediates. With it, the client ports accept only TLS 1.2 or later. Changes to the TLS files take effect within about a second, for new connections."},
+    {TEXT(tls_key_file, "path"), .description = "Unencrypted PEM private key of tls_cert_file."},
+    {TEXT(tls_client_ca_file, "path"),
+     .description =
+         "Requires clients to present a certificate from one of the CAs in this PEM file, in addition to any password."},
     {CHOICE(mode, "auto | managed"), .only = SERVER_KV,
      .description =
          "With auto, a member that has no topology serves in gossip mode. Set managed in every managed cluster, or members that start without their volumes can form an empty one."},

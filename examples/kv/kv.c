@@ -114,7 +114,8 @@ static bool start(struct server *server) {
     struct henge_config *config = &server->settings.config;
     char reason[HENGE_REASON_BYTES];
     server->ports = server_ports(settings);
-    if (!server_listen(config, &server->ports, ONLY_LISTENER, &server->listeners, reason)) {
+    if (!server_listen(&server->settings, &server->ports, ONLY_LISTENER, &server->listeners,
+                       reason)) {
         server_log(HENGE_LOG_ERROR, "%s", reason);
         return false;
     }

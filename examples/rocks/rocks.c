@@ -70,15 +70,16 @@ static bool configure(struct member *member, char *reason) {
 }
 
 /* Gives each worker its own listeners on the same ports. The kernel spreads the connections. */
-static bool create_workers(struct member *member, struct henge_config *config, char *reason) {
+static bool create_workers(struct member *member, char *reason) {
     for (uint32_t i = 0; i < member->shards; i++) {
         struct worker *worker = member->workers[i] = allocate(sizeof(*worker));
         worker->member = member;
         clients_open(&worker->clients, engine_of(worker), server_time_limits(&member->settings));
         worker->epoll = epoll_create1(EPOLL_CLOEXEC);
         worker->clients.routing = member->ports.has_cluster ? &worker->routing : NULL;
-        if (!server_listen(config, &member->ports, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER,
-                           &worker->listeners, reason)) {
+        if (!server_listen(&member->settings, &member->ports,
+                           i == 0 ? FIRST_LISTENER : FURTHER_LISTENER, &worker->listeners,
+                           reason)) {
             return false;
         }
     }
@@ -194,8 +195,7 @@ static void start(struct member *member) {
     }
     allocator_tune();
     member->signals = server_take_over_signals();
-    if (!is_valid || !create_workers(member, config, reason) ||
-        !open_storages(member, config, reason) ||
+    if (!is_valid || !create_workers(member, reason) || !open_storages(member, config, reason) ||
         (status = open_replica(member, config, reason)) != HENGE_OK ||
         !start_workers(member, reason)) {
         if (reason[0] != '\0') {
