@@ -7,6 +7,7 @@ henge_room(replica
         background/settle.c background/tombstones.c background/expiry_sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/newest.c
         check/expiring.c check/groups.c check/rules.c check/simulate.c check/world.c
+        load/hot_keys.c load/key_count.c load/latency.c load/load.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c

@@ -5,6 +5,7 @@
 #include "io/transport/descriptor_set.h"
 #include "ring/partitions.h"
 #include "services/replica/background/background.h"
+#include "services/replica/load/load.h"
 #include <stdio.h>
 #include <unistd.h>
 
@@ -188,6 +189,7 @@ enum henge_status henge_replica_create(struct henge_node *node,
                                  : replica_open(replica, options.storages, &topology, reason);
     }
     if (status == HENGE_OK) {
+        load_open(replica);
         *replica_out = replica;
     } else if (replica != NULL) {
         henge_replica_destroy(replica);
@@ -204,6 +206,7 @@ enum henge_status henge_replica_create(struct henge_node *node,
 
 void henge_replica_destroy(struct henge_replica *replica) {
     struct memory last;
+    load_close(replica);
     space_close(replica);
     (void)offload_close(&replica->member.epoch_job.offload);
     (void)offload_close(&replica->member.lease_job.offload);

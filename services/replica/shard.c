@@ -2,6 +2,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/intake.h"
+#include "services/replica/load/load.h"
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/recovery/list_file.h"
 #include "services/replica/requests/gather.h"
@@ -100,6 +101,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     scrub_init(shard);
     sweep_init(shard);
     expiry_sweep_init(shard);
+    key_count_init(shard);
     shard->storage.damage_file =
         (struct damage_file){.config = &replica->node->config, .shard = index};
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
@@ -145,6 +147,7 @@ void shard_destroy(struct henge_shard *shard) {
     scrub_free(shard);
     sweep_free(shard);
     expiry_sweep_free(shard);
+    key_count_free(shard);
     source_free(shard);
     parts_free(shard);
     surveyed_free(shard);
@@ -341,6 +344,7 @@ static void advance(struct henge_shard *shard) {
         has_worked |= rounds_complete(shard);
     }
     rounds_send_barriers(shard);
+    latency_flush(shard);
 }
 
 static bool is_poll_late(const struct henge_shard *shard) {
@@ -435,7 +439,9 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     rescan_step(shard);
     restore_step(shard);
     expiry_sweep_step(shard);
+    key_count_step(shard);
     handoff_step(shard);
+    latency_flush(shard);
     shard_wake_at(shard, messenger_ns);
 }
 

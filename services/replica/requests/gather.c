@@ -9,6 +9,7 @@
  *
  * Steps follow each other until the page is full, so that small ranges do not make small pages. */
 #include "services/replica/requests/gather.h"
+#include "services/replica/load/load.h"
 #include "services/replica/requests/part_wire.h"
 #include "services/replica/requests/requests.h"
 
@@ -100,6 +101,7 @@ static void finish(struct henge_shard *shard, struct gather *gather, enum henge_
         }
         page.entries = entries;
     }
+    latency_note(shard, HENGE_LOAD_SCAN | LOAD_SUBMITTED, gather->began_ns);
     /* The callback may request the next page. */
     shard->scans.requested_bytes -= gather->charged_bytes;
     gather->charged_bytes = 0;

@@ -2,6 +2,7 @@
  *
  * One batch per key is in flight. That keeps pipelined operations in order across retries and
  * failovers, and lets those that arrive meanwhile on a hot key share the next round. */
+#include "services/replica/load/load.h"
 #include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
@@ -163,6 +164,26 @@ struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
     return operation;
 }
 
+/* An operation that fails while it waits or is being forwarded has not been executed here. */
+static bool is_executing(const struct queue *queue) {
+    return queue->state > QUEUE_FORWARDING;
+}
+
+static void measure(struct henge_shard *shard, const struct operation *operation,
+                    const struct henge_result *result) {
+    const struct queue *queue = operation->queue;
+    const struct operation_traits traits = operation_traits(operation->kind);
+    const uint32_t kind = operation->is_superseded ? HENGE_LOAD_PUT : traits.load_kind;
+    uint32_t roles = operation->is_forwarded ? 0 : LOAD_SUBMITTED;
+    if (is_executing(queue)) {
+        roles |= LOAD_EXECUTED;
+        counter_add(&shard->load.read_bytes, result->value_bytes);
+        counter_add(&shard->load.written_bytes, operation->argument_bytes);
+        hot_keys_note(shard, (struct key){queue->key, queue->key_bytes}, traits.may_write);
+    }
+    latency_note(shard, kind | roles, operation->arrived_ns);
+}
+
 static void report(struct henge_shard *shard, struct operation *operation,
                    const struct henge_result *result) {
     if (operation->is_completed) {
@@ -174,12 +195,16 @@ static void report(struct henge_shard *shard, struct operation *operation,
         *operation->terms->given.info_out =
             has_info ? operation->terms->info : (struct henge_key_info){.now_ms = 0};
     }
-    /* Background work and scans are no part of the load. */
+    if (operation->kind == OP_PART && is_executing(operation->queue)) {
+        latency_note(shard, HENGE_LOAD_SCAN | LOAD_EXECUTED, operation->arrived_ns);
+    }
+    /* Background work and scans do not steer the flows and the throttle. */
     if (operation->duty != DUTY_NONE || operation->kind == OP_PART) {
         budget_release(&shard->budgets, &operation->charge);
         operation->done(operation->context, result);
         return;
     }
+    measure(shard, operation, result);
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED) {
         flow_note_end(shard, operation->charge, operation->submitted_ns, result->status,
