@@ -17,7 +17,7 @@ endfunction()
 
 henge_tool_parts(tools_common
     common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
-    common/legacy_conditions.c common/sibling.c common/topology_words.c
+    common/legacy_conditions.c common/quantities.c common/sibling.c common/topology_words.c
     common/utf8.c control/path.c control/protocol.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c)
@@ -31,6 +31,8 @@ henge_tool_parts(admin_core
     events/handlers.c json/json_info.c json/json_view.c requests/node_changes.c
     support/background_join.c support/worker.c)
 henge_tool_parts(admin_requests
+    load/kinds.c load/load_metrics.c load/recorder.c load/summary.c load/timeline.c
+    requests/load_survey.c
     events/known_members.c json/json_conditions.c json/json_topology.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
     requests/certificate_metric.c requests/export_request.c

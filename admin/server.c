@@ -17,6 +17,8 @@ enum {
     EMBEDDED_IN_USE_MS = 200
 };
 
+_Static_assert((int)ADMIN_CHECKS_PERIOD_MS == LOAD_PERIOD_MS, "the checks record the load");
+
 /* ---- start ---- */
 
 /* Creates the directory of the default control path. A directory that the user named must exist. */
@@ -58,6 +60,7 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
     if (status != HENGE_OK) {
         return status;
     }
+    admin->load = (struct load_survey){.node = node, .reader = admin->reader};
     former_members_open(&admin->former, &options->config);
     former_members_restore(&admin->former, node);
     known_members_open(&admin->known, &options->config, node, &admin->former);
@@ -165,6 +168,7 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
         members_save(admin, now_ms, false);
         web_page_check(&admin->web, admin->options->control);
         handlers_log_drops(&admin->handlers);
+        load_recorder_turn(&admin->load.recorder, admin->node, clock_ms());
         admin->checks_due_ms = now_ms + ADMIN_CHECKS_PERIOD_MS;
     }
 }
@@ -172,14 +176,15 @@ static void checks_run(struct henge_admin *admin, uint64_t now_ms) {
 /* The time until the first deadline; `control_ms` is that of the control server, -1 for none. */
 static int wait_ms(const struct henge_admin *admin, uint64_t now_ms, uint64_t due_ms,
                    int control_ms) {
-    const uint64_t others_ms[] = {admin->checks_due_ms,
-                                  admin->known.missing_due_ms,
-                                  admin->event_log.window_end_ms,
-                                  admin->messages_due_ms,
-                                  admin->topology.due_ms,
-                                  remote_fd(&admin->remote) >= 0 && !admin->has_node_stopped
-                                      ? admin->remote.due_ms
-                                      : UINT64_MAX};
+    const bool is_live = !admin->has_node_stopped;
+    const uint64_t others_ms[] = {
+        admin->checks_due_ms,
+        admin->known.missing_due_ms,
+        admin->event_log.window_end_ms,
+        admin->messages_due_ms,
+        admin->topology.due_ms,
+        is_live && remote_fd(&admin->remote) >= 0 ? admin->remote.due_ms : UINT64_MAX,
+        is_live && load_survey_fd(&admin->load) >= 0 ? admin->load.due_ms : UINT64_MAX};
     for (size_t i = 0; i < sizeof(others_ms) / sizeof(others_ms[0]); i++) {
         due_ms = others_ms[i] < due_ms ? others_ms[i] : due_ms;
     }
@@ -192,7 +197,7 @@ static struct pollfd readable(int fd) {
 }
 
 enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_ms) {
-    enum { WAKE = 0, EVENTS, MESSAGES, REMOTE, REPLIES, TOPOLOGY, CONTROL };
+    enum { WAKE = 0, EVENTS, MESSAGES, REMOTE, LOAD, REPLIES, TOPOLOGY, CONTROL };
     struct pollfd fds[CONTROL + CONTROL_POLL_MAX];
     int timeout_ms = -1;
     uint64_t now_ms = clock_ms();
@@ -203,6 +208,7 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
     fds[MESSAGES] =
         readable(is_live && admin->messenger != NULL ? henge_messenger_fd(admin->messenger) : -1);
     fds[REMOTE] = readable(is_live ? remote_fd(&admin->remote) : -1);
+    fds[LOAD] = readable(is_live ? load_survey_fd(&admin->load) : -1);
     fds[TOPOLOGY] = readable(is_live ? own_topology_fd(&admin->topology) : -1);
     fds[REPLIES] = readable(worker_fd(admin->worker));
     const size_t count = admin->server != NULL ? control_server_prepare(admin->server, now_ms,
@@ -233,6 +239,7 @@ enum admin_wake admin_turn(struct henge_admin *admin, int wake_fd, uint64_t due_
         control_server_turn(admin->server, now_ms, &fds[CONTROL], count);
     }
     remote_turn(&admin->remote, now_ms);
+    load_survey_turn(&admin->load, clock_ms());
     checks_run(admin, now_ms);
     return ADMIN_TURNED;
 }
@@ -262,6 +269,7 @@ void admin_detach(struct henge_admin *admin) {
     }
     own_topology_close(&admin->topology);
     remote_close(&admin->remote);
+    load_survey_close(&admin->load);
     if (admin->messenger != NULL) {
         henge_messenger_destroy(admin->messenger);
     }

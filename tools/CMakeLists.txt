@@ -7,6 +7,7 @@ henge_tool_parts(henge_command
     henge/cluster/directory.c henge/cluster/options.c henge/cluster/processes.c
     henge/cluster/status.c henge/cluster/up.c henge/inspect/check.c henge/inspect/events.c
     henge/inspect/explain.c henge/inspect/explain_member.c henge/inspect/info.c
+    henge/inspect/load.c
     henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/programs.c
@@ -59,6 +60,7 @@ if(MICROHTTPD_FOUND)
         COMMAND ${CMAKE_COMMAND} -DOUTPUT=${page_files} -DFOLDER=${page_folder}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/http/page_files.cmake
         DEPENDS ${page_folder}/index.html ${page_folder}/page.css ${page_folder}/page.js
+            ${page_folder}/members.js ${page_folder}/load.js
             ${CMAKE_CURRENT_SOURCE_DIR}/http/page_files.cmake VERBATIM
         COMMENT "Writing the files of the web page")
     add_executable(henge_http http/circle.c http/clients.c http/henge_http.c http/history.c

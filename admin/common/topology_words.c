@@ -25,17 +25,6 @@ int topology_percent(const json_t *object) {
     return progress >= 1 ? 100 : progress > 0 ? (int)(progress * 100 + 1e-9) : 0;
 }
 
-static const char *size_text(int64_t bytes, char text_out[QUANTITY_BYTES]) {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-    double size = (double)bytes;
-    size_t unit = 0;
-    for (; size >= 1024 && unit + 1 < COUNT_OF(units); unit++) {
-        size /= 1024;
-    }
-    snprintf(text_out, QUANTITY_BYTES, "%.*f %s", unit > 0 && size < 100, size, units[unit]);
-    return text_out;
-}
-
 /* An estimate is coarse, so seconds are rounded up to a multiple of five. */
 static const char *estimate_text(int64_t ms, char text_out[QUANTITY_BYTES]) {
     const double seconds = (double)ms / 1000;
@@ -86,7 +75,7 @@ const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTE
     char size[QUANTITY_BYTES], fetching[2 * QUANTITY_BYTES], tokens[96];
     if (bytes > 0) {
         snprintf(fetching, sizeof(fetching), "fetching %d%% (%s)", topology_percent(member),
-                 size_text(bytes, size));
+                 quantity_bytes((double)bytes, size));
     } else {
         snprintf(fetching, sizeof(fetching), "fetching %d%%", topology_percent(member));
     }
@@ -139,7 +128,7 @@ const char *topology_describe_transfer(const json_t *change, char text_out[NOTES
     char quantity[QUANTITY_BYTES], part[2 * QUANTITY_BYTES];
     text_out[0] = '\0';
     if (bytes > 0) {
-        snprintf(text_out, NOTES_BYTES, "%s moved", size_text(bytes, quantity));
+        snprintf(text_out, NOTES_BYTES, "%s moved", quantity_bytes((double)bytes, quantity));
     }
     if (remaining_ms > 0) {
         snprintf(part, sizeof(part), "about %s left", estimate_text(remaining_ms, quantity));

@@ -3,10 +3,12 @@
 #ifndef ADMIN_COMMON_TOPOLOGY_WORDS_H
 #define ADMIN_COMMON_TOPOLOGY_WORDS_H
 
+#include "admin/common/quantities.h"
+
 #include <jansson.h>
 #include <stdint.h>
 
-enum { QUANTITY_BYTES = 32, NOTES_BYTES = 192, DESCRIPTION_BYTES = 1024 };
+enum { NOTES_BYTES = 192, DESCRIPTION_BYTES = 1024 };
 
 /* The "progress" of a member or a change. Rounded down, so 100 means that nothing is left. */
 int topology_percent(const json_t *object);

@@ -24,6 +24,8 @@
  *                                             first, then one event per line until the client
  *                                             closes the connection
  *     metrics                                 {"text": Prometheus text}
+ *     load        [with_keys], [with_history] see admin/requests/load_survey.h
+ *     load report [points], [age_ms]          this member only: admin/load/recorder.h
  *     join        addresses ["host:port",..], [timeout_ms]
  *     leave       [timeout_ms]
  *     set-meta    pairs {"key":"value"}       null instead of a value removes the pair

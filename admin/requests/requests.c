@@ -9,6 +9,7 @@
 #include "admin/json/json_conditions.h"
 #include "admin/json/json_topology.h"
 #include "admin/json/json_view.h"
+#include "admin/load/load_metrics.h"
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
 #include "admin/requests/stop_request.h"
@@ -29,12 +30,12 @@ typedef json_t *read_function(struct henge_admin *admin, const struct henge_view
                               const json_t *request);
 
 static read_function read_members, read_info, read_lookup, read_ring, read_plan, read_events,
-    read_metrics, evict_check;
+    read_metrics, read_nothing, read_load_report, evict_check;
 
 /* Adds to a reply what must not be waited for inside a section. */
 typedef void amend_function(struct henge_admin *admin, const json_t *request, json_t *reply);
 
-static amend_function info_amend, ring_amend, metrics_amend;
+static amend_function info_amend, ring_amend, metrics_amend, load_amend;
 
 /* These return NULL if the reply follows later. */
 static topology_function topology_show, topology_history;
@@ -61,6 +62,8 @@ static const struct verb {
     {"plan", .read = read_plan},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics, .amend = metrics_amend},
+    {"load", .read = read_nothing, .amend = load_amend, .with_hint = true},
+    {"load report", .read = read_load_report},
     {"broadcast", .read = broadcast_request, .acts = true},
     {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
     {"leave", .change = change_leave, .is_applications = true},
@@ -500,6 +503,7 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
     }
     fputs(json_text(reply, "text", ""), out);
     handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
+    load_metrics_print(admin->node, out);
     certificate_metric_print(&admin->certificates, &admin->options->config, out);
     if (admin->application != NULL) {
         own_topology_recheck(&admin->topology);
@@ -509,6 +513,24 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
         json_put_text(reply, "text", all);
     }
     free(all);
+}
+
+static json_t *read_nothing(struct henge_admin *admin, const struct henge_view *view,
+                            const json_t *request) {
+    (void)admin;
+    (void)view;
+    (void)request;
+    return json_object();
+}
+
+static void load_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    load_survey_answer(&admin->load, &admin->topology, request, admin->options->http_keys, reply);
+}
+
+static json_t *read_load_report(struct henge_admin *admin, const struct henge_view *view,
+                                const json_t *request) {
+    (void)view;
+    return load_recorder_report(admin->load.recorder, admin->node, request, clock_ms());
 }
 
 /* Returns NULL if the worker may go on with the eviction. */

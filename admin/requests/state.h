@@ -12,6 +12,7 @@
 #include "admin/events/known_members.h"
 #include "admin/requests/application.h"
 #include "admin/requests/certificate_metric.h"
+#include "admin/requests/load_survey.h"
 #include "admin/requests/reload.h"
 #include "admin/requests/own_topology.h"
 #include "admin/requests/remote.h"
@@ -30,6 +31,7 @@ struct henge_admin {
     uint64_t messages_due_ms;
     struct remote remote;
     struct own_topology topology;
+    struct load_survey load;
     struct event_history history;
     struct event_log event_log;
     struct former_members former;

@@ -2,7 +2,7 @@
 # Plants a finding for each linter in a small tree that has no git history.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
-for program in shellcheck flake8 mypy cargo-clippy go; do
+for program in shellcheck flake8 mypy cargo-clippy go node; do
     if ! command -v $program >/dev/null; then
         echo "$program is missing (tools/setup --checks)" >&2
         exit 77
@@ -21,11 +21,13 @@ cp tests/untyped.py tools/
 printf '[package]\nname = "planted"\nversion = "0.0.0"\n' >crate/Cargo.toml
 echo 'pub fn same(x: u8) -> bool { x == x }' >crate/src/lib.rs
 touch tools/new.lua
+echo 'const twice = 1;' | tee tools/one.js >tools/two.js
 printf 'package main\nimport "fmt"\nfunc main() { fmt.Printf("%%d") }\n' >tools/new.go
 rm tools/old.py
 expect 1 "" "$top/tools/dev/checks/lint" .
 for finding in "tests/no_extension line 2" "tests/unused.py:1:1: F401" "tools/untyped.py:1: error" \
-    "clippy::eq_op" "gofmt has findings" "go vet has findings" "tools/new.lua: no linter" "tools/old.py no longer exists"; do
+    "clippy::eq_op" "gofmt has findings" "go vet has findings" "node has findings" \
+    "tools/new.lua: no linter" "tools/old.py no longer exists"; do
     [[ $said == *"$finding"* ]] || fail "not reported: $finding"
 done
 finish

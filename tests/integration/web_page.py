@@ -1,17 +1,15 @@
 #!/usr/bin/env python3
 """The page of `henged --http` in a real browser: what it shows of five daemons, one of which is killed.
 
-Talks to chromedriver as the WebDriver standard describes.
-
     web_page.py [--crowd PROGRAM | --kv PROGRAM] [DIRECTORY]
 
 With --crowd (crowd.c) the cluster has 1000 members. With a directory it also saves pictures there: wide,
-on a phone, dark. With --kv (examples/kv) it instead watches a storage cluster through a failure and a join.
+on a phone, dark. With --kv (examples/kv) it instead watches a storage cluster through a failure and a join,
+and then a made-up one of 1000 members.
 
 Exit codes: 0 passed, 1 failed, 77 there is no chromedriver.
 """
 import argparse
-import base64
 import contextlib
 import json
 import os
@@ -22,10 +20,11 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+import many_members
+from harness import browser as webdriver
 from harness.kv import KvCluster
 from harness.waiting import wait_for
 
@@ -46,61 +45,10 @@ def until(what, condition):
     return wait_for(condition, what, DEADLINE_S)
 
 
-class Browser:
-    def __init__(self):
-        self.start_driver()
-
-    def start_driver(self):
-        # A group of its own, so that chromium is ended with it whatever happens.
-        self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, text=True, start_new_session=True)
-
-    def open(self, url):
-        # chromedriver exits if the port that it got for one address family is taken in the other.
-        for _ in range(10):
-            matches = (re.search(r"started successfully on port (\d+)", line) for line in self.driver.stdout)
-            if found := next(filter(None, matches), None):
-                break
-            self.driver.wait()
-            self.start_driver()
-        else:
-            sys.exit("web_page: chromedriver does not start")
-        self.base = f"http://127.0.0.1:{found[1]}/session"
-        options = {"args": ["--headless=new", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
-                            "--disable-background-networking", "--disable-component-update"]
-                   + (["--no-sandbox"] if os.geteuid() == 0 else [])}
-        self.base += "/" + self.ask("", {"capabilities": {"alwaysMatch": {"goog:chromeOptions": options}}})["sessionId"]
-        self.ask("/url", {"url": url})
-
-    def ask(self, path, body):
-        request = urllib.request.Request(self.base + path, json.dumps(body).encode(), {"Content-Type": "application/json"})
-        try:
-            return json.load(urllib.request.urlopen(request, timeout=DEADLINE_S))["value"]
-        except urllib.error.HTTPError as error:
-            sys.exit(f"web_page: {path}: {error.read().decode()}")
-
-    def run(self, script, *arguments):
-        return self.ask("/execute/sync", {"script": script, "args": arguments})
-
-    def set(self, command, **parameters):
-        self.ask("/goog/cdp/execute", {"cmd": "Emulation." + command, "params": parameters})
-
-    def type(self, id, text):
-        self.run("const at = document.getElementById(arguments[0]); at.value = arguments[1]; at.dispatchEvent(new Event('input'))", id, text)
-
-    def text(self, id):
-        return self.run("return document.getElementById(arguments[0]).innerText", id)
-
+class Browser(webdriver.Browser):
     def picture(self, name):
         if OPTIONS.pictures:
-            result = self.ask("/goog/cdp/execute", {"cmd": "Page.captureScreenshot", "params": {"captureBeyondViewport": MEMBERS == 5}})
-            with open(os.path.join(OPTIONS.pictures, f"{name}-{MEMBERS}.png"), "wb") as out:
-                out.write(base64.b64decode(result["data"]))
-
-    def close(self):
-        with contextlib.suppress(AttributeError, OSError):  # there is no session; or it is gone
-            urllib.request.urlopen(urllib.request.Request(self.base, method="DELETE"), timeout=DEADLINE_S)
-        os.killpg(self.driver.pid, signal.SIGKILL)
-        self.driver.wait(DEADLINE_S)
+            self.save(os.path.join(OPTIONS.pictures, f"{name}-{MEMBERS}.png"), MEMBERS == 5)
 
 
 def henge(*arguments):
@@ -143,15 +91,13 @@ def check(browser, cluster):
     until("what to do about it", lambda: "henge evict n3" in browser.text("findings"))
     browser.picture("dead")
     until("a ring without it", lambda: browser.run("return seen.circle.members.length") == MEMBERS - 1)
+    assert not browser.run("return document.getElementById('load').checkVisibility()"), "there is no storage"
     assert browser.run("return document.title") == "n1 · henge", "markup in metadata was run"
 
 
 def roster(browser):
-    """{name: (status, primaries, replicas, notes)}, with the shares as they are shown."""
-    rows = browser.run("return [...document.querySelectorAll('#roster tr')].map(row => "
-                       "[row.cells[0], row.querySelector('.status'), row.cells[3], row.cells[4], row.querySelector('.note')]"
-                       ".map(one => one.textContent))")
-    return {name: tuple(rest) for name, *rest in rows}
+    """{name: (status, primaries, replicas, notes)} in the order of the names, with the shares as they are shown."""
+    return dict(sorted((row["name"], (row["status"], row["share"], row["replicas"], row["note"])) for row in browser.members()))
 
 
 def has_statuses(browser, *statuses):
@@ -171,7 +117,9 @@ def stop_result(browser, members, zone=""):
 
 def check_planning(browser):
     until("the peers", lambda: "Placement: ring. Peers per member: 2.0 on average, at most 2." in browser.text("placement"))
-    until("the load of each member", lambda: len(re.findall(r"\d\.\d\dx / 1\.00x\s+2", browser.text("roster"))) == 3)
+    browser.run("document.getElementById('details').click()")
+    until("the balance of each member", lambda: len(re.findall(r"\d\.\d\dx / 1\.00x\s+2", browser.text("members"))) == 3)
+    browser.run("document.getElementById('details').click()")
     until("a zone that can stop", lambda: stop_result(browser, "", "zone-1").startswith("Safe: "))
     until("an unknown name", lambda: 'no member named "<b>"' in stop_result(browser, "kv-1 <b>"))
     until("members that cannot", lambda: "Not safe: 100% of the keys" in stop_result(browser, "kv-1, kv-2"))
@@ -191,6 +139,7 @@ def check_failure(browser, cluster):
     until("the next step", lambda: "restart kv-2" in browser.text("findings") + browser.text("topology-notes"))
     until("its death", lambda: "kv-2 was declared dead" in browser.text("events"))
     until("what cannot stop now", lambda: re.match(r"(?s)Not safe: .*kv-2 \(down\)", stop_result(browser, "kv-1")))
+    until("that it has no data", lambda: [row["name"] for row in browser.members() if row.get("operations") == "no data"] == ["kv-2"])
     browser.picture("storage-down")
     cluster.members[2].start()
     until("its return", lambda: "kv-2 caught up and took its primaries back" in browser.text("epochs"))
@@ -201,7 +150,8 @@ def check_frozen(browser, cluster):
     """Without the store, the record still says that a dead member is up."""
     os.remove(cluster.directory + "/topology")
     cluster.members[2].kill()
-    until("the unrecorded failure", lambda: roster(browser)["kv-2"][::3] == ("unreachable", "not marked down yet"))
+    until("the unrecorded failure", lambda: roster(browser)["kv-2"][0] == "unreachable")
+    assert roster(browser)["kv-2"][3].split(", ")[0] == "not marked down yet", roster(browser)
     until("its count", lambda: "unrecorded failures" in browser.text("topology"))
 
 
@@ -232,6 +182,8 @@ def check_join(browser, cluster):
     with urllib.request.urlopen(browser.run("return location.href") + "api/topology", timeout=DEADLINE_S) as answer:
         change = json.load(answer)["change"]
     assert 0 < change["moved_bytes"] < 2000 * 21000 and change["remaining_ms"] > 0, change
+    until("the writes", lambda: browser.run("return seen.load.history.samples.some(sample => sample[6] > 0)"
+                                            " && document.querySelector('#latency-chart path.write').getAttribute('d')"))
     browser.picture("storage-join")
     browser.set("setDeviceMetricsOverride", width=390, height=844, deviceScaleFactor=2, mobile=True)
     wide = browser.run("return document.documentElement.scrollWidth")
@@ -244,6 +196,26 @@ def check_join(browser, cluster):
     assert not re.search("Epoch|epoch|metadata", browser.text("events")), browser.text("events")
 
 
+def check_many_members(browser):
+    """The members that need attention are on the first screen, and the others are a search or a sort away."""
+    browser.resize(1280, 900)
+    browser.open(many_members.serve())
+    first = [(many_members.SLOW, "slow"), (many_members.HOT, "hot"), (many_members.FULL, "nearly full"), (many_members.DOWN, "")]
+    until("the outliers", lambda: [(row["name"], row["flags"]) for row in browser.members()[:4]] == first)
+    assert len(browser.members()) == 20 and browser.text("shown") == "1000 of 1000"
+    assert browser.run("return document.querySelectorAll('#members tr')[3].getBoundingClientRect().bottom < innerHeight")
+    assert '"<img src=x>" on kv-803' in browser.text("hot-keys") and "~396G" in browser.text("capacity")
+    assert "989 of 1000" in browser.text("load-note")
+    browser.picture("storage-many")
+    browser.run("document.querySelector('th.disk button').click()")
+    assert browser.members()[0]["name"] == many_members.FULL
+    browser.run("[...document.querySelectorAll('#flags button')].find(one => one.textContent === '11 no data').click()")
+    assert [row["operations"] for row in browser.members()] == ["no data"] * 11
+    browser.type("search", "")
+    browser.run("document.getElementById('more').click()")
+    assert browser.run("return document.getElementById('members').rows.length") == 1000
+
+
 def check_storage(browser, directory):
     os.environ["XDG_RUNTIME_DIR"] = directory  # for the members' control sockets
     with KvCluster(OPTIONS.kv, directory, HTTP=0) as cluster:
@@ -252,6 +224,7 @@ def check_storage(browser, directory):
         check_failure(browser, cluster)
         check_join(browser, cluster)
         check_frozen(browser, cluster)
+    check_many_members(browser)
 
 
 def large_up(cluster, cleanup):

@@ -13,6 +13,7 @@ static const struct verb verbs[] = {
     {"status", "", "summarize the cluster and its active problems", verb_status},
     {"members", "[--watch]", "list current and former members", verb_members},
     {"top", "", "full-screen member list with sorting and filtering", verb_top},
+    {"load", "[--all]", "show capacity, throughput, latency and hot keys", verb_load},
     {"check", "", "one-line health check for monitoring systems", verb_check},
     {"wait", "CONDITION", "block until a condition holds", verb_wait},
     {"explain", "MEMBER", "explain a member's state, or a key's placement", verb_explain},

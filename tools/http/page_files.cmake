@@ -1,7 +1,8 @@
 # Writes OUTPUT, a C file with the contents of FOLDER's page: cmake -DOUTPUT=... -DFOLDER=... -P
 set(text "/* Written by tools/http/page_files.cmake. */\n#include \"tools/http/page_files.h\"\n\n")
 set(rows "")
-foreach(row "/|index.html|text/html" "/page.css|page.css|text/css" "/page.js|page.js|text/javascript")
+foreach(row "/|index.html|text/html" "/page.css|page.css|text/css" "/page.js|page.js|text/javascript"
+        "/members.js|members.js|text/javascript" "/load.js|load.js|text/javascript")
     string(REPLACE "|" ";" row "${row}")
     list(GET row 0 path)
     list(GET row 1 name)

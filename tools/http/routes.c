@@ -105,6 +105,14 @@ static struct answer epochs_answer(const struct site *site, const struct query *
     return pass_on(site, request_of("topology history"));
 }
 
+/* It must never ask with_keys: the daemon's setting http_keys decides about their names. */
+static struct answer load_answer(const struct site *site, const struct query *query) {
+    json_t *request = request_of("load");
+    (void)query;
+    json_put_bool(request, "with_history", true);
+    return pass_on(site, request);
+}
+
 /* A name that is not UTF-8 becomes null, which the daemon rejects. */
 static json_t *names_of(const char *list) {
     json_t *names = json_array();
@@ -264,6 +272,7 @@ static const struct route {
     {"/api/lookup", lookup_answer},
     {"/api/circle", circle_answer},
     {"/api/history", history_answer},
+    {"/api/load", load_answer},
     {"/metrics", metrics_answer},
     {"/healthz", health_answer},
     {"/readyz", ready_answer},

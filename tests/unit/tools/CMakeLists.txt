@@ -7,6 +7,10 @@ henge_unit_test(test_henge
         test_health.c
         test_hostile_replies.c
         test_keygen.c
+        test_load.c
+        ${PROJECT_SOURCE_DIR}/admin/load/kinds.c
+        ${PROJECT_SOURCE_DIR}/admin/load/summary.c
+        ${PROJECT_SOURCE_DIR}/admin/load/timeline.c
         test_ring_diff.c
         test_show.c
         test_table.c

@@ -52,9 +52,9 @@ extern const struct verb_table cluster_verbs, bench_verbs, keys_verbs, topology_
 bool completion_print(const struct verb_table *table, const char *shell, FILE *out);
 
 /* The commands of the table in henge.c, and `henge ring plan`. */
-verb_function verb_status, verb_top, verb_check, verb_wait, verb_explain, verb_members, verb_info,
-    verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_evict, verb_http,
-    verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config, verb_reload, verb_keys,
+verb_function verb_status, verb_top, verb_load, verb_check, verb_wait, verb_explain, verb_members,
+    verb_info, verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_evict,
+    verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config, verb_reload, verb_keys,
     verb_topology, verb_topology_export, verb_topology_import, verb_topology_ok_to_stop;
 
 #endif

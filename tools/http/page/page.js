@@ -1,5 +1,6 @@
 // The page polls its server every two seconds, and fetches the large lists when they change.
-// Names and metadata are inserted as text, never as markup.
+// Names and metadata are inserted as text, never as markup. members.js draws the member table, and
+// load.js the load of a storage cluster.
 'use strict';
 
 const PERIOD_MS = 2000;
@@ -8,17 +9,13 @@ const OWNERS = 3;
 const EVENTS_SHOWN = 100;
 const EVENTS_KEPT = 1024; // by the server
 const FORMER_SHOWN = 20;
-const ROSTER_SHOWN = 20;
 const IMPAIRED_SHOWN = 10;
 const ROLL_CALL_POLL_MS = 100;
-const ROWS_SHOWN = 100; // the browser takes half a second for the table of a thousand members
 const $ = id => document.getElementById(id);
 
 const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
-  nextReplicas: null, topology: null, rosterRing: '', events: null };
+  nextReplicas: null, topology: null, rosterRing: '', events: null, former: [], load: null };
 const texts = new Intl.Collator(undefined, { numeric: true });
-let order = { column: 'name', up: true };
-let isAllShown = false;
 let stopEpoch = null; // of the result that is shown
 let stopQuestion = 0;
 let found = null; // the last key that was looked up
@@ -141,81 +138,6 @@ async function lookUp() {
   circleDraw();
 }
 
-// ---- members ----
-
-const percent = share => (share === undefined ? '' : `${(100 * share).toFixed(share > 0 && share < 0.01 ? 3 : 1)}%`);
-const loadText = load => (load?.peers === undefined ? '' : `${load.primary_load.toFixed(2)}x / ${load.replica_load.toFixed(2)}x`);
-const peersText = load => `${load?.peers ?? ''}`;
-const metadataText = member => Object.entries(member.metadata).filter(([key]) => key !== 'henge.topology' && key !== 'henge.replica')
-  .map(([key, value]) => `${key}=${value}`).join(' ');
-const columns = [
-  { name: 'name', title: 'Name', value: member => member.name, text: member => member.name },
-  { name: 'state', title: 'State', value: stateText, text: stateText },
-  { name: 'zone', title: 'Zone', value: member => member.zone, text: member => member.zone },
-  { name: 'share', title: 'Primary', value: member => seen.shares.get(member.name) ?? 0, text: member => percent(seen.shares.get(member.name)) },
-  { name: 'replicas', title: 'Replicas', wide: true, value: member => seen.replicas.get(member.name) ?? 0, text: member => percent(seen.replicas.get(member.name)) },
-  { name: 'load', title: 'Load', hint: 'Primary and replica load, relative to a fair share for its weight', wide: true,
-    value: member => seen.loads.get(member.name)?.primary_load ?? 0, text: member => loadText(seen.loads.get(member.name)) },
-  { name: 'peers', title: 'Peers', hint: 'Members with which it shares keys', wide: true,
-    value: member => seen.loads.get(member.name)?.peers ?? 0, text: member => peersText(seen.loads.get(member.name)) },
-  { name: 'address', title: 'Address', wide: true, value: member => member.address, text: member => member.address },
-  { name: 'rtt', title: 'RTT', wide: true, value: member => member.rtt_us, text: member => (member.rtt_us ? `${(member.rtt_us / 1000).toFixed(2)} ms` : '') },
-  { name: 'role', title: 'Role', wide: true, value: member => member.role, text: member => member.role },
-  { name: 'meta', title: 'Metadata', wide: true, value: metadataText, text: metadataText },
-];
-
-function stateText(member) {
-  return member.ring_state === 'active' || member.status !== 'ALIVE' ? member.status : `${member.status}, ${member.ring_state}`;
-}
-
-function membersDraw() {
-  const wanted = $('search').value.toLowerCase().split(/\s+/).filter(word => word !== '');
-  const column = columns.find(one => one.name === order.column);
-  const rows = seen.members
-    .filter(member => {
-      const all = columns.map(one => one.text(member)).join(' ').toLowerCase();
-      return wanted.every(word => all.includes(word));
-    })
-    .sort((a, b) => {
-      const first = column.value(a);
-      const second = column.value(b);
-      const rank = typeof first === 'string' ? texts.compare(first, second) : first - second;
-      return order.up ? rank : -rank;
-    });
-  $('shown').textContent = `${rows.length} of ${seen.members.length}`;
-  const shown = isAllShown ? rows : rows.slice(0, ROWS_SHOWN);
-  $('more').hidden = shown.length === rows.length;
-  $('more').textContent = `Show all ${rows.length}`;
-  $('members').replaceChildren(...shown.map(member => {
-    const row = element('tr');
-    for (const one of columns) {
-      const cell = element('td', one.text(member), one.wide ? 'wide' : '');
-      if (one.name === 'zone') cell.prepend(spot(member.zone));
-      if (one.name === 'state') cell.className = member.status === 'ALIVE' ? 'good' : member.status === 'SUSPECT' ? 'warn' : 'bad';
-      row.append(cell);
-    }
-    return row;
-  }));
-}
-
-function orderBy(column) {
-  order = { column: column.name, up: order.column === column.name ? !order.up : true };
-  for (const one of columns) one.head.setAttribute('aria-sort', one !== column ? 'none' : order.up ? 'ascending' : 'descending');
-  membersDraw();
-}
-
-function headDraw() {
-  $('columns').replaceChildren(...columns.map(column => {
-    const button = element('button', column.title);
-    button.title = column.hint ?? '';
-    button.onclick = () => orderBy(column);
-    column.head = element('th', undefined, column.wide ? 'wide' : '');
-    column.head.setAttribute('aria-sort', order.column === column.name ? 'ascending' : 'none');
-    column.head.append(button);
-    return column.head;
-  }));
-}
-
 function zonesDraw() {
   const shares = new Map();
   for (const owner of seen.ringMembers) shares.set(owner.zone, (shares.get(owner.zone) ?? 0) + owner.share);
@@ -270,7 +192,7 @@ function ageText(sinceMs) {
 // Dead members come first, because they are the ones that need attention.
 function formerDraw(former) {
   const rows = [...former].sort((a, b) => (b.status === 'DEAD') - (a.status === 'DEAD') || b.since_ms - a.since_ms);
-  $('gone').hidden = rows.length === 0;
+  $('gone').hidden = rows.length === 0 || seen.topology !== null; // the member table has them
   $('former').replaceChildren(...rows.slice(0, FORMER_SHOWN).map(member => {
     const row = element('tr');
     row.append(element('td', member.name), element('td', member.status, member.status === 'DEAD' ? 'bad' : ''),
@@ -318,7 +240,7 @@ function topologyDraw(topology, conditions) {
   seen.owners = topology?.replicas || OWNERS;
   if (!topology) return;
   const { down, store } = topology;
-  $('roster-table').hidden = $('stop').hidden = $('past').hidden = !topology.is_managed;
+  $('stop').hidden = $('past').hidden = !topology.is_managed;
   pairsDraw($('topology'), [['epoch', topology.is_managed ? topology.epoch : 'not initialized'],
     ['members', topology.members_count], ['down', down, down > 0 ? 'bad' : ''],
     ...(topology.unrecorded > 0 ? [['unrecorded failures', topology.unrecorded, 'bad']] : []),
@@ -330,50 +252,6 @@ function topologyDraw(topology, conditions) {
   $('topology-notes').textContent = [topology.is_held && 'Held: no member is taken out automatically.',
     topology.queued > 0 && `${plural(topology.queued, 'change')} queued.`,
     topology.advice && !isRemedy && `Next step: ${topology.advice}.`].filter(Boolean).join(' ');
-}
-
-// A word and its color. The record is frozen without its store, so "UP" alone does not prove much.
-function statusOf(member) {
-  if (member.weight + member.next_weight === 0) return ['out', ''];
-  if (member.status === 'DOWN') return ['down', 'bad'];
-  if (member.presence === 'gone') return ['unreachable', 'bad'];
-  if (member.presence === 'suspect') return ['suspected', 'warn'];
-  if (member.presence !== 'recorded') return ['not serving', 'bad'];
-  if (member.status === 'CATCHING_UP') return [member.is_empty ? 'refilling' : 'catching up', 'warn'];
-  if (member.weight === 0) return ['joining', 'busy'];
-  return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
-}
-
-function shareCell(share, next = share) {
-  const cell = element('td', percent(share) === percent(next) ? percent(share) : `${percent(share)} → ${percent(next)}`, 'share');
-  const bar = element('span', undefined, 'bar');
-  bar.style.width = `${100 * share}%`;
-  cell.append(bar);
-  return cell;
-}
-
-function rosterRow(member) {
-  const [word, color] = statusOf(member);
-  const status = element('td');
-  status.append(element('span', word, `status ${color}`),
-    element('span', (member.notes ?? '').split(', ').filter(note => note !== word).join(', ')
-      .replace('unreachable (not recorded)', word === 'unreachable' ? 'not marked down yet' : '$&'), 'note'));
-  const zone = element('td', member.zone, 'wide');
-  zone.prepend(spot(member.zone));
-  const row = element('tr', undefined, color === 'bad' ? 'failed' : '');
-  row.append(element('td', member.name), status, zone, shareCell(seen.shares.get(member.name) ?? 0),
-    shareCell(seen.replicas.get(member.name) ?? 0, seen.nextReplicas ? seen.nextReplicas.get(member.name) ?? 0 : undefined),
-    element('td', loadText(seen.loads.get(member.name)), 'wide'), element('td', peersText(seen.loads.get(member.name)), 'wide'));
-  return row;
-}
-
-// If not all members fit, those that need attention come first.
-function rosterDraw(members) {
-  const rank = member => (members.length > ROSTER_SHOWN ? ['bad', 'warn', 'busy', 'good', ''].indexOf(statusOf(member)[1]) : 0);
-  const rows = [...members].sort((a, b) => rank(a) - rank(b) || texts.compare(a.name, b.name));
-  $('roster').replaceChildren(...rows.slice(0, ROSTER_SHOWN).map(rosterRow));
-  $('roster-more').textContent = rows.length > ROSTER_SHOWN
-    ? `${rows.length - ROSTER_SHOWN} more not shown; run 'henge topology show'.` : '';
 }
 
 function epochsDraw(history) {
@@ -394,11 +272,13 @@ async function rosterRefresh(summary) {
   if (!summary?.is_managed || isCurrent) return;
   const topology = await get('/api/topology');
   if (topology.epoch !== last?.epoch) epochsDraw((await get('/api/topology/history')).history);
-  rosterDraw(topology.members);
   stopZonesDraw(topology.members);
   if (stopEpoch !== null && topology.epoch > stopEpoch) stopResultClear('The topology has changed since the last check.');
   seen.topology = topology;
   seen.rosterRing = seen.ring;
+  if (!last) $('managed').before($('all'));
+  formerDraw(seen.former);
+  membersDraw();
 }
 
 // ---- what if these members stop ----
@@ -454,7 +334,7 @@ async function stopCheck(event) {
   }
 }
 
-// ---- the agreement chart ----
+// ---- charts ----
 
 function shape(name, attributes, text) {
   const made = document.createElementNS($('agreement').namespaceURI, name);
@@ -464,13 +344,26 @@ function shape(name, attributes, text) {
 }
 
 // The time axis ends at the last sample, so the browser's clock does not matter.
+function timeSpan(first, last) {
+  return [last - 60 * ([4, 20].find(minutes => last - first < 60 * minutes) ?? 60), last];
+}
+
+function timeAxis(x, start, end, bottom, width) {
+  const step = (end - start) / (width < 340 ? 2 : 4);
+  const parts = [];
+  for (let time = Math.ceil(start / step) * step; time <= end; time += step) {
+    const label = new Date(1000 * time).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' });
+    parts.push(shape('line', { x1: x(time), x2: x(time), y1: bottom, y2: bottom + 4 }),
+      shape('text', { x: x(time), y: bottom + 17, 'text-anchor': 'middle' }, label));
+  }
+  return parts;
+}
+
 function agreementDraw() {
   const samples = seen.history?.samples ?? [];
   if (samples.length === 0) return;
   const period = seen.history.period_ms / 1000;
-  const end = samples.at(-1)[0];
-  const minutes = [4, 20].find(length => end - samples[0][0] < 60 * length) ?? 60;
-  const start = end - 60 * minutes;
+  const [start, end] = timeSpan(samples[0][0], samples.at(-1)[0]);
   const { width, height } = $('agreement').getBoundingClientRect();
   const [left, right, top, bottom] = [58, width - 24, 8, height - 38];
   const x = time => left + ((right - left) * (Math.max(time, start) - start)) / (end - start);
@@ -485,17 +378,11 @@ function agreementDraw() {
     parts.push(shape('line', { x1: left - 4, x2: right, y1: y(permille), y2: y(permille) }),
       shape('text', { x: left - 7, y: y(permille) + 4, 'text-anchor': 'end' }, `${permille / 10}%`));
   }
-  const step = (60 * minutes) / (width < 420 ? 2 : 4);
-  for (let time = Math.ceil(start / step) * step; time <= end; time += step) {
-    const label = new Date(1000 * time).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' });
-    parts.push(shape('line', { x1: x(time), x2: x(time), y1: bottom, y2: bottom + 4 }),
-      shape('text', { x: x(time), y: bottom + 17, 'text-anchor': 'middle' }, label));
-  }
-  parts.push(shape('line', { x1: left, x2: left, y1: top, y2: bottom }),
+  parts.push(...timeAxis(x, start, end, bottom, width), shape('line', { x1: left, x2: left, y1: top, y2: bottom }),
     shape('text', { transform: `translate(11 ${y(500)}) rotate(-90)`, 'text-anchor': 'middle' }, 'Peers in sync'),
     shape('text', { x: (left + right) / 2, y: height - 4, 'text-anchor': 'middle' }, 'Local time'));
   $('agreement').replaceChildren(...parts);
-  $('agreement-title').textContent = `Agreement over the last ${minutes} minutes`;
+  $('agreement-title').textContent = `Agreement over the last ${(end - start) / 60} minutes`;
 }
 
 // ---- events ----
@@ -559,7 +446,8 @@ async function listsRefresh(info) {
     seen.zones = [...new Set([...seen.members, ...seen.ringMembers].map(member => member.zone))].sort();
     seen.view = info.view_number;
     seen.at = Date.now();
-    formerDraw(reply.former ?? []);
+    seen.former = reply.former ?? [];
+    formerDraw(seen.former);
     circleDraw();
     zonesDraw();
     membersDraw();
@@ -588,9 +476,9 @@ $('key').oninput = lookUp;
 $('ask').onsubmit = event => event.preventDefault();
 $('stop').onsubmit = stopCheck;
 $('stop').oninput = () => stopResultClear();
-$('search').oninput = membersDraw;
+$('search').oninput = $('details').onchange = membersDraw;
 $('more').onclick = () => { isAllShown = true; membersDraw(); };
 matchMedia('(prefers-color-scheme: dark)').onchange = circleDraw;
-window.onresize = agreementDraw;
-headDraw();
+window.onresize = () => { agreementDraw(); chartsDraw(); };
 refresh();
+loadRefresh();

@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""load.py PROGRAM: `henge load` names a hot key, and the HTTP port does so only with http_keys. The
+metrics have what the dashboard needs. load_scenario.py adds a slow member and a full disk."""
+import json
+import os
+import re
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT))
+from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+from harness.web import fetch  # noqa: E402
+
+KEYS = 500
+HOT = b'secret\x00\xff\x1b"\\' + b"x" * 200
+SHOWN = r"secret\x00\xff\x1b\x22\x5c" + "x" * 85 + r"\..."
+
+
+def load_of(member):
+    done = member.henge("load", "--json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def over_http(port):
+    """Returns None while the members are being asked."""
+    load = json.loads(fetch("127.0.0.1", port, "/api/load")[1])
+    return None if load.get("is_pending") else load
+
+
+def check_privacy(port):
+    routes = re.findall(r'\{"(/[\w/-]+)", \w+_answer\}', (ROOT / "tools/http/routes.c").read_text())
+    assert {"/metrics", "/api/load", "/api/events"} <= set(routes), routes
+    for route in routes:
+        assert "secret" not in fetch("127.0.0.1", port, route + "?with_keys=true")[1], route
+
+
+def check_metrics(port):
+    text = fetch("127.0.0.1", port, "/metrics")[1]
+    samples = dict(re.findall(r"^(henge_\S+) (\S+)$", text, re.MULTILINE))
+    labels = '{node="kv-0",operation="put"'
+    assert samples[f"henge_replica_operation_seconds_count{labels}}}"] == str(KEYS + 1)
+    assert samples[f'henge_replica_operation_seconds_bucket{labels},le="+Inf"}}'] == str(KEYS + 1)
+    assert f'henge_replica_primary_seconds_bucket{labels},le="0.00025"}}' in samples
+    assert samples['henge_replica_keys{node="kv-0"}'] == str(KEYS + 1)
+    dashboard = (ROOT / "packaging/prometheus/dashboard.json").read_text()
+    exported = {name.split("{")[0] for name in samples}
+    missing = set(re.findall(r"henge_replica_\w+", dashboard)) - exported
+    assert not missing, missing
+
+
+def check(cluster):
+    private, _, silent = cluster.members
+    ports = [member.read_http_port() for member in cluster.members]
+    private.ask.write({f"key{number}": "value" for number in range(KEYS)})
+    hot = next(key for key in (HOT + b"%03d" % number for number in range(1000))
+               if "kv-2" not in private.ask("primary", key))
+    assert private.ask("set", hot, "value") == "OK"
+
+    def has_hot_key(load):
+        assert set(private.ask.pipeline([("get", hot)] * 100)) == {"value"}
+        return load and load["hot_keys"] and load
+
+    # kv-2 refuses the others' requests, so only its own survey is complete.
+    load = wait_for(lambda: has_hot_key(load_of(silent)), "the hot key")
+    assert [(key["key"], key["key_bytes"]) for key in load["hot_keys"]] == [(SHOWN, len(hot))], load
+    wait_for(lambda: has_hot_key(load := load_of(silent)) and load["keys"] == KEYS + 1
+             and load["key_count"] == "counted", "the number of keys")
+    text = wait_for(lambda: has_hot_key(load_of(private)) and private.henge("load").stdout, "kv-0")
+    assert re.search(r"^kv-2 +UP .* no data$", text, re.MULTILINE), text
+    assert "2 of 3 report" in text and f"~{KEYS + 1}" in text, text
+
+    hidden = wait_for(lambda: has_hot_key(over_http(ports[0])), "the hidden key")
+    assert set(hidden["hot_keys"][0]) == {"member", "operations_per_s", "writes_per_s", "percent"}
+    assert hidden["history"]["samples"] and hidden["reads"]["p99_us"] > 0, hidden
+    check_privacy(ports[0])
+    named = wait_for(lambda: has_hot_key(over_http(ports[1])), "the name")
+    assert named["hot_keys"][0]["key"] == SHOWN
+    check_metrics(ports[0])
+
+
+def main(program):
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+        cluster = KvCluster(program, scratch, controlled=True, HTTP=0)
+        cluster.members[1].variables["HENGE_HTTP_KEYS"] = "yes"
+        cluster.members[2].variables["HENGE_REMOTE"] = "none"
+        with cluster:
+            check(cluster)
+
+
+if __name__ == "__main__":
+    main(os.path.abspath(sys.argv[1]))
