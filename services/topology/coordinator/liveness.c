@@ -66,10 +66,24 @@ static void revoke_loss(struct draft *draft, struct topology_member *member) {
     }
 }
 
+/* An operator removes a member with its disk, not its name. A supervisor reuses names, as when a
+ * StatefulSet grows again, so a process on a new disk may join like any new member. Without a
+ * data_dir every restart has a new disk, and a lost member must not return by accident. */
+static void release_name(struct topology_member *member, uint64_t disk_id) {
+    if (member_role(member) == TOPOLOGY_ROLE_REMOVED && !member_is_lost(member) &&
+        member_match_disk(member, disk_id) == DISK_IS_UNKNOWN && !disk_is_volatile(disk_id)) {
+        member_change_role(member, ROLE_ADMIT, 0);
+        member->asked_weight = 0;
+    }
+}
+
 static void record_run(struct draft *draft, struct topology_member *member,
                        const struct peer *peer) {
     const bool is_first = member->disk_id == 0; /* a replacement that has just started */
     const bool has_new_disk = !is_first && peer->report.disk_id != member->disk_id;
+    if (has_new_disk) {
+        release_name(member, peer->report.disk_id);
+    }
     if (member_match_disk(member, peer->report.disk_id) == DISK_IS_FORMER) {
         member_change_disk(member, DISK_HAS_DATA);
     } else if (has_new_disk && !MUTANT(EMPTY_DISK_UNRECORDED)) {

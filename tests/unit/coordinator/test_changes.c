@@ -30,6 +30,20 @@ Test(changes, drains_stop_at_the_number_of_replicas_and_resume_after_a_join) {
     cr_assert(entry('b')->weight == 1);
 }
 
+Test(changes, a_drained_member_stays_out_until_its_name_returns_with_a_new_disk) {
+    world_begin_managed(4, 1);
+    cr_assert(change('a', "drain:d") == HENGE_OK);
+    world_settle();
+    node_start('d');
+    world_settle();
+    cr_assert(member_role(entry('d')) == TOPOLOGY_ROLE_REMOVED);
+    node_wipe('d');
+    world_settle();
+    node_start('d');
+    world_settle();
+    cr_assert(member_role(entry('d')) == TOPOLOGY_ROLE_OWNER && !member_is_empty(entry('d')));
+}
+
 Test(changes, the_latest_weight_wins_regardless_of_its_origin) {
     world_begin_managed(4, 1);
     cr_assert(change('a', "weight:b:3") == HENGE_OK);
