@@ -22,7 +22,17 @@ int planted(int which) {
     return *cell;
 }
 END
-expect 1 "ring/planted.c:10" tools/dev/checks/static --tidy ring/planted.c
+expect 1 "ring/planted.c:10" tools/dev/checks/static --tidy base/clock.c ring/planted.c
+cat >ring/planted.c <<'END'
+#include <stdarg.h>
+int planted(int which, ...);
+int planted(int which, ...) {
+    va_list arguments;
+    va_start(arguments, which);
+    return va_arg(arguments, int);
+}
+END
+expect 1 "valist.Unterminated" tools/dev/checks/static --tidy base/clock.c ring/planted.c
 cat >ring/planted.c <<'END'
 int planted(int which);
 int planted(int which) {
@@ -36,13 +46,13 @@ expect 0 "clean" tools/dev/checks/static --tidy base/clock.c
 
 # Without names: all files that are there, and none that a build would have to write first.
 mkdir "$scratch/stub"
-printf '#!/bin/sh\nfor file in "$@"; do :; done\ntest -f "$file"\n' >"$scratch/stub/clang-tidy"
+printf '#!/bin/sh\nfor file in "$@"; do case $file in *.c) test -f "$file" || exit 1;; esac; done\n' >"$scratch/stub/clang-tidy"
 chmod +x "$scratch/stub/clang-tidy"
 expect 0 "clean" env PATH="$scratch/stub:$PATH" tools/dev/checks/static --tidy
 
 # A new test is checked without being registered anywhere; an exempt one is not.
 cp ring/planted.c tests/unit/test_planted.c
-printf '#!/bin/sh\nfor file in "$@"; do :; done\necho "checked $file"\nexit 1\n' >"$scratch/stub/clang-tidy"
+printf '#!/bin/sh\nfor file in "$@"; do echo "checked $file"; done\nexit 1\n' >"$scratch/stub/clang-tidy"
 expect 1 "checked tests/unit/test_planted.c" env PATH="$scratch/stub:$PATH" tools/dev/checks/static --tidy
 ! grep -qF "checked $(grep -m1 '^tests/.*[.]c$' tools/dev/checks/lint-exempt)" <<<"$said" || fail "an exempt test is checked"
 finish
