@@ -36,28 +36,12 @@ set(HENGE_TEST_ENVIRONMENT
     "UBSAN_OPTIONS=print_stacktrace=1"
     "TSAN_OPTIONS=halt_on_error=1")
 
-# Sets `variable` to a number of seeds. Sanitizers make a seed several times slower, and look for
-# memory errors, which few seeds expose as well as many.
-function(henge_seeds variable count)
-    if(NOT HENGE_SANITIZE STREQUAL "")
-        math(EXPR count "(${count} + 4) / 5")
-    endif()
-    set(${variable} ${count} PARENT_SCOPE)
-endfunction()
-
-# Long scenarios whose code other tests also run. With a sanitizer they get the label "slow", so
-# CI's sanitizer step skips them, while `tools/test --preset asan` still runs everything.
-set(HENGE_SLOW_WHEN_SANITIZED
-    durability_cold_start durability_kv_partition_4_3 durability_partition_3_2
-    durability_partition_4_3 kv_backup_ring_changes kv_deployment kv_gossip_durability
-    kv_migration
-    kv_routing_clients restart_members rocks_full_disks rocks_shutdown rolling_restart runbook
-    sim_command test_kv_chaos test_isolation_epoll test_isolation_threads3 test_pause_epoll
-    test_pause_threads3 test_stall_epoll web_page_storage)
+include(${CMAKE_CURRENT_LIST_DIR}/long_tests.cmake)
 
 function(henge_register_test name label timeout)
-    if(NOT HENGE_SANITIZE STREQUAL "" AND name IN_LIST HENGE_SLOW_WHEN_SANITIZED)
-        set(label slow)
+    henge_is_left_out(is_left_out ${name})
+    if(is_left_out)
+        set(label long)
     endif()
     if(CMAKE_CROSSCOMPILING) # under an emulator
         math(EXPR timeout "5 * ${timeout}")
@@ -83,14 +67,31 @@ endfunction()
 function(henge_cases_unoptimised)
     list(FILTER ARGN INCLUDE REGEX "(^|/)test_[^/]*$")
     list(FILTER ARGN EXCLUDE REGEX "inline")
-    set_property(SOURCE ${ARGN} PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
+    set_property(SOURCE ${ARGN} PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE
+        $<$<BOOL:${HENGE_FUZZ}>:-fno-sanitize=fuzzer-no-link>)
+endfunction()
+
+# Adds a program. The files of tests/support are compiled once, however many programs list them.
+function(henge_test_program name)
+    add_executable(${name})
+    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+    foreach(source IN LISTS ARGN)
+        if(source MATCHES "/tests/support/([a-z_]+)[.]c$")
+            set(objects support_${CMAKE_MATCH_1})
+            if(NOT TARGET ${objects})
+                add_library(${objects} OBJECT ${source})
+                target_link_libraries(${objects} PRIVATE runtime)
+            endif()
+            set(source $<TARGET_OBJECTS:${objects}>)
+        endif()
+        target_sources(${name} PRIVATE ${source})
+    endforeach()
 endfunction()
 
 function(henge_unit_test name)
     cmake_parse_arguments(TEST "" "" "SOURCES;LINK" ${ARGN})
-    add_executable(${name} ${TEST_SOURCES})
+    henge_test_program(${name} ${TEST_SOURCES})
     henge_cases_unoptimised(${TEST_SOURCES})
-    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
     target_link_libraries(${name} PRIVATE ${TEST_LINK} PkgConfig::CRITERION)
     add_dependencies(unit_tests ${name})
     add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${PROJECT_SOURCE_DIR}/cmake/run-unit-test
@@ -100,8 +101,7 @@ endfunction()
 
 function(henge_stress_test name)
     cmake_parse_arguments(TEST "" "" "SOURCES;LINK" ${ARGN})
-    add_executable(${name} ${TEST_SOURCES})
-    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+    henge_test_program(${name} ${TEST_SOURCES})
     target_link_libraries(${name} PRIVATE ${TEST_LINK})
     add_dependencies(stress_tests ${name})
     add_test(NAME ${name} COMMAND ${name})
@@ -127,8 +127,7 @@ endfunction()
 
 function(henge_sim_test name)
     cmake_parse_arguments(TEST "" "" "SOURCES;LINK;ARGUMENTS" ${ARGN})
-    add_executable(${name} ${TEST_SOURCES})
-    target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+    henge_test_program(${name} ${TEST_SOURCES})
     target_link_libraries(${name} PRIVATE ${TEST_LINK})
     add_dependencies(sim_tests ${name})
     add_test(NAME ${name} COMMAND ${name} ${TEST_ARGUMENTS})
@@ -141,8 +140,7 @@ function(henge_integration_test name)
         cmake_path(ABSOLUTE_PATH TEST_SCRIPT)
         add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${TEST_SCRIPT} ${TEST_ARGUMENTS})
     else()
-        add_executable(${name} ${TEST_SOURCES})
-        target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+        henge_test_program(${name} ${TEST_SOURCES})
         target_link_libraries(${name} PRIVATE ${TEST_LINK})
         add_dependencies(integration_tests ${name})
         add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${CMAKE_CROSSCOMPILING_EMULATOR}

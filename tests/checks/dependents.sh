@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # dependents.sh cmake|cargo|pip: builds an application that depends on henge through a git URL, outside
-# the checkout and without an installed henge, and runs a lookup. Builds are unoptimized to save time.
+# the checkout and without an installed henge, and runs a lookup. To save time, builds are unoptimized,
+# and take most objects from $REUSED_BUILD if that is set.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 unset LD_LIBRARY_PATH PYTHONPATH HENGE_LIBRARY HENGE_USE_SYSTEM GIT_DIR GIT_WORK_TREE
+[ -z "${REUSED_BUILD:-}" ] || export CMAKE_C_COMPILER_LAUNCHER=$top/tests/checks/reuse_object.sh
 
 # A snapshot, so that uncommitted changes are tested and no history is needed.
 repository=$scratch/henge

@@ -1,9 +1,18 @@
 #!/usr/bin/env bash
-# Plants one forbidden include after the other in a copy of the tree: tools/dev/checks/layers must refuse
-# each, naming file, line and rule. Then the same for a forbidden link between folder targets.
+# Plants a forbidden link between folder targets in a copy of the tree, and then one forbidden include after
+# the other: tools/dev/checks/layers must refuse each, naming file, line and rule.
 . "$(dirname "$0")/common.sh"
 copy_tree "$scratch/tree"
 cd "$scratch/tree"
+
+sed 's/^henge_check_links()/target_link_libraries(ring PUBLIC membership)\n&/' CMakeLists.txt \
+    >CMakeLists.txt.planted
+mv CMakeLists.txt.planted CMakeLists.txt
+expect 1 "layers: target ring must not link membership" cmake --preset debug
+
+# The other sources would only slow down each run.
+find . -name '*.c' ! -path ./ring/lookup.c -delete
+find admin bench examples services/replica tests tools -name '*.h' -delete
 
 # refused FILE INCLUDE-LINE RULE
 refused() {
@@ -51,9 +60,4 @@ printf '/* planted: malloc( */\n#include "ring/ring.h"\n#include <stdio.h>\n' >r
 said=$(tools/dev/checks/layers "$scratch/tree" 2>&1) || true
 case $said in *ring/planted.c*) fail "an allowed include is refused" ;; esac
 rm ring/planted.c
-
-sed 's/^henge_check_links()/target_link_libraries(ring PUBLIC membership)\n&/' CMakeLists.txt \
-    >CMakeLists.txt.planted
-mv CMakeLists.txt.planted CMakeLists.txt
-expect 1 "layers: target ring must not link membership" cmake --preset debug
 finish

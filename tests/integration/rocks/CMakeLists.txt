@@ -4,9 +4,12 @@ add_dependencies(integration_tests example_rocks)
 set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
     ../frontend/allocator.c ../frontend/buffer.c ../frontend/log.c ../frontend/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
+add_library(rocks_storage OBJECT ${storage})
+target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(rocks_storage PRIVATE daemon_parts henge_stores_shared PkgConfig::ROCKSDB)
 foreach(test storage_check damage reclaim worker)
-    henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}
-        LINK daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+    henge_integration_test(rocks_${test} SOURCES ${test}.c
+        LINK rocks_storage daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures rocks_damage)

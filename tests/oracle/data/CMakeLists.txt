@@ -63,7 +63,7 @@ foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c rep
 endforeach()
 string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
 list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
-henge_seeds(seeds 3)
+henge_seeds(seeds 6) # some scenarios have three variants
 foreach(name ${scenarios})
     add_test(NAME data_oracle_directed_${name} COMMAND data_oracle --directed ${name} --seeds ${seeds})
     henge_register_test(data_oracle_directed_${name} sim 600)
@@ -79,9 +79,10 @@ if(TARGET mutant_protocol)
     list(JOIN names "," names)
 
     add_executable(data_oracle_mutants main.c)
-    henge_link_mutants(data_oracle_mutants runtime transfers topology replica)
+    henge_link_mutants(data_oracle_mutants runtime transfers topology)
     set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS MUTANT_NAMES=${names})
-    target_link_libraries(data_oracle_mutants PRIVATE data_oracle_objects mutant_protocol messenger)
+    target_link_libraries(data_oracle_mutants PRIVATE data_oracle_objects mutant_protocol mutant_replica
+        messenger)
     add_dependencies(sim_tests data_oracle_mutants)
 
     # Searches from seed 1 until one fails. Faults are chosen with --only, or directed, so that a

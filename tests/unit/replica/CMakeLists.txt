@@ -17,11 +17,9 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 
 # With each of these mutants of base/mutant.h, a case of test_flow.c must fail.
 if(HENGE_SANITIZE STREQUAL "")
-    add_executable(flow_mutants test_flow.c traffic.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+    henge_test_program(flow_mutants test_flow.c traffic.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
-    henge_link_mutants(flow_mutants replica)
-    target_compile_definitions(flow_mutants PRIVATE HENGE_MUTANTS=1)
-    target_link_libraries(flow_mutants PRIVATE PkgConfig::CRITERION)
+    target_link_libraries(flow_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     add_dependencies(sim_tests flow_mutants)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
     file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")

@@ -1,0 +1,53 @@
+# What the tests leave out to fit into CI's time. `tools/test --long` sets this option and runs it all.
+option(HENGE_LONG_TESTS "run all seeds, and under a sanitizer all tests" OFF)
+
+# Sets `variable` to the number of seeds to run out of `count`. Sanitizers make a seed several times
+# slower, and look for memory errors, which few seeds expose as well as many.
+function(henge_seeds variable count)
+    if(NOT HENGE_SANITIZE STREQUAL "")
+        math(EXPR count "(${count} + 4) / 5")
+    endif()
+    if(NOT HENGE_LONG_TESTS)
+        math(EXPR count "(${count} + 1) / 2")
+    endif()
+    set(${variable} ${count} PARENT_SCOPE)
+endfunction()
+
+# Tests that a sanitizer build leaves out, as regular expressions. All of them run in other builds.
+# tests/unit/slow-when-sanitized lists single test cases.
+set(HENGE_SLOW_WHEN_SANITIZED
+    # Simulated clusters. sim_swarm, test_membership and test_detector run the same code.
+    "test_(absences|detecting|diagnosing|installing|managing|placing|publishing|reaching)"
+    "test_(returning|spreading|network_faults|agreement)" sim_command
+    # Variants. test_cluster_epoll and test_cluster_threads3 remain.
+    "test_(isolation|pause|stall)_.*" "test_cluster_(threads2|unpinned)"
+    # Scenarios of many processes or long waits, whose code shorter ones also run.
+    "test_(kv_chaos|lives|operator|pause|reach|stall)" "durability_.*_[0-9]_[0-9]"
+    "durability_(black_hole|cold_start)" restart_members rolling_restart runbook
+    evict ok_to_stop demo web_page_storage store_etcd_faults
+    "kv_(backup_mistakes|backup_ring_changes|deployment|full_disks|gossip_durability|migration)"
+    "kv_(foreign|in_memory|late_loss|old_disk|outage|power_cut|reboot|routing_clients|volumes)"
+    "rocks_(failures|full_disks|power_cut|shutdown)"
+    # Benchmarks.
+    "bench_(messages_lose_none|store_scenarios)")
+
+# Sets `variable` if this build leaves the test out.
+function(henge_is_left_out variable name)
+    set(${variable} OFF PARENT_SCOPE)
+    if(NOT HENGE_SANITIZE STREQUAL "" AND NOT HENGE_LONG_TESTS)
+        foreach(pattern IN LISTS HENGE_SLOW_WHEN_SANITIZED)
+            if(name MATCHES "^${pattern}$")
+                set(${variable} ON PARENT_SCOPE)
+            endif()
+        endforeach()
+    endif()
+endfunction()
+
+set(skipped_cases ${PROJECT_SOURCE_DIR}/tests/unit/slow-when-sanitized)
+if(NOT HENGE_SANITIZE STREQUAL "" AND NOT HENGE_LONG_TESTS AND EXISTS ${skipped_cases})
+    list(APPEND HENGE_TEST_ENVIRONMENT SKIPPED_TEST_CASES=${skipped_cases})
+endif()
+# For tests/checks/reuse_object.sh.
+if(NOT HENGE_LONG_TESTS)
+    list(APPEND HENGE_TEST_ENVIRONMENT REUSED_BUILD=${PROJECT_BINARY_DIR})
+endif()
