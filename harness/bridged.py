@@ -1,8 +1,9 @@
 """kv processes and a three-node etcd, each in its own network namespace on the test's bridge. Their
 files and logs are in the current directory.
 
-Any executable can take the place of kv if it has kv's command line, environment, signals, commands
-and INFO fields. See "Nemesis test" in docs/testing.md."""
+Any executable can take the place of kv if it has kv's command line, environment and data commands.
+See "Nemesis test" in docs/testing.md."""
+import json
 import os
 import re
 import signal
@@ -11,7 +12,7 @@ from collections.abc import Sequence
 from typing import Any, Optional
 
 from harness import TOOLS
-from harness.daemons import Daemon
+from harness.daemons import Daemon, henge
 from harness.etcd import EtcdCluster
 from harness.kv import KvProcess, unsettled
 from harness.process import Process, henge_variables
@@ -77,6 +78,13 @@ class BridgedMember(KvProcess):
         except OSError:
             return {}
 
+    def primaries(self, keys: Sequence[str]) -> list[str]:
+        with self.client() as client:
+            return [client.inline(f"PRIMARY {key}") for key in keys]
+
+    def drain(self) -> None:
+        self.signal(signal.SIGTERM)
+
     def try_command(self, line: str, timeout_s: float) -> object:
         """Returns the reply on a new connection, or the OSError."""
         try:
@@ -84,6 +92,36 @@ class BridgedMember(KvProcess):
                 return client.inline(line)
         except OSError as error:
             return error
+
+
+class OperatedMember(BridgedMember):
+    """Uses the operator interface instead of INFO, PRIMARY and SIGTERM."""
+
+    def control(self) -> str:
+        return os.path.abspath(self.name + ".sock")
+
+    def environment(self) -> dict[str, str]:
+        return super().environment() | {"HENGE_CONTROL": self.control()}
+
+    def report(self, *words: str) -> dict[str, Any]:
+        """Empty if the command fails."""
+        done = henge("-s", self.control(), *words, "--json", tools=self.cluster.tools)
+        return json.loads(done.stdout) if done.returncode == 0 else {}
+
+    def info(self) -> dict[str, Any]:
+        topology = self.report("topology", "show")
+        if not topology.get("epoch"):
+            return {}
+        return {"epoch": topology["epoch"],
+                "settled": int(topology["is_settled"] and topology["is_ready"]),
+                "members": sum(member["weight"] > 0 for member in topology["members"])}
+
+    def primaries(self, keys: Sequence[str]) -> list[str]:
+        return [self.report("lookup", key)["primary"] for key in keys]
+
+    def drain(self) -> None:
+        done = henge("-s", self.control(), "drain", tools=self.cluster.tools)
+        assert done.returncode == 0, f"{self.name} does not drain: {done.stderr}"
 
 
 class Observer(Daemon):
@@ -124,11 +162,13 @@ class BridgedCluster:
     """The members take the `engines` in turn. `variables` are added to their environment."""
 
     def __init__(self, engines: Sequence[Engine], size: int, tools: str = TOOLS,
-                 preset: str = "lan", etcd: Optional[EtcdCluster] = None) -> None:
+                 preset: str = "lan", etcd: Optional[EtcdCluster] = None,
+                 kind: type[BridgedMember] = BridgedMember) -> None:
+        self.kind = kind
         self.engines, self.tools, self.preset = engines, tools, preset
         self.size = self.created = size
         self.etcd = etcd or EtcdCluster(".", bridged=True)
-        self.members = [BridgedMember(number + 1, self) for number in range(size)]
+        self.members = [kind(number + 1, self) for number in range(size)]
         self.leaving: list[BridgedMember] = []
         self.epoch = 0
         self.variables = {"KV_TIMEOUT_MS": "1000"}
@@ -149,7 +189,7 @@ class BridgedCluster:
 
     def create(self) -> BridgedMember:
         self.created += 1
-        return BridgedMember(self.created, self)
+        return self.kind(self.created, self)
 
     def join(self) -> None:
         member = self.create()
@@ -159,7 +199,7 @@ class BridgedCluster:
     def drain(self, member: BridgedMember) -> None:
         self.members.remove(member)
         self.leaving.append(member)
-        member.signal(signal.SIGTERM)
+        member.drain()
 
     def change(self, *words: str) -> None:
         """Runs `henge topology`, on a henged that is up only for this request."""
@@ -178,9 +218,9 @@ class BridgedCluster:
     def keys_of_all_primaries(self, count: int) -> list[str]:
         """Returns `count` keys for each member, of which it is the primary."""
         keys: dict[str, list[str]] = {}
-        with self.members[0].client() as client:
-            for key in (f"probe{number}" for number in range(30 * len(self.members))):
-                keys.setdefault(client.inline(f"PRIMARY {key}"), []).append(key)
+        probes = [f"probe{number}" for number in range(30 * len(self.members))]
+        for key, primary in zip(probes, self.members[0].primaries(probes)):
+            keys.setdefault(primary, []).append(key)
         assert len(keys) == len(self.members), f"not all members are primaries: {list(keys)}"
         return [key for own in keys.values() for key in own[:count]]
 

@@ -110,9 +110,8 @@ def background_load(commands):
 
 def keys_of(member, count):
     """Returns keys for large values, of which the member is the primary."""
-    with member.client() as client:
-        return [key for key in (f"large{number}" for number in range(200))
-                if client.inline(f"PRIMARY {key}") == member.name][:count]
+    keys = [f"large{number}" for number in range(200)]
+    return [key for key, name in zip(keys, member.primaries(keys)) if name == member.name][:count]
 
 
 @contextlib.contextmanager

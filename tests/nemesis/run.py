@@ -31,7 +31,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness.bridged import BridgedCluster, engine  # noqa: E402
+from harness.bridged import BridgedCluster, BridgedMember, OperatedMember, engine  # noqa: E402
 from harness.linearizability import violations  # noqa: E402
 from harness.namespaces import enter_bridged_network  # noqa: E402
 from harness.process import logs_on_failure  # noqa: E402
@@ -52,6 +52,9 @@ def parse_arguments():
     parser.add_argument("--tools", type=os.path.abspath,
                         help="the directory of henge and henged (../tools, seen from the "
                              "first program)")
+    parser.add_argument("--operator-interface", action="store_true",
+                        help="use the members' control sockets instead of INFO, PRIMARY and "
+                             "SIGTERM")
     parser.add_argument("--hangs", type=os.path.abspath,
                         help="libhangs.so, without which no disk or thread is made to hang")
     parser.add_argument("--upgrade-from", type=os.path.abspath, metavar="DIRECTORY",
@@ -147,7 +150,8 @@ def read_everything(cluster, workload):
 
 
 def start_cluster(options):
-    cluster = BridgedCluster(options.engines, options.members, options.tools, options.preset)
+    cluster = BridgedCluster(options.engines, options.members, options.tools, options.preset,
+                             kind=OperatedMember if options.operator_interface else BridgedMember)
     if options.hangs:
         cluster.variables["LD_PRELOAD"] = options.hangs
     if options.leases:
