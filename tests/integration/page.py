@@ -43,8 +43,8 @@ def main():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with open(ROOT + "/" + PAGE) as page:
         text = page.read()
-    blocks = re.findall(r"^```(sh|text|c|ini)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-    builds = "cmake --build" in blocks[0][1]
+    blocks = re.findall(r"(?:as\s`([\w.]+)`:\s+)?^```(sh|text|c|ini)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    builds = "cmake --build" in blocks[0][2]
     blocks = blocks[builds:]
     path = os.environ["PATH"] if builds else os.environ.get("HENGE_INSTALLED_BIN", os.environ["HENGE_BIN"]) + ":" + os.environ["PATH"]
     home = tempfile.mkdtemp(prefix="henge-page.")
@@ -55,11 +55,10 @@ def main():
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     try:
         shell.stdin.write(f"trap 'echo {FAILED}' ERR\n")
-        for kind, content in blocks:
+        for name, kind, content in blocks:
             if kind in ("c", "ini"):
-                if name := re.search(r"as `([\w.]+)`:\s+```" + kind, text):
-                    with open(home + "/" + name[1], "w") as out:
-                        out.write(content)
+                if name:
+                    shell.stdin.write(f"cat >{name} <<'{END}'\n{content}{END}\n")
             elif kind == "text":
                 if not compare(content, printed):
                     sys.exit(f"{PAGE}: this is printed:\n{printed}\nand not this:\n{content}")
