@@ -114,7 +114,10 @@ static bool apply_update(struct arena *arena, const struct entry *entry, struct 
         if (!could_be(execution, entry, *value)) {
             continue;
         }
-        struct step step = {.call = {execution->input, act, info, next_version, false, 0},
+        struct step step = {.call = {.input = execution->input,
+                                     .act = act,
+                                     .info = info,
+                                     .next_version = next_version},
                             .arena = arena,
                             .execution = execution,
                             .value = as_of(*value, execution->info.now_ms)};
