@@ -1,15 +1,18 @@
 //! Builds libhenge with CMake from the repository that contains this crate, and links it statically.
 //!
 //! Links an installed libhenge instead if HENGE_USE_SYSTEM=1, if the C sources are absent, as they
-//! are after `cargo vendor`, or with the feature `admin`, which needs the installed henge-http.
+//! are after `cargo vendor`, or with the feature `admin` but not `replica`.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
 const PREREQUISITES: &str = "Building libhenge requires a C compiler, CMake 3.25, pkg-config, and \
     the headers of liburing, libsodium, Concurrency Kit and xxHash. On Debian: apt install gcc \
-    cmake ninja-build pkgconf liburing-dev libsodium-dev libck-dev libxxhash-dev";
+    cmake ninja-build pkgconf liburing-dev libsodium-dev libck-dev libxxhash-dev\n\
+    The feature `replica` also requires those of jansson and libcurl: apt install libjansson-dev \
+    libcurl4-openssl-dev";
 
 fn main() {
     if let Err(message) = link() {
@@ -25,23 +28,35 @@ fn link() -> Result<(), String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let has_sources = root.join("include/henge/henge.h").exists();
     let has_admin = env::var_os("CARGO_FEATURE_ADMIN").is_some();
-    if has_sources && !has_admin && variable("HENGE_USE_SYSTEM").as_deref() != Some("1") {
-        return link_from_source(&root).map_err(|error| format!("{error}\n{PREREQUISITES}"));
+    let has_replica = env::var_os("CARGO_FEATURE_REPLICA").is_some();
+    let packages: &[&str] = match (has_replica, has_admin) {
+        (true, _) => &["henge-admin", "henge-stores"],
+        (false, true) => &["henge-admin"],
+        (false, false) => &["henge"],
+    };
+    let uses_system = variable("HENGE_USE_SYSTEM").as_deref() == Some("1");
+    if has_sources && !uses_system && (has_replica || !has_admin) {
+        return link_from_source(&root, packages, has_replica)
+            .map_err(|error| format!("{error}\n{PREREQUISITES}"));
     }
     variable("PKG_CONFIG_PATH");
-    let package = if has_admin { "henge-admin" } else { "henge" };
-    let flags = run(Command::new("pkg-config").args(["--libs", package])).map_err(|error| {
+    let flags = run(Command::new("pkg-config").arg("--libs").args(packages)).map_err(|error| {
         format!(
-            "{error}\nNo installed lib{package} was found. Install it, or add the directory that \
-             contains {package}.pc to PKG_CONFIG_PATH."
+            "{error}\nNo installed lib{0} was found. Install it, or add the directory that \
+             contains {0}.pc to PKG_CONFIG_PATH.",
+            packages[0]
         )
     })?;
     emit_link_flags(&flags, "dylib");
     Ok(())
 }
 
-fn link_from_source(root: &Path) -> Result<(), String> {
+fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result<(), String> {
     watch_sources(root)?;
+    if has_replica {
+        // CMake would silently leave out etcd and Kubernetes.
+        run(Command::new("pkg-config").args(["--print-errors", "--exists", "jansson", "libcurl"]))?;
+    }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("OUT_DIR is not set")?);
     let build = out.join("build");
     let build_type = match env::var("OPT_LEVEL").as_deref() {
@@ -52,6 +67,7 @@ fn link_from_source(root: &Path) -> Result<(), String> {
     let mut configure = Command::new("cmake");
     configure.arg("-S").arg(root).arg("-B").arg(&build);
     configure.args(["-DHENGE_LIBRARY_ONLY=ON", "-DCMAKE_INSTALL_LIBDIR=lib"]);
+    configure.arg(format!("-DHENGE_ADMIN={has_replica}"));
     configure.arg(format!("-DCMAKE_BUILD_TYPE={build_type}"));
     if env::var_os("CMAKE_GENERATOR").is_none()
         && !build.join("CMakeCache.txt").exists()
@@ -65,13 +81,14 @@ fn link_from_source(root: &Path) -> Result<(), String> {
     let mut install = Command::new("cmake");
     run(install.arg("--install").arg(&build).arg("--prefix").arg(&out).env_remove("DESTDIR"))?;
 
-    // henge.pc names the libraries that the static library needs.
+    // The .pc files name the libraries that the static ones need.
     let mut search = out.join("lib/pkgconfig").into_os_string();
     if let Some(inherited) = variable("PKG_CONFIG_PATH") {
         search.push(format!(":{inherited}"));
     }
     let mut query = Command::new("pkg-config");
-    let flags = run(query.args(["--static", "--libs", "henge"]).env("PKG_CONFIG_PATH", search))?;
+    let flags =
+        run(query.args(["--static", "--libs"]).args(packages).env("PKG_CONFIG_PATH", search))?;
     emit_link_flags(&flags, "static");
     Ok(())
 }
@@ -89,11 +106,12 @@ fn watch_sources(root: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Passes pkg-config's output on to cargo. `kind` says how libhenge itself is linked.
+/// Passes pkg-config's output on to cargo. `kind` says how henge's own libraries are linked.
 fn emit_link_flags(flags: &[u8], kind: &str) {
-    for flag in split_words(flags) {
-        if flag == "-lhenge" {
-            println!("cargo:rustc-link-lib={kind}=henge");
+    let mut seen = HashSet::new();
+    for flag in split_words(flags).into_iter().filter(|flag| seen.insert(flag.clone())) {
+        if let Some(suffix) = flag.strip_prefix("-lhenge") {
+            println!("cargo:rustc-link-lib={kind}=henge{suffix}");
         } else if let Some(library) = flag.strip_prefix("-l") {
             println!("cargo:rustc-link-lib={library}");
         } else if let Some(directory) = flag.strip_prefix("-L") {

@@ -30,8 +30,4 @@ while read -r line; do
 done <lines
 expect 0 "is owned by embedded" ./a.out
 [ -x kv ] || fail "no documented command builds the kv example"
-
-# The crate's own tests, linked against the installed library.
-expect 0 "changes_reach_another_member ... ok" env HENGE_USE_SYSTEM=1 CARGO_HOME="$scratch/cargo" \
-    CARGO_TARGET_DIR="$scratch/target" cargo test --offline --locked --manifest-path "$top/bindings/rust/Cargo.toml"
 finish

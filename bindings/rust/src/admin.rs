@@ -1,44 +1,17 @@
 //! The operator interface of henged for an application: the `henge` command, the status page,
 //! `/metrics`, `/healthz` and `/readyz`. Needs the feature `admin`.
 
-use crate::{c_text, explained, Config, Error, Node, CONFIG_WORDS, OK, REASON_BYTES};
+use crate::callback::{guarded, Place};
+use crate::sys::*;
+use crate::{c_text, explained, Config, Error, Node, OK, REASON_BYTES};
 use std::ffi::{CStr, CString};
 use std::os::raw::{c_char, c_void};
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::{ptr, sync::Arc};
 
-const REFUSED: u32 = 10;
-
-type RawSimple = unsafe extern "C" fn(*const Callbacks, *mut u8, usize) -> u32;
-type RawWithArgument = unsafe extern "C" fn(*const Callbacks, *mut c_void, *mut u8, usize) -> u32;
-type RawAdd = unsafe extern "C" fn(*mut c_void, *const c_char, *const c_char, *const *const c_char, f64);
-
-#[repr(C)]
-struct RawOptions {
-    size_bytes: usize,
-    control: *const c_char,
-    http: *const c_char,
-    remote: *const c_char,
-    topology: *mut c_void,
-    log: *const c_void,
-    context: *const c_void,
-    metrics: Option<RawWithArgument>,
-    ready: Option<RawSimple>,
-    leave: Option<RawSimple>,
-    drain: Option<RawSimple>,
-    activate: Option<RawSimple>,
-    reload: Option<RawWithArgument>,
-}
+type RawAdd = unsafe extern "C" fn(*mut henge_admin_metrics, *const c_char, *const c_char, *const *const c_char, f64);
 
 #[link(name = "henge-admin")]
-extern "C" {
-    fn henge_admin_open(node: *mut c_void, config: *const u64, options: *const c_void, admin: *mut *mut c_void, reason: *mut c_char, bytes: usize) -> u32;
-    fn henge_admin_close(admin: *mut c_void);
-    fn henge_admin_control(admin: *const c_void) -> *const c_char;
-    fn henge_admin_url(admin: *const c_void) -> *const c_char;
-    fn henge_admin_counter(metrics: *mut c_void, name: *const c_char, help: *const c_char, labels: *const *const c_char, value: f64);
-    fn henge_admin_gauge(metrics: *mut c_void, name: *const c_char, help: *const c_char, labels: *const *const c_char, value: f64);
-}
+extern "C" {}
 
 /// The result of a callback. The operator sees the text of an error.
 pub type Outcome<T = ()> = Result<T, Box<dyn std::error::Error>>;
@@ -56,7 +29,7 @@ struct Callbacks {
 }
 
 /// Collects the application's samples during one scrape. Those of one metric must be consecutive.
-pub struct Metrics(*mut c_void);
+pub struct Metrics(*mut henge_admin_metrics);
 
 impl Metrics {
     /// Adds a sample of a counter.
@@ -135,44 +108,78 @@ impl AdminOptions {
 }
 
 /// # Safety
-/// `reason` has space for `bytes`, which is at least 1.
-unsafe fn report(run: impl FnOnce() -> Option<Outcome>, reason: *mut u8, bytes: usize) -> u32 {
-    let failure = catch_unwind(AssertUnwindSafe(|| run().and_then(Result::err).map(|error| error.to_string())));
-    match failure.unwrap_or_else(|_| Some("the callback panicked".into())) {
+/// `context` is that of a live `Prepared`, and `reason` has space for `bytes`, which is at least 1.
+unsafe fn report(context: *mut c_void, run: impl FnOnce(&Callbacks) -> Option<Outcome>, reason: *mut c_char, bytes: usize) -> u32 {
+    let callbacks = &*context.cast::<Callbacks>();
+    let failure = guarded(Place::Operator, || run(callbacks).and_then(Result::err).map(|error| error.to_string()));
+    match failure.unwrap_or_else(|| Some("the callback panicked".into())) {
         None => OK,
         Some(text) => {
             let length = text.len().min(bytes - 1);
-            ptr::copy_nonoverlapping(text.as_ptr(), reason, length);
+            ptr::copy_nonoverlapping(text.as_ptr().cast(), reason, length);
             *reason.add(length) = 0;
-            REFUSED
+            HENGE_REFUSED
         }
     }
 }
 
 macro_rules! simple_callback {
     ($callbacks:expr, $name:ident) => {{
-        unsafe extern "C" fn call(callbacks: *const Callbacks, reason: *mut u8, bytes: usize) -> u32 {
-            report(|| (*callbacks).$name.as_ref().map(|callback| callback()), reason, bytes)
+        unsafe extern "C" fn call(context: *mut c_void, reason: *mut c_char, bytes: usize) -> u32 {
+            report(context, |all| all.$name.as_ref().map(|callback| callback()), reason, bytes)
         }
-        $callbacks.$name.as_ref().map(|_| call as RawSimple)
+        $callbacks.$name.as_ref().map(|_| call as _)
     }};
 }
 
-unsafe extern "C" fn call_metrics(callbacks: *const Callbacks, out: *mut c_void, reason: *mut u8, bytes: usize) -> u32 {
-    report(|| (*callbacks).metrics.as_ref().map(|callback| callback(&mut Metrics(out))), reason, bytes)
+unsafe extern "C" fn call_metrics(context: *mut c_void, out: *mut henge_admin_metrics, reason: *mut c_char, bytes: usize) -> u32 {
+    report(context, |all| all.metrics.as_ref().map(|callback| callback(&mut Metrics(out))), reason, bytes)
 }
 
-/// `out` is as large as the config that was passed to `henge_admin_open`.
-unsafe extern "C" fn call_reload(callbacks: *const Callbacks, out: *mut c_void, reason: *mut u8, bytes: usize) -> u32 {
-    let store = |config: Config| ptr::copy_nonoverlapping(config.0.as_ptr(), out.cast(), CONFIG_WORDS);
-    report(|| (*callbacks).reload.as_ref().map(|callback| callback().map(store)), reason, bytes)
+unsafe extern "C" fn call_reload(context: *mut c_void, out: *mut henge_config, reason: *mut c_char, bytes: usize) -> u32 {
+    report(context, |all| all.reload.as_ref().map(|callback| callback().map(|config| config.copy_to(out))), reason, bytes)
+}
+
+/// Owns what a `struct henge_admin_options` points to.
+pub(crate) struct Prepared {
+    control: Option<CString>,
+    http: Option<CString>,
+    remote: Option<CString>,
+    callbacks: Arc<Callbacks>,
+}
+
+impl Prepared {
+    pub(crate) fn new(options: AdminOptions) -> Result<Self, Error> {
+        let convert = |text: Option<String>| text.map(|text| c_text(&text)).transpose();
+        let (control, http, remote) = (convert(options.control)?, convert(options.http)?, convert(options.remote)?);
+        Ok(Prepared { control, http, remote, callbacks: Arc::new(options.callbacks) })
+    }
+
+    pub(crate) fn raw(&self) -> henge_admin_options {
+        let pointer = |text: &Option<CString>| text.as_ref().map_or(ptr::null(), |text| text.as_ptr());
+        let callbacks = &self.callbacks;
+        henge_admin_options {
+            size_bytes: std::mem::size_of::<henge_admin_options>(),
+            control: pointer(&self.control),
+            http: pointer(&self.http),
+            remote: pointer(&self.remote),
+            context: Arc::as_ptr(callbacks) as *mut c_void,
+            metrics: callbacks.metrics.as_ref().map(|_| call_metrics as _),
+            ready: simple_callback!(callbacks, ready),
+            leave: simple_callback!(callbacks, leave),
+            drain: simple_callback!(callbacks, drain),
+            activate: simple_callback!(callbacks, activate),
+            reload: callbacks.reload.as_ref().map(|_| call_reload as _),
+            ..Default::default()
+        }
+    }
 }
 
 /// Serves a node until it is dropped, which waits for running callbacks. It is not `Send`, so that
 /// a callback cannot drop it.
 pub struct Admin {
-    raw: *mut c_void,
-    _callbacks: Arc<Callbacks>,
+    raw: *mut henge_admin,
+    _options: Prepared,
     _node: Arc<Node>,
 }
 
@@ -180,30 +187,11 @@ impl Admin {
     /// Starts serving a node that was opened with `config`. Opens nothing unless the options or the
     /// environment configure it.
     pub fn open(node: &Arc<Node>, config: &Config, options: AdminOptions) -> Result<Self, Error> {
-        let convert = |text: Option<String>| text.map(|text| c_text(&text)).transpose();
-        let pointer = |text: &Option<CString>| text.as_ref().map_or(ptr::null(), |text| text.as_ptr());
-        let (control, http, remote) = (convert(options.control)?, convert(options.http)?, convert(options.remote)?);
-        let callbacks = Arc::new(options.callbacks);
-        let raw_options = RawOptions {
-            size_bytes: std::mem::size_of::<RawOptions>(),
-            control: pointer(&control),
-            http: pointer(&http),
-            remote: pointer(&remote),
-            topology: ptr::null_mut(),
-            log: ptr::null(),
-            context: Arc::as_ptr(&callbacks).cast(),
-            metrics: callbacks.metrics.as_ref().map(|_| call_metrics as RawWithArgument),
-            ready: simple_callback!(callbacks, ready),
-            leave: simple_callback!(callbacks, leave),
-            drain: simple_callback!(callbacks, drain),
-            activate: simple_callback!(callbacks, activate),
-            reload: callbacks.reload.as_ref().map(|_| call_reload as RawWithArgument),
-        };
-        let raw_options = ptr::addr_of!(raw_options).cast();
+        let options = Prepared::new(options)?;
         let mut raw = ptr::null_mut();
         // SAFETY: the Admin keeps the node and the callbacks alive, even if it is leaked.
-        explained(|reason| unsafe { henge_admin_open(node.0, config.0.as_ptr(), raw_options, &mut raw, reason, REASON_BYTES) }, OK)?;
-        Ok(Admin { raw, _callbacks: callbacks, _node: node.clone() })
+        explained(|reason| unsafe { henge_admin_open(node.0, config.raw(), &options.raw(), &mut raw, reason, REASON_BYTES) }, OK)?;
+        Ok(Admin { raw, _options: options, _node: node.clone() })
     }
 
     /// The path of the control socket, if there is one.
@@ -216,7 +204,7 @@ impl Admin {
         self.text(henge_admin_url)
     }
 
-    fn text(&self, get: unsafe extern "C" fn(*const c_void) -> *const c_char) -> Option<&str> {
+    fn text(&self, get: unsafe extern "C" fn(*const henge_admin) -> *const c_char) -> Option<&str> {
         // SAFETY: the string is constant until the handle is closed, and the handle may be null.
         unsafe { CStr::from_ptr(get(self.raw)) }.to_str().ok().filter(|text| !text.is_empty())
     }

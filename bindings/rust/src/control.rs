@@ -1,14 +1,9 @@
 //! Calls that change this node: metadata, draining and leaving. Any thread may make them.
 
+use crate::sys::{henge_node_leave, henge_node_set_metadata, henge_node_set_ring_state};
 use crate::{c_text, explained, Error, Member, Node, OK, TIMEOUT};
-use std::os::raw::{c_char, c_void};
+use std::os::raw::c_char;
 use std::ptr;
-
-extern "C" {
-    fn henge_node_set_metadata(node: *mut c_void, key: *const c_char, value: *const c_char) -> u32;
-    fn henge_node_set_ring_state(node: *mut c_void, state: u32) -> u32;
-    fn henge_node_leave(node: *mut c_void, timeout_ms: u32) -> u32;
-}
 
 /// A member's part in the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

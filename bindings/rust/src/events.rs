@@ -1,38 +1,17 @@
 //! Subscriptions to cluster events. One thread at a time may use a subscription.
 
-use crate::{explained, Error, Node, RawAddress, Reader, OK};
+use crate::sys::*;
+use crate::{explained, Error, Node, Reader, OK};
 use std::ffi::CStr;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
-use std::os::raw::{c_char, c_int, c_short, c_ulong, c_void};
+use std::os::raw::{c_int, c_short, c_ulong};
 use std::os::unix::io::{AsRawFd, RawFd};
 use std::ptr;
 use std::time::{Duration, Instant, SystemTime};
 
-const EMPTY: u32 = 5;
 const POLLIN: c_short = 1;
-
-#[repr(C)]
-struct RawEvent {
-    r#type: u32,
-    number: u64,
-    time_ms: u64,
-    name: [c_char; 64],
-    address: RawAddress,
-    generation: u64,
-    version: u32,
-    slot: u32,
-    is_partitioned: bool,
-    cause: u8,
-    accusers: u8,
-    result: u8,
-    by: u32,
-    ring_version_old: u64,
-    ring_version_new: u64,
-    ring_fingerprint: u64,
-    lost: u64,
-}
 
 #[repr(C)]
 struct PollFd {
@@ -42,16 +21,6 @@ struct PollFd {
 }
 
 extern "C" {
-    fn henge_events_subscribe(
-        node: *mut c_void,
-        mask: u32,
-        capacity: usize,
-        events: *mut *mut c_void,
-    ) -> u32;
-    fn henge_events_fd(events: *const c_void) -> c_int;
-    fn henge_events_next(events: *mut c_void, event: *mut RawEvent) -> u32;
-    fn henge_events_unsubscribe(events: *mut c_void);
-    fn henge_event_cause_text(cause: u32) -> *const c_char;
     fn poll(fds: *mut PollFd, count: c_ulong, timeout_ms: c_int) -> c_int;
 }
 
@@ -119,15 +88,15 @@ pub struct Event {
     pub lost: u64,
 }
 
-impl RawEvent {
-    fn to_event(&self) -> Event {
+impl henge_event {
+    fn to_event(self) -> Event {
         // SAFETY: the name is NUL-terminated, and cause texts are static.
         let (name, cause) = unsafe {
             let cause = henge_event_cause_text(self.cause.into());
             (CStr::from_ptr(self.name.as_ptr()), CStr::from_ptr(cause))
         };
         Event {
-            kind: KINDS[self.r#type as usize], // The subscription's mask admits no other type.
+            kind: KINDS[self.type_ as usize], // The subscription's mask admits no other type.
             name: name.to_string_lossy().into_owned(),
             address: (self.address.family != 0).then(|| self.address.to_socket_address()),
             generation: self.generation,
@@ -144,7 +113,7 @@ impl RawEvent {
 /// A queue of events. In an event loop, watch its file descriptor, and call [`Events::try_recv`]
 /// until it returns `None` whenever the descriptor is readable.
 pub struct Events<'node> {
-    handle: *mut c_void,
+    handle: *mut henge_events,
     /// A node builds rings, and so reports `TopologyChanged`, only while it has a reader.
     _reader: Reader<'node>,
 }
@@ -170,7 +139,7 @@ impl Events<'_> {
         let mut raw = MaybeUninit::uninit();
         // SAFETY: the mutable borrow excludes other threads.
         let status = unsafe { henge_events_next(self.handle, raw.as_mut_ptr()) };
-        explained(|_| status, EMPTY)?;
+        explained(|_| status, HENGE_EMPTY)?;
         // SAFETY: HENGE_OK means that the struct was filled in.
         Ok((status == OK).then(|| unsafe { raw.assume_init() }.to_event()))
     }

@@ -12,39 +12,48 @@
 //! # Ok::<(), henge::Error>(())
 //! ```
 //!
+//! With the feature `replica`, the module `replica` turns a storage engine into a replicated store.
+//! [`sys`] has the raw bindings of the whole C API.
+//!
 //! The build script builds and links libhenge. Strings of members are borrowed from the view, so nothing is allocated.
 
 use std::ffi::{CStr, CString};
-use std::os::raw::{c_char, c_void};
+use std::os::raw::c_char;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::{fmt, marker::PhantomData, mem::MaybeUninit, net::SocketAddr, ptr};
+use sys::*;
 
 #[cfg(feature = "admin")]
 pub mod admin;
+#[cfg(feature = "admin")]
+mod callback;
+mod config;
 mod control;
 mod events;
+#[cfg(feature = "replica")]
+pub mod replica;
+/// The raw bindings of `include/henge/*.h`, which document them. The `static inline` functions and
+/// the function-like macros are absent, so call `henge_config_init_sized`, not `henge_config_init`.
+///
+/// libhenge is always linked. The feature `admin` adds libhenge-admin, and `replica` also
+/// libhenge-stores. The functions of `jemalloc.h` need libhenge_jemalloc, which you link yourself.
+#[allow(non_camel_case_types, non_upper_case_globals, clippy::all)]
+#[rustfmt::skip]
+pub mod sys;
 
 pub use control::RingState;
 pub use events::{Event, EventKind, Events};
 
-const OK: u32 = 0;
-const TIMEOUT: u32 = 6;
-const REASON_BYTES: usize = 1024;
+const OK: u32 = HENGE_OK;
+const TIMEOUT: u32 = HENGE_TIMEOUT;
+const REASON_BYTES: usize = HENGE_REASON_BYTES as usize;
 /// More than any version of `struct henge_config` has.
 const CONFIG_WORDS: usize = 8 * 1024;
 /// The most owners that one lookup lists.
 pub const OWNERS_MAX: usize = 8;
 
-#[repr(C)]
-struct RawAddress {
-    bytes: [u8; 16],
-    port: u16,
-    family: u8,
-    zero: u8,
-}
-
-impl RawAddress {
-    fn to_socket_address(&self) -> SocketAddr {
+impl henge_address {
+    fn to_socket_address(self) -> SocketAddr {
         if self.family == 6 {
             return SocketAddr::from((self.bytes, self.port));
         }
@@ -52,50 +61,8 @@ impl RawAddress {
     }
 }
 
-#[repr(C)]
-struct RawMember {
-    name: *const c_char,
-    address: RawAddress,
-    generation: u64,
-    version: u32,
-    status: u32,
-    ring_state: u32,
-    weight: u32,
-    vnodes: u32,
-    choices_bytes: u32,
-    choices: *const u8,
-    slot: u32,
-    role: *const c_char,
-    region: *const c_char,
-    zone: *const c_char,
-    metadata_count: u32,
-    rtt_us: u32,
-    last_seen_ms: u64,
-    is_self: bool,
-    record: *const c_void,
-}
-
 #[link(name = "henge")]
-extern "C" {
-    fn henge_config_init_sized(config: *mut u64, bytes: usize, preset: u32);
-    fn henge_config_set(config: *mut u64, key: *const c_char, value: *const c_char, reason: *mut c_char, room: usize) -> u32;
-    fn henge_config_load(config: *mut u64, path: *const c_char, reason: *mut c_char, room: usize) -> u32;
-    fn henge_open(config: *const u64, options: *const c_void, join_ms: u32, node: *mut *mut c_void, reason: *mut c_char, room: usize) -> u32;
-    fn henge_close(node: *mut c_void, leave_ms: u32);
-    fn henge_reader_create(node: *mut c_void, name: *const c_char, reader: *mut *mut c_void) -> u32;
-    fn henge_reader_destroy(reader: *mut c_void);
-    fn henge_reader_begin(reader: *mut c_void, view: *mut *const c_void);
-    fn henge_reader_end(reader: *mut c_void);
-    fn henge_view_ring(view: *const c_void, which: u32) -> *const c_void;
-    fn henge_view_is_up(view: *const c_void, slot: u32) -> bool;
-    fn henge_ring_hash(key: *const u8, bytes: usize) -> u64;
-    fn henge_ring_owner_hash(ring: *const c_void, hash: u64) -> u32;
-    fn henge_ring_walk(ring: *const c_void, hash: u64, count: usize, slots: *mut u16) -> usize;
-    fn henge_members_at(view: *const c_void, index: usize, member: *mut RawMember) -> u32;
-    fn henge_members_by_slot(view: *const c_void, slot: u32, member: *mut RawMember) -> u32;
-    fn henge_member_metadata_get(member: *const RawMember, key: *const c_char) -> *const c_char;
-    fn henge_status_text(status: u32) -> *const c_char;
-}
+extern "C" {}
 
 /// What henge says is wrong.
 #[derive(Debug)]
@@ -141,25 +108,25 @@ impl Config {
     pub fn new(preset: Preset) -> Self {
         let mut all = Box::new([0; CONFIG_WORDS]);
         // SAFETY: the size is that of the memory.
-        unsafe { henge_config_init_sized(all.as_mut_ptr(), std::mem::size_of_val(&*all), preset as u32) };
+        unsafe { henge_config_init_sized(all.as_mut_ptr().cast(), std::mem::size_of_val(&*all), preset as u32) };
         Config(all)
     }
 
     pub fn set(&mut self, key: &str, value: &str) -> Result<&mut Self, Error> {
         let (key, value) = (c_text(key)?, c_text(value)?);
-        explained(|reason| unsafe { henge_config_set(self.0.as_mut_ptr(), key.as_ptr(), value.as_ptr(), reason, REASON_BYTES) }, OK)?;
+        explained(|reason| unsafe { henge_config_set(self.0.as_mut_ptr().cast(), key.as_ptr(), value.as_ptr(), reason, REASON_BYTES) }, OK)?;
         Ok(self)
     }
 
     pub fn load(&mut self, path: &str) -> Result<&mut Self, Error> {
         let path = c_text(path)?;
-        explained(|reason| unsafe { henge_config_load(self.0.as_mut_ptr(), path.as_ptr(), reason, REASON_BYTES) }, OK)?;
+        explained(|reason| unsafe { henge_config_load(self.0.as_mut_ptr().cast(), path.as_ptr(), reason, REASON_BYTES) }, OK)?;
         Ok(self)
     }
 }
 
 /// A member of the cluster in this process. It leaves when it is dropped.
-pub struct Node(*mut c_void);
+pub struct Node(*mut henge_node);
 
 // SAFETY: any thread may call the functions of a node (henge/node.h).
 unsafe impl Send for Node {}
@@ -169,7 +136,7 @@ impl Node {
     /// Starts a node and joins its seeds. If none answers within `join_ms`, it goes on asking them.
     pub fn open(config: &Config, join_ms: u32) -> Result<Self, Error> {
         let mut node = ptr::null_mut();
-        explained(|reason| unsafe { henge_open(config.0.as_ptr(), ptr::null(), join_ms, &mut node, reason, REASON_BYTES) }, TIMEOUT)?;
+        explained(|reason| unsafe { henge_open(config.raw(), ptr::null(), join_ms, &mut node, reason, REASON_BYTES) }, TIMEOUT)?;
         Ok(Node(node))
     }
 
@@ -190,7 +157,7 @@ impl Drop for Node {
 
 /// What one thread reads with.
 pub struct Reader<'node> {
-    raw: *mut c_void,
+    raw: *mut henge_reader,
     is_in_section: AtomicBool, // a Cell would cost Reader and Section their unwind safety
     node: PhantomData<&'node Node>,
 }
@@ -227,13 +194,13 @@ impl Drop for Reader<'_> {
 
 /// The members and the ring at one moment.
 pub struct Section<'reader> {
-    reader: *mut c_void,
-    view: *const c_void,
+    reader: *mut henge_reader,
+    view: *const henge_view,
     is_open: &'reader AtomicBool,
 }
 
 impl Section<'_> {
-    fn found(&self, find: impl FnOnce(*mut RawMember) -> u32) -> Option<Member<'_>> {
+    fn found(&self, find: impl FnOnce(*mut henge_member) -> u32) -> Option<Member<'_>> {
         let mut member = MaybeUninit::uninit();
         // SAFETY: HENGE_OK means that the struct was filled in.
         (find(member.as_mut_ptr()) == OK).then(|| Member(unsafe { member.assume_init() }, PhantomData))
@@ -242,7 +209,7 @@ impl Section<'_> {
     pub fn owner(&self, key: &[u8]) -> Option<Member<'_>> {
         // SAFETY: the section is open; a slot that no member has is an ordinary result.
         unsafe {
-            let slot = henge_ring_owner_hash(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr(), key.len()));
+            let slot = henge_ring_owner_hash(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr().cast(), key.len()));
             self.found(|member| henge_members_by_slot(self.view, slot, member))
         }
     }
@@ -251,7 +218,7 @@ impl Section<'_> {
     pub fn owners(&self, key: &[u8], count: usize) -> impl Iterator<Item = Member<'_>> {
         let mut slots = [0; OWNERS_MAX];
         let found = unsafe {
-            henge_ring_walk(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr(), key.len()), count.min(OWNERS_MAX), slots.as_mut_ptr())
+            henge_ring_walk(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr().cast(), key.len()), count.min(OWNERS_MAX), slots.as_mut_ptr())
         };
         (0..found).filter_map(move |i| self.found(|member| unsafe { henge_members_by_slot(self.view, slots[i].into(), member) }))
     }
@@ -275,7 +242,7 @@ impl Drop for Section<'_> {
 }
 
 /// A member, as the view shows it.
-pub struct Member<'view>(RawMember, PhantomData<&'view ()>);
+pub struct Member<'view>(henge_member, PhantomData<&'view ()>);
 
 impl<'view> Member<'view> {
     /// # Safety
@@ -310,6 +277,6 @@ impl<'view> Member<'view> {
     }
 }
 
-#[cfg(doctest)]
+#[cfg(all(doctest, feature = "replica"))]
 #[doc = include_str!("../README.md")]
 struct Readme;
