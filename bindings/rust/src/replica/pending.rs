@@ -65,13 +65,18 @@ impl<T> Pending<T> {
         let slot = Arc::from_raw(context as *const Slot<T>);
         let result = decode(*slot.info.get());
         let before = replace(&mut *lock(&slot.progress), Progress::Complete(result));
+        drop(slot); // So the slot is normally freed by the thread that has allocated it.
         if let Progress::Waiting(Some(waker)) = before {
             guarded(Place::Worker, || waker.wake());
         }
     }
 
-    /// Takes the result, or else leaves a waker. Wakers are the executor's code, so none is cloned
-    /// or dropped under the lock.
+    /// Takes the result, or else creates a waker and leaves it.
+    fn take_or(&self, waker: impl FnOnce() -> Waker) -> Option<Result<T, OperationError>> {
+        self.take(None).or_else(|| self.take(Some(waker())))
+    }
+
+    /// Wakers are the executor's code, so none is cloned or dropped under the lock.
     fn take(&self, waker: Option<Waker>) -> Option<Result<T, OperationError>> {
         let mut progress = lock(&self.0.progress);
         let before = match *progress {
@@ -94,8 +99,7 @@ impl<T> Pending<T> {
     pub fn wait(self) -> Result<T, OperationError> {
         assert_may_block();
         loop {
-            let unparker = || Arc::new(Unparker(thread::current())).into();
-            match self.take(None).or_else(|| self.take(Some(unparker()))) {
+            match self.take_or(|| Arc::new(Unparker(thread::current())).into()) {
                 Some(result) => return result,
                 None => thread::park(),
             }
@@ -115,6 +119,6 @@ impl<T> Future for Pending<T> {
     type Output = Result<T, OperationError>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        self.take(Some(context.waker().clone())).map_or(Poll::Pending, Poll::Ready)
+        self.take_or(|| context.waker().clone()).map_or(Poll::Pending, Poll::Ready)
     }
 }
