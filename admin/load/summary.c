@@ -23,8 +23,9 @@ static const struct {
                         [MEASURE_SYNCS] = {"slow", "syncs", 3, 2000},
                         [MEASURE_RATE] = {"hot", NULL, 2, 100}};
 
-/* A mean of fewer events is not compared. */
-enum { EVENTS_MIN = 10 };
+/* A mean of fewer events is not compared. Nor is the rate of a member that has just started, whose
+ * shorter window would exaggerate a burst. */
+enum { EVENTS_MIN = 10, WINDOW_MIN_MS = 9000 };
 #define NO_VALUE (-1.0)
 
 struct totals {
@@ -52,7 +53,7 @@ static void space_put(json_t *member, const json_t *report) {
     static const char *const sizes[] = {"capacity_bytes", "free_bytes", "stored_bytes"};
     const json_t *keys = json_object_get(report, "keys");
     const bool is_counted = strcmp(json_text(report, "key_count", ""), "counted") == 0;
-    char free_text[QUANTITY_BYTES], note[2 * QUANTITY_BYTES];
+    char free_text[QUANTITY_BYTES], all_text[QUANTITY_BYTES], note[3 * QUANTITY_BYTES];
     json_put(member, "keys",
              json_is_integer(keys) ? json_integer(json_integer_value(keys)) : json_null());
     json_put_text(member, "key_count",
@@ -65,8 +66,9 @@ static void space_put(json_t *member, const json_t *report) {
                  is_known ? json_integer(json_number(report, sizes[i], 0)) : json_null());
     }
     if (json_flag(report, "is_nearly_full")) {
-        snprintf(note, sizeof(note), "%s free",
-                 quantity_bytes(number_of(report, "free_bytes"), free_text));
+        snprintf(note, sizeof(note), "%s of %s free",
+                 quantity_bytes(number_of(report, "free_bytes"), free_text),
+                 quantity_bytes(number_of(report, "capacity_bytes"), all_text));
         flag_add(member, json_flag(report, "is_full") ? "full" : "nearly_full", note);
     }
 }
@@ -134,7 +136,8 @@ static void member_fill(json_t *member, const json_t *report, struct totals *tot
     /* A very slow disk completes only a few syncs in a window. */
     values_out[MEASURE_SYNCS] =
         syncs >= 1 && sync_ns >= 1e9 ? sync_ns / syncs / 1000 : mean_us(sync_ns, syncs);
-    values_out[MEASURE_RATE] = is_primary ? (reads + writes) / weight : NO_VALUE;
+    values_out[MEASURE_RATE] =
+        is_primary && window_ms >= WINDOW_MIN_MS ? (reads + writes) / weight : NO_VALUE;
 }
 
 /* ---- comparing them ---- */

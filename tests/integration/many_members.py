@@ -31,7 +31,8 @@ def member_load(name, vary):
                "notes": ["writes take 41 ms (median 1.2 ms)"]},
         HOT: {"flags": ["hot"], "operations_per_s": 95000,
               "notes": ["95.0k operations/s (median 20.0k)"]},
-        FULL: {"flags": ["nearly_full"], "free_bytes": 90 * GIB, "notes": ["90.0 GiB free"]},
+        FULL: {"flags": ["nearly_full"], "free_bytes": 90 * GIB,
+               "notes": ["90.0 GiB of 2.0 TiB free"]},
     }.get(name, {})
 
 

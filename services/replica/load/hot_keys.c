@@ -6,13 +6,13 @@
  * received itself is reported, so evenly spread keys never look hot.
  *
  * A window begins by sampling every operation, and halves that rate after each SAMPLES_PER_STRIDE.
- * A quiet shard thus counts exactly, and a busy one takes about 2,000 samples a second. */
+ * A quiet shard thus counts exactly, and a busy one takes about 1,000 samples a second. */
 #include "services/replica/load/load.h"
 
 #define WINDOW_NS (5 * NS_PER_S)
 /* Only a sample ends a window, so the last result of a shard that has gone idle must expire. */
 #define RESULT_NS (2 * WINDOW_NS)
-enum { SAMPLES_PER_STRIDE = 1024, STRIDE_MAX = 1 << 20 };
+enum { SAMPLES_PER_STRIDE = 512, STRIDE_MAX = 1 << 20 };
 enum { HOT_SHARE_DIVISOR = 50, HOT_PER_S_MIN = 10, READ_ATTEMPTS = 100 };
 enum { PUBLISHED_WORDS = HENGE_HOT_KEYS_MAX * COUNTERS_OF(struct henge_hot_key) };
 
@@ -104,11 +104,13 @@ static void window_begin(struct hot_keys *hot, uint64_t now_ns) {
 static size_t candidate_for(struct hot_keys *hot, struct key key) {
     const uint64_t hash = hash64(key.bytes, key.size);
     size_t lowest = 0;
+    uint64_t lowest_bound = UINT64_MAX;
     for (size_t i = 0; i < HOT_CANDIDATES; i++) {
         if (hot->hashes[i] == hash) {
             return i;
         }
-        lowest = hot->bounds[i] < hot->bounds[lowest] ? i : lowest;
+        lowest = hot->bounds[i] < lowest_bound ? i : lowest;
+        lowest_bound = time_earlier(hot->bounds[i], lowest_bound);
     }
     struct hot_candidate *candidate = &hot->candidates[lowest];
     hot->hashes[lowest] = hash;

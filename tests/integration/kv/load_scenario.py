@@ -4,7 +4,7 @@ one has a slow disk, one a hot key and one a nearly full disk. `henge load`, the
 dashboard's queries must each identify all three, and no other member.
 
 The faults begin halfway through SECONDS (40) of load. Pictures of the page are saved in DIRECTORY;
-with 240 seconds, page.png is that of the manual. OLD_PROGRAM, of an older release, runs the last
+with 200 seconds, page.png is that of the manual. OLD_PROGRAM, of an older release, runs the last
 member. It needs HENGE_BIN, cc, chromedriver, prometheus and namespaces, and is not part of CI."""
 import contextlib
 import json
@@ -28,7 +28,7 @@ from harness.waiting import until  # noqa: E402
 from harness.web import get  # noqa: E402
 
 SLOW, HOT, FULL = "kv-1", "kv-3", "kv-4"
-KEYS, DISK_MIB, PROMETHEUS_PORT = 100000, 512, 9090
+KEYS, DISK_MIB, PROMETHEUS_PORT = 50000, 512, 9090
 
 # Delays what makes data durable, while the file that SLOW_FILE names exists.
 SLOW_DISK = """
@@ -59,7 +59,7 @@ class Traffic(threading.Thread):
         with contextlib.suppress(OSError):  # the cluster has stopped
             while True:
                 time.sleep(0.1 - time.monotonic() % 0.1)
-                keys = [f"user:{self.random.randrange(KEYS * 2)}" for _ in range(20)]
+                keys = [f"user:{self.random.randrange(KEYS)}" for _ in range(20)]
                 self.client.pipeline([("get", key) for key in keys[5:]]
                                      + [("set", key, "v" * 500) for key in keys[:5]]
                                      + [("get", self.hot_key)] * (15 if self.hot_key else 0))
@@ -117,7 +117,6 @@ def start_prometheus(scratch, ports):
 def run(cluster, cleanup, pictures, seconds, has_old):
     first, ports = cluster.members[0], [member.read_http_port() for member in cluster.members]
     cleanup.callback(cleanup.enter_context(start_prometheus(cluster.directory, ports)).kill)
-    first.ask.write({f"user:{number}": "v" * 500 for number in range(KEYS)})
     hot_key = next(key for key in (f"cart:{number}" for number in range(1000))
                    if HOT in first.ask("primary", key))
     traffic = [Traffic(member) for member in cluster.members[:5]]

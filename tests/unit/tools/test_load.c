@@ -45,17 +45,18 @@ Test(load, outliers_among_a_thousand_members_come_first) {
     char *text = shown(members);
     cr_expect(strstr(text, "\nn700 is slow: writes take 30 ms (median 1.0 ms)\n"
                            "n800 is hot: 3000 operations/s (median 1000)\n"
-                           "n900 is nearly full: 1.0 KiB free\n"),
+                           "n900 is nearly full: 1.0 KiB of 4.0 KiB free\n"),
               "%s", text);
     cr_expect(strstr(text, "keys       300k\n") && strstr(text, "and 980 more"), "%s", text);
     free(text);
 }
 
-Test(load, a_heavier_member_is_not_hot_and_a_slow_cluster_has_no_slow_member) {
+Test(load, a_heavier_or_restarted_member_is_not_hot_and_a_slow_cluster_has_no_slow_member) {
     json_t *members = json_array();
     member_add(members, 10000, 30);
     member_add(members, 10000, 40);
     json_put_u64(member_add(members, 40000, 50), "weight", 4);
+    json_put_u64(json_object_get(member_add(members, 10000, 30), "report"), "window_ms", 2000);
     char *text = shown(members);
     cr_expect(!strstr(text, "slow") && !strstr(text, "hot"), "%s", text);
     free(text);

@@ -106,7 +106,7 @@ function totalsDraw(load) {
   pairsDraw($('capacity'), [['stored', bytesText(load.stored_bytes)],
     [used === null ? 'free' : `free of ${bytesText(load.capacity_bytes)}`, bytesText(load.free_bytes)], ['keys', keysText(load)]]);
   pairsDraw($('throughput'), [['reads/s', countText(load.reads.per_s), 'read'], ['writes/s', countText(load.writes.per_s), 'write'],
-    ['values', `${bytesText(load.read_bytes_per_s + load.written_bytes_per_s)}/s`]]);
+    ['bandwidth', `${bytesText(load.read_bytes_per_s + load.written_bytes_per_s)}/s`]]);
   pairsDraw($('latency'), [['read p99', durationText(load.reads.p99_us), 'read'], ['write p99', durationText(load.writes.p99_us), 'write'],
     ['medians (dashed)', `${durationText(load.reads.p50_us)} / ${durationText(load.writes.p50_us)}`.replace(/ ms(?= .* ms)/, '')]]);
 }

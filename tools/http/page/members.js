@@ -102,7 +102,7 @@ const columns = [
   slowColumn('syncs', 'Sync', load => load.sync_us, 'Mean duration of its disk syncs', true),
   loadColumn('keys', 'Keys', load => load.keys, (_, load) => keysText(load), { hint: 'Of which it stores a copy; ~ marks an estimate', wide: true }),
   loadColumn('stored', 'Stored', load => load.stored_bytes, bytes => bytesText(bytes), { wide: true }),
-  loadColumn('disk', 'Disk', usedShare, (share, load) => (share === null ? 'unknown' : `${bytesText(load.free_bytes)} free`), {
+  loadColumn('disk', 'Disk', usedShare, (share, load) => (share === null ? 'unknown' : `${bytesText(load.free_bytes).replace(' ', '\u00a0')} free`), {
     hint: 'The bar is the used part of the disk', color: row => flagColor(row, 'full', 'nearly_full'), bar: row => usedShare(row.load) }),
   numberColumn('share', 'Primaries', primaryShare, percent, { hint: 'Share of the keys for which it is the primary', wideWithLoad: true }),
   numberColumn('replicas', 'Replicas', replicaShare, (_, row) => replicasText(row), { hint: 'Share of the keys of which it stores a copy', wide: true }),
