@@ -33,10 +33,11 @@ static bool check(int error) {
 
 static MDB_val encode(const struct henge_record *record) {
     static char bytes[sizeof(uint64_t) + KEY_MAX];
+    const uint64_t hash = htobe64(record->hash);
     check(record->key_bytes <= KEY_MAX ? 0 : MDB_BAD_VALSIZE);
-    memcpy(bytes, &(uint64_t){htobe64(record->hash)}, sizeof(uint64_t));
-    memcpy(bytes + sizeof(uint64_t), record->key, record->key_bytes);
-    return (MDB_val){sizeof(uint64_t) + record->key_bytes, bytes};
+    memcpy(bytes, &hash, sizeof(hash));
+    memcpy(bytes + sizeof(hash), record->key, record->key_bytes);
+    return (MDB_val){sizeof(hash) + record->key_bytes, bytes};
 }
 
 static struct henge_record decode(MDB_val key, MDB_val value) {
