@@ -1,6 +1,7 @@
 /* admin.c - see admin.h. `henge leave` acts like SIGINT, and `henge drain` hands off the keys. */
 #include "examples/frontend/admin.h"
 
+#include "examples/frontend/credentials.h"
 #include "examples/frontend/log.h"
 
 #include <henge/henge.h>
@@ -24,14 +25,27 @@ static enum henge_status check_serving(void *context, char *reason_out, size_t r
     return admin->is_serving ? HENGE_OK : refuse(why, reason_out, reason_bytes);
 }
 
-static enum henge_status add_metrics(void *context, struct henge_admin_metrics *out,
-                                     /* NOLINTNEXTLINE(readability-non-const-parameter) */
-                                     char *reason_out, size_t reason_bytes) {
-    const struct server_admin *admin = context;
+static void add_credential_metrics(struct henge_admin_metrics *out) {
+    const struct credentials_status status = credentials_status();
+    henge_admin_gauge(out, "kv_credentials_reload_failed",
+                      "1 if the password file or the TLS files have changed, but cannot be used.",
+                      NULL, status.has_reload_failed);
+    henge_admin_counter(out, "kv_auth_failures_total", "Wrong passwords from clients.", NULL,
+                        (double)status.failed_logins);
+    if (credentials_require_tls()) {
+        henge_admin_counter(out, "kv_tls_handshake_failures_total",
+                            "Failed TLS handshakes with clients.", NULL,
+                            (double)status.failed_handshakes);
+        henge_admin_gauge(out, "kv_tls_certificate_expiry_timestamp_seconds",
+                          "When the certificate of the client ports expires.", NULL,
+                          (double)status.certificate_expiry_s);
+    }
+}
+
+static void add_replica_metrics(const struct henge_replica *replica,
+                                struct henge_admin_metrics *out) {
     struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
-    (void)reason_out;
-    (void)reason_bytes;
-    henge_replica_stats(admin->replica, &stats);
+    henge_replica_stats(replica, &stats);
     const struct {
         const char *name;
         uint64_t count;
@@ -54,6 +68,20 @@ static enum henge_status add_metrics(void *context, struct henge_admin_metrics *
                         (double)stats.stream_bytes_received);
     henge_admin_gauge(out, "kv_replica_memory_bytes", "Memory held by operations in flight.", NULL,
                       (double)stats.memory_bytes);
+}
+
+static enum henge_status add_metrics(void *context, struct henge_admin_metrics *out,
+                                     /* NOLINTNEXTLINE(readability-non-const-parameter) */
+                                     char *reason_out, size_t reason_bytes) {
+    const struct server_admin *admin = context;
+    (void)reason_out;
+    (void)reason_bytes;
+    if (admin->replica != NULL) {
+        add_replica_metrics(admin->replica, out);
+    }
+    if (credentials_require_password() || credentials_require_tls()) {
+        add_credential_metrics(out);
+    }
     return HENGE_OK;
 }
 
@@ -126,7 +154,7 @@ void admin_open(struct server_admin *admin, struct henge_node *node,
         .topology = replica != NULL ? henge_replica_topology(replica) : NULL,
         .log = server_log_for_henge(),
         .context = admin,
-        .metrics = replica != NULL ? add_metrics : NULL,
+        .metrics = add_metrics,
         .ready = check_serving,
         .leave = leave,
         .drain = drain,

@@ -2,6 +2,7 @@
 """access.py PROGRAM SCENARIO: passwords, TLS and client addresses, for kv and rocks."""
 import os
 import random
+import re
 import resource
 import shutil
 import socket
@@ -9,8 +10,10 @@ import ssl
 import subprocess
 import sys
 import tempfile
+import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from urllib.request import urlopen
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from harness import ROOT  # noqa: E402
@@ -96,6 +99,10 @@ def check_rotation(cluster, member):
     until(lambda: not all(f"keeping the previous {what}" in member.log()
                           for what in ("passwords", "TLS certificate")) and member.log())
     until(lambda: member.info()["credentials_reload_failed"] != 1)
+    with urlopen(f"http://127.0.0.1:{member.read_http_port()}/metrics", None, PATIENCE_S) as page:
+        metrics = dict(re.findall(r"^(kv_\w+)\S* (\S+)$", page.read().decode(), re.M))
+    assert float(metrics["kv_credentials_reload_failed"]) == 1
+    assert float(metrics["kv_tls_certificate_expiry_timestamp_seconds"]) > time.time()
     assert reply_to(member, "auth", PASSWORD) == "OK"
     assert reply_to(member, "ping", tls=trusts_new) is None
     cluster.password_file.write_text("second\nthird")
@@ -128,7 +135,7 @@ def check_newcomers(member):
 def protected(program, directory):
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
     with ProtectedCluster(program, directory, 1, logged=True, TOPOLOGY_REPLICAS=1,
-                          wrapper=["prlimit", "--nofile=256"],
+                          HTTP="127.0.0.1:0", wrapper=["prlimit", "--nofile=256"],
                           variables={"KV_CLUSTER_PORT": "0", "KV_SHARDS": "2"}) as cluster:
         member = cluster.members[0]
         for name, value, complaint in (
