@@ -66,6 +66,13 @@ groups:
             {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
           description: "Replace the file, which needs no restart. Without it, this node cannot reach the topology store."
 
+      - alert: HengeClientCertificateExpiring
+        expr: kv_tls_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "tls_cert_file of {{ $labels.instance }} expires within 14 days, or has expired"
+          description: "Replace the file, which needs no restart. If you have, see the log for why it was not loaded."
+
       # Compares nodes with each other, so it also catches groups that never met and therefore
       # each look healthy from the inside.
       - alert: HengeSplitBrain

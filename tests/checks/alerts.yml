@@ -27,7 +27,19 @@ tests:
         values: 31536000+0x48
       - series: henge_store_certificate_expiry_timestamp_seconds{node="b",file="ca_file"}
         values: 31536000+0x30 60+0x18
+      - series: kv_tls_certificate_expiry_timestamp_seconds{instance="a"}
+        values: 1213200+0x48
     alert_rule_test:
+      - {alertname: HengeClientCertificateExpiring, eval_time: 55m}
+      - alertname: HengeClientCertificateExpiring
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: tls_cert_file of a expires within 14 days, or has expired
+              description: >-
+                Replace the file, which needs no restart. If you have, see the log for why it was
+                not loaded.
       - {alertname: HengeCertificateExpiring, eval_time: 55m}
       - alertname: HengeCertificateExpiring
         eval_time: 2h
