@@ -17,11 +17,12 @@
  *
  * Until it has authenticated, a client may send 256 commands of less than 16 KiB each, and may be
  * disconnected in favor of a new connection: see newcomers.h. */
+#include "examples/frontend/client.h"
+
 #include "examples/frontend/credentials.h"
 #include "examples/frontend/routing.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -29,7 +30,6 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -38,39 +38,11 @@ enum {
     HEAVY_BYTES = 64 * 1024, /* a client that holds no more is never evicted */
     STALLED_MS = 2000,       /* nor is one whose socket has moved data this recently */
     EVICTION_MS = 250,       /* between searches for one, while a client waits for memory */
-    TURN_MS = 4,      /* then the engine is polled, because an operation needs several polls */
-    GAVE_UP_MS = 100, /* see has_given_up */
-    GRACE_MS = 100,   /* see may_replace */
-    GRACE_MS_MAX = 1000
-};
-
-struct client {
-    struct session session;      /* must be first */
-    STAILQ_ENTRY(client) ready;  /* in clients->ready */
-    TAILQ_ENTRY(client) waiting; /* in clients->waiting, while session.wait has a cause */
-    int fd;
-    struct tls *tls; /* NULL for plaintext */
-    struct buffer in;
-    size_t used;                /* by the command that has run last, or is the job */
-    size_t missing;             /* as in struct command */
-    uint64_t input_deadline_ms; /* of the wait for a larger input buffer */
-    uint64_t unread_ms;         /* when the socket became readable; 0 once it has been drained */
-    uint64_t input_ms;          /* unread_ms at the last read, which bounds the age of `in` */
-    uint64_t stalled_ms;        /* since when the peer has owed a read or a write, or 0 */
-    uint64_t served_ms;         /* when its last turn began */
-    int unacknowledged;         /* bytes in the socket's send queue at stalled_ms */
-    bool is_ready;
-    bool needs_input; /* `in` holds no complete command */
-    bool has_input;   /* the socket may be readable */
-    bool has_hung_up; /* it has shut down its side, possibly behind input that is still unread */
-    bool is_at_end;   /* nothing more will be read */
-    bool is_evicted;
-    struct newcomer newcomer;
-    uint64_t first_turn_ms; /* of a newcomer, or 0 */
+    TURN_MS = 4,     /* then the engine is polled, because an operation needs several polls */
+    GAVE_UP_MS = 100 /* see has_given_up */
 };
 
 static atomic_size_t total; /* of all threads */
-static atomic_size_t threads;
 
 size_t clients_total(void) {
     return atomic_load_explicit(&total, memory_order_relaxed);
@@ -86,9 +58,12 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
 
 static void touch(struct client *client) {
     if (!client->is_ready) {
+        struct clients *clients = client->session.clients;
+        struct ready_queue *queue =
+            client->newcomer.group != NULL ? &clients->ready_newcomers : &clients->ready;
         client->is_ready = true;
-        STAILQ_INSERT_TAIL(&client->session.clients->ready, client, ready);
-        client->session.clients->ready_count++;
+        STAILQ_INSERT_TAIL(&queue->list, client, ready);
+        queue->count++;
     }
 }
 
@@ -441,10 +416,17 @@ static void retry_waiting(struct clients *clients) {
     }
 }
 
-static uint64_t monotonic_ms(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+static void serve_queue(struct ready_queue *queue, uint64_t start_ms, uint64_t limit_ms) {
+    for (size_t left = queue->count; left > 0; left--) {
+        struct client *client = STAILQ_FIRST(&queue->list);
+        STAILQ_REMOVE_HEAD(&queue->list, ready);
+        queue->count--;
+        client->is_ready = false;
+        client_turn(client);
+        if (left > 1 && monotonic_ms() - start_ms >= limit_ms) {
+            break;
+        }
+    }
 }
 
 static void take_turns(struct clients *clients, uint64_t limit_ms) {
@@ -458,15 +440,10 @@ static void take_turns(struct clients *clients, uint64_t limit_ms) {
     if (retries) {
         retry_waiting(clients);
     }
-    for (size_t left = clients->ready_count; left > 0; left--) {
-        struct client *client = STAILQ_FIRST(&clients->ready);
-        STAILQ_REMOVE_HEAD(&clients->ready, ready);
-        clients->ready_count--;
-        client->is_ready = false;
-        client_turn(client);
-        if (left > 1 && monotonic_ms() - clients->now_ms >= limit_ms) {
-            break;
-        }
+    serve_queue(&clients->ready, clients->now_ms, limit_ms);
+    /* A handshake is expensive, and anyone can start one, so they get only a share of the time. */
+    if (clients->ready_newcomers.count > 0) {
+        serve_queue(&clients->ready_newcomers, monotonic_ms(), limit_ms / 2);
     }
 }
 
@@ -479,7 +456,8 @@ void clients_finish(struct clients *clients) {
 }
 
 uint64_t clients_due_ns(const struct clients *clients) {
-    if (clients->ready_count > 0 || (!TAILQ_EMPTY(&clients->waiting) && should_retry(clients))) {
+    if (clients->ready.count + clients->ready_newcomers.count > 0 ||
+        (!TAILQ_EMPTY(&clients->waiting) && should_retry(clients))) {
         return 0;
     }
     return TAILQ_EMPTY(&clients->waiting) ? UINT64_MAX : clients->retry_ms * 1000000;
@@ -514,49 +492,16 @@ void client_ready(struct client *client, bool has_hung_up) {
     touch(client);
 }
 
-/* --- New connections --- */
-static bool is_crowded(const struct clients *clients, size_t clients_max) {
-    const size_t count = clients->newcomers.count, all = clients_total();
-    return count > 0 && (all >= clients_max || count >= newcomers_limit(all, clients_max, threads));
-}
-
-static struct client *victim_of(const struct clients *clients) {
-    return (struct client *)(void *)((char *)newcomers_victim(&clients->newcomers) -
-                                     offsetof(struct client, newcomer));
-}
-
-/* In a burst of genuine clients, the oldest is usually about to finish, or waits for its turn. */
-static bool may_replace(const struct client *client) {
-    return client->first_turn_ms != 0 &&
-           monotonic_ms() - client->first_turn_ms >= (client->is_ready ? GRACE_MS_MAX : GRACE_MS);
-}
-
-bool clients_may_accept(const struct clients *clients, size_t clients_max) {
-    return !is_crowded(clients, clients_max) || may_replace(victim_of(clients));
-}
-
-static void replace(struct client *client) {
+void client_evict_newcomer(struct client *client) {
     struct clients *clients = client->session.clients;
     if (client->is_ready) {
-        STAILQ_REMOVE(&clients->ready, client, client, ready);
-        clients->ready_count--;
+        STAILQ_REMOVE(&clients->ready_newcomers.list, client, client, ready);
+        clients->ready_newcomers.count--;
     }
     clients->evicted++;
     client->is_ready = false;
     client->is_evicted = true;
     client_turn(client);
-}
-
-int clients_make_way(struct clients *clients, size_t clients_max, int fd) {
-    while (is_crowded(clients, clients_max) && may_replace(victim_of(clients))) {
-        replace(victim_of(clients));
-    }
-    if (fd < DESCRIPTORS_MAX || clients->newcomers.count == 0) {
-        return fd;
-    }
-    replace(victim_of(clients));
-    const int lower = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    return lower >= 0 && close(fd) == 0 ? lower : fd;
 }
 
 void client_open(struct clients *clients, int fd, bool is_cluster_port) {
@@ -583,11 +528,12 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
 }
 
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
-    threads++;
+    newcomers_open(&clients->newcomers);
     clients->engine = engine;
     clients->limits = limits;
     /* Only the pages that commands have needed become resident. */
     clients->arguments = allocate_uninitialized(RESP_ARGUMENTS_MAX * sizeof(*clients->arguments));
-    STAILQ_INIT(&clients->ready);
+    STAILQ_INIT(&clients->ready.list);
+    STAILQ_INIT(&clients->ready_newcomers.list);
     TAILQ_INIT(&clients->waiting);
 }

@@ -63,7 +63,7 @@ static bool resolve(const char *text, struct henge_address *address_out, char *r
         return false;
     }
     const struct addrinfo *chosen = found; /* IPv4, if the name has both kinds of address */
-    for (const struct addrinfo *each = found; each != NULL; each = each->ai_next) {
+    for (const struct addrinfo *each = found->ai_next; each != NULL; each = each->ai_next) {
         chosen = chosen->ai_family != AF_INET && each->ai_family == AF_INET ? each : chosen;
     }
     const bool is_ok = henge_address_from_sockaddr(chosen->ai_addr, address_out) == HENGE_OK;
@@ -119,7 +119,7 @@ bool endpoint_publish(const struct endpoint_options *options, struct henge_addre
         requirements() == 0) {
         return true;
     }
-    snprintf(pair, sizeof(pair), ENDPOINT_KEY "=%u %u %u%s%s",
+    snprintf(pair, sizeof(pair), ENDPOINT_KEY "=%d %d %u%s%s",
              options->announce_port != 0 ? options->announce_port : plain_port,
              options->announce_cluster_port != 0 ? options->announce_cluster_port : cluster_port,
              requirements(), host[0] != '\0' ? " " : "", host);

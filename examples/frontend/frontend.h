@@ -268,11 +268,13 @@ struct clients {
     struct client *by_fd[DESCRIPTORS_MAX];
     size_t count;
     size_t last_id;
-    size_t rejected, evicted;              /* commands; clients */
-    uint64_t now_ms;                       /* when this turn began */
-    bool is_out_of_memory;                 /* the system is, whatever the budget says */
-    STAILQ_HEAD(ready_list, client) ready; /* clients with work for clients_turn */
-    size_t ready_count;
+    size_t rejected, evicted; /* commands; clients */
+    uint64_t now_ms;          /* when this turn began */
+    bool is_out_of_memory;    /* the system is, whatever the budget says */
+    struct ready_queue {      /* clients with work for clients_turn */
+        STAILQ_HEAD(ready_list, client) list;
+        size_t count;
+    } ready, ready_newcomers;
     /* Clients that wait for the engine or for memory, oldest first. They try again when an
      * operation has completed, when more than unused_bytes are unused, and at retry_ms. */
     TAILQ_HEAD(client_list, client) waiting;
@@ -355,11 +357,6 @@ void command_run(struct session *session, const struct command *command);
 
 /* --- client.c: the sockets --- */
 void clients_open(struct clients *clients, struct engine engine, struct time_limits limits);
-/* Returns false while new connections should stay in the backlog, because a newcomer would have to
- * make way that has not had its chance yet. */
-bool clients_may_accept(const struct clients *clients, size_t clients_max);
-/* Disconnects newcomers to make way for the accepted socket `fd`. Returns its new descriptor. */
-int clients_make_way(struct clients *clients, size_t clients_max, int fd);
 /* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
 void client_open(struct clients *clients, int fd, bool is_cluster_port);
 void client_ready(struct client *client, bool has_hung_up);

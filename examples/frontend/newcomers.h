@@ -6,6 +6,7 @@
 #ifndef EXAMPLES_FRONTEND_NEWCOMERS_H
 #define EXAMPLES_FRONTEND_NEWCOMERS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/queue.h>
 
@@ -17,19 +18,22 @@ struct newcomer {
 
 enum { NEWCOMER_GROUPS = 256 };
 
-/* A zeroed struct is empty. */
 struct newcomers {
     size_t count;
     struct newcomer_group { /* by the hash of the source address */
-        TAILQ_HEAD(, newcomer) list;
+        TAILQ_HEAD(newcomer_list, newcomer) list;
         size_t count;
     } groups[NEWCOMER_GROUPS];
 };
 
+void newcomers_open(struct newcomers *newcomers); /* once for each thread, before any accepts */
 void newcomers_add(struct newcomers *newcomers, struct newcomer *newcomer, int fd);
 void newcomers_remove(struct newcomers *newcomers, struct newcomer *newcomer); /* if it is listed */
-struct newcomer *newcomers_victim(const struct newcomers *newcomers); /* there must be one */
-/* How many each of `threads` threads may have, if the process accepts clients_max clients and
- * has `clients`, including the newcomers. Any thread. */
-size_t newcomers_limit(size_t clients, size_t clients_max, size_t threads);
+
+struct clients;
+/* Returns false while new connections should stay in the backlog, because a newcomer would have to
+ * make way that has not had its chance yet. */
+bool newcomers_may_accept(const struct clients *clients, size_t clients_max);
+/* Disconnects newcomers to make way for the accepted socket `fd`. Returns its new descriptor. */
+int newcomers_make_way(struct clients *clients, size_t clients_max, int fd);
 #endif

@@ -167,10 +167,10 @@ bool server_accept(int epoll, const struct listeners *listeners, int listener,
         return false;
     }
     /* A loop iteration can be long under load, so one connection for each would be too few. */
-    for (int i = 0, fd; i < BACKLOG && clients_may_accept(clients, clients_max) &&
+    for (int i = 0, fd; i < BACKLOG && newcomers_may_accept(clients, clients_max) &&
                         (fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;
          i++) {
-        fd = clients_make_way(clients, clients_max, fd);
+        fd = newcomers_make_way(clients, clients_max, fd);
         if (clients_total() < clients_max &&
             server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
             client_open(clients, fd, listener == listeners->cluster);

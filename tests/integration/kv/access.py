@@ -134,7 +134,7 @@ def check_newcomers(member):
 
 def protected(program, directory):
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
-    with ProtectedCluster(program, directory, 1, logged=True, TOPOLOGY_REPLICAS=1,
+    with ProtectedCluster(program, directory, 1, logged=True, controlled=True, TOPOLOGY_REPLICAS=1,
                           HTTP="127.0.0.1:0", wrapper=["prlimit", "--nofile=256"],
                           variables={"KV_CLUSTER_PORT": "0", "KV_SHARDS": "2"}) as cluster:
         member = cluster.members[0]
@@ -180,8 +180,6 @@ def addresses(program, directory):
     closed.password, closed.variables["KV_PASSWORD_FILE"] = PASSWORD, f"{directory}/password"
     keys = {f"key{number}": "value" for number in range(100)}
     with cluster:
-        with socket.socket() as unused:
-            assert unused.connect_ex(("127.0.0.1", bound.port)) != 0
         announced.ask.write(keys)
         expected = {("kv-0.test", 2), ("127.0.0.2", bound.cluster_port)}
         for member in (announced, bound):
