@@ -118,7 +118,7 @@ static json_t *histograms_json(const struct henge_durations *from,
 
 /* Escapes all but printable ASCII as \xNN, and ends a truncated key with "\...". */
 static json_t *hot_key_json(const struct henge_hot_key *key) {
-    char text[4 * HENGE_HOT_KEY_BYTES + sizeof("\\...")];
+    char text[4 * sizeof(key->key) + sizeof("\\...")];
     size_t used = 0;
     for (size_t i = 0; i < key->key_bytes && i < sizeof(key->key); i++) {
         const uint8_t byte = key->key[i];

@@ -49,7 +49,8 @@ if command -v promtool >/dev/null; then
     promtool check metrics <<<"$metrics" || fail "promtool refuses the metrics"
     promtool check rules "$prometheus/alerts.yml" || fail "promtool refuses the alerts"
 fi
-for metric in $(grep -oh 'henge_[a-z_]*' "$prometheus"/*); do
+# henged has no replica, so kv/load.py checks those metrics.
+for metric in $(grep -oh 'henge_[a-z_]*' "$prometheus"/* | grep -v '^henge_replica_'); do
     [[ $metrics == *"# TYPE ${metric%_bucket} "* ]] ||
         fail "$prometheus uses $metric, which is not there"
 done

@@ -429,6 +429,7 @@ void daemon_flags_parse(const struct program *program, int argc, char **argv,
     table_make(program);
     const bool is_short = arguments_tidy(argc, argv);
     abbreviations_preserve("exit-code-on-conflict");
+    abbreviations_preserve("http-keys");
     abbreviations_preserve("topology-");
     help_arrange(is_short);
     const struct argp argp = {.options = table->options,

@@ -44,7 +44,7 @@ static void publish(struct hot_keys *hot, const struct henge_hot_key *list, uint
 
 /* Returns false if the shard was publishing. */
 static bool read_published(const struct hot_keys *hot, struct henge_hot_key *list_out) {
-    uint64_t words[PUBLISHED_WORDS];
+    uint64_t words[PUBLISHED_WORDS] = {0};
     /* Acquire, here and below: pairs with publish. */
     const uint64_t sequence = atomic_load_explicit(&hot->sequence, memory_order_acquire);
     for (size_t i = 0; i < PUBLISHED_WORDS; i++) {

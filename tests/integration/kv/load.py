@@ -11,7 +11,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT))
 from harness.kv import KvCluster  # noqa: E402
-from harness.waiting import wait_for  # noqa: E402
+from harness.waiting import until, wait_for  # noqa: E402
 from harness.web import fetch  # noqa: E402
 
 KEYS = 500
@@ -46,9 +46,9 @@ def check_metrics(port):
     assert samples[f'henge_replica_operation_seconds_bucket{labels},le="+Inf"}}'] == str(KEYS + 1)
     assert f'henge_replica_primary_seconds_bucket{labels},le="0.00025"}}' in samples
     assert samples['henge_replica_keys{node="kv-0"}'] == str(KEYS + 1)
-    dashboard = (ROOT / "packaging/prometheus/dashboard.json").read_text()
+    queries = "".join(path.read_text() for path in (ROOT / "packaging/prometheus").iterdir())
     exported = {name.split("{")[0] for name in samples}
-    missing = set(re.findall(r"henge_replica_\w+", dashboard)) - exported
+    missing = set(re.findall(r"henge_replica_\w+", queries)) - exported
     assert not missing, missing
 
 
@@ -69,13 +69,13 @@ def check(cluster):
     assert [(key["key"], key["key_bytes"]) for key in load["hot_keys"]] == [(SHOWN, len(hot))], load
     wait_for(lambda: has_hot_key(load := load_of(silent)) and load["keys"] == KEYS + 1
              and load["key_count"] == "counted", "the number of keys")
-    text = wait_for(lambda: has_hot_key(load_of(private)) and private.henge("load").stdout, "kv-0")
-    assert re.search(r"^kv-2 +UP .* no data$", text, re.MULTILINE), text
-    assert "2 of 3 report" in text and f"~{KEYS + 1}" in text, text
+    partial = rf"(?s)2 of 3 report.*~{KEYS + 1}\n.*\nkv-2 +UP[ -]+no data\n"
+    until(lambda: not re.search(partial, text := private.henge("load").stdout) and f"in {text}")
 
     hidden = wait_for(lambda: has_hot_key(over_http(ports[0])), "the hidden key")
     assert set(hidden["hot_keys"][0]) == {"member", "operations_per_s", "writes_per_s", "percent"}
-    assert hidden["history"]["samples"] and hidden["reads"]["p99_us"] > 0, hidden
+    wait_for(lambda: (load := has_hot_key(over_http(ports[0])))
+             and any(sample[3] > 0 for sample in load["history"]["samples"]), "the history")
     check_privacy(ports[0])
     named = wait_for(lambda: has_hot_key(over_http(ports[1])), "the name")
     assert named["hot_keys"][0]["key"] == SHOWN

@@ -156,7 +156,7 @@ static void members_print(const json_t *members, size_t rows_max, FILE *out) {
                                            ">WRITE P99", ">SYNC",  ">KEYS",  ">STORED",
                                            ">FREE",      "FLAGS",  NULL};
     const size_t count = json_array_size(members), rows = count < rows_max ? count : rows_max;
-    const json_t **sorted = calloc(count + 1, sizeof(const json_t *));
+    const json_t **sorted = count > 0 ? calloc(count, sizeof(const json_t *)) : NULL;
     if (sorted == NULL) {
         return;
     }
