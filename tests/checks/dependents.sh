@@ -2,6 +2,7 @@
 # dependents.sh cmake|cargo|pip: builds an application that depends on henge through a git URL, outside
 # the checkout and without an installed henge, and runs a lookup. To save time, builds are unoptimized,
 # and take most objects from $REUSED_BUILD if that is set.
+# dependents.sh cargo_replica builds the Rust example of a replicated store in the same way.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 unset LD_LIBRARY_PATH PYTHONPATH HENGE_LIBRARY HENGE_USE_SYSTEM GIT_DIR GIT_WORK_TREE
@@ -54,10 +55,11 @@ END
     [ ! -e prefix ] || fail "the application's install target installs henge"
 }
 
-with_cargo() {
+# create_crate EXAMPLE FEATURES
+create_crate() {
     export CARGO_HOME=$scratch/cargo CARGO_TARGET_DIR=$PWD/target
     mkdir src
-    cp "$top/bindings/rust/examples/owners.rs" src/main.rs
+    cp "$top/bindings/rust/examples/$1.rs" src/main.rs
     cat >Cargo.toml <<END
 [package]
 name = "application"
@@ -65,10 +67,26 @@ version = "0.0.0"
 edition = "2021"
 
 [dependencies]
-henge = { git = "$url", branch = "main" }
+henge = { git = "$url", branch = "main", features = [$2] }
 END
+}
+
+with_cargo() {
+    create_crate owners ""
     expect 0 'cart:9 belongs to ["a", "b"]' cargo run
     [[ $(ldd target/debug/application) != *libhenge* ]] || fail "libhenge is not linked statically"
+}
+
+with_cargo_replica() {
+    create_crate store '"replica"'
+    expect 0 "" cargo build
+    local store=$PWD/target/debug/application
+    [[ $(ldd "$store") != *libhenge* ]] || fail "libhenge is not linked statically"
+    export HENGE_NAME=a HENGE_BIND=127.0.0.1:0 HENGE_INSECURE=yes HENGE_DATA_DIR=$PWD/data
+    # A build without etcd would reject the scheme before it looked at the port.
+    expect 1 "each port in the store URL" timeout 60 env HENGE_TOPOLOGY_STORE=etcd://127.0.0.1:x "$store" 0
+    expect 1 "henge-http was not found" timeout 60 env HENGE_TOPOLOGY_STORE="file://$PWD/topology" \
+        HENGE_CONTROL="$PWD/control" HENGE_HTTP=0 PATH=/nonexistent "$store" 0
 }
 
 with_pip() {
