@@ -276,6 +276,8 @@ fn three_members_restore_damage_and_obey_the_operator() -> Outcome {
         assert!(said.contains(wanted), "henge {command}: {said}");
     }
     a.wait()?;
+    assert_eq!(a.client().get("k").wait(), Err(NotExecuted(Stopped)));
+    assert!(a.client().topology().is_err());
     until(|| b.client().get("k").wait() == Ok(some("v")));
     Ok(())
 }
