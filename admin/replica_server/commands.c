@@ -17,8 +17,12 @@ static enum henge_status ready(void *context, char *reason_out, size_t reason_by
 
 static enum henge_status reload(void *context, struct henge_config *config, char *reason_out,
                                 size_t reason_bytes) {
-    const struct henge_admin_options *given = &((struct commands *)context)->given;
-    return given->reload(given->context, config, reason_out, reason_bytes);
+    const struct commands *commands = context;
+    config->readers_max -= commands->added_readers;
+    const enum henge_status status =
+        commands->given.reload(commands->given.context, config, reason_out, reason_bytes);
+    config->readers_max += commands->added_readers;
+    return status;
 }
 
 static enum henge_status leave(void *context, char *reason_out, size_t reason_bytes) {

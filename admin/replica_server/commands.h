@@ -11,6 +11,7 @@ struct commands {
     struct henge_node *node;
     struct henge_replica *replica;
     uint32_t stop_timeout_ms;
+    uint32_t added_readers;    /* to the readers_max that the application has set */
     _Atomic uint32_t replicas; /* of the topology; 0 until there is one */
 };
 

@@ -59,13 +59,14 @@ static bool struct_read(void *out, size_t bytes, const void *given) {
 }
 
 static enum henge_status settings_read(const struct henge_server_options *given,
-                                       struct settings *settings, struct henge_admin_options *admin,
+                                       struct settings *settings, struct commands *commands,
                                        char reason[HENGE_REASON_BYTES]) {
     static const struct henge_log warnings = {
         .size_bytes = sizeof(warnings), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
     const struct henge_server_options *server = &settings->server;
     struct henge_replica_options *replica = &settings->replica;
     struct henge_config *config = &settings->config;
+    struct henge_admin_options *admin = &commands->given;
     henge_config_init(config, HENGE_PRESET_LAN);
     if (!struct_read(&settings->server, sizeof(*server), given) ||
         !struct_read(config, sizeof(*config), server->config) ||
@@ -95,7 +96,8 @@ static enum henge_status settings_read(const struct henge_server_options *given,
     }
     replica->shards = replica->shards != 0 ? replica->shards : 1;
     const uint32_t readers = OWN_READERS + READERS_PER_SHARD * replica->shards;
-    config->readers_max += config->readers_max + readers <= READERS_LIMIT ? readers : 0;
+    commands->added_readers = config->readers_max + readers <= READERS_LIMIT ? readers : 0;
+    config->readers_max += commands->added_readers;
     settings->runtime.log = settings->runtime.log != NULL ? settings->runtime.log : &warnings;
     admin->log = admin->log != NULL ? admin->log : settings->runtime.log;
     return HENGE_OK;
@@ -254,7 +256,7 @@ enum henge_status henge_server_open(const struct henge_server_options *options,
         pthread_cond_init(&server->changed, &monotonic);
         pthread_condattr_destroy(&monotonic);
         pthread_mutex_init(&server->lock, NULL);
-        status = settings_read(options, settings, &server->commands.given, reason);
+        status = settings_read(options, settings, &server->commands, reason);
     }
     if (status == HENGE_OK) {
         status = start(server, settings, reason);
