@@ -182,8 +182,6 @@ def check_join(browser, cluster):
     with urllib.request.urlopen(browser.run("return location.href") + "api/topology", timeout=DEADLINE_S) as answer:
         change = json.load(answer)["change"]
     assert 0 < change["moved_bytes"] < 2000 * 21000 and change["remaining_ms"] > 0, change
-    until("the writes", lambda: browser.run("return seen.load.history.samples.some(sample => sample[6] > 0)"
-                                            " && document.querySelector('#latency-chart path.write').getAttribute('d')"))
     browser.picture("storage-join")
     browser.set("setDeviceMetricsOverride", width=390, height=844, deviceScaleFactor=2, mobile=True)
     wide = browser.run("return document.documentElement.scrollWidth")
@@ -193,6 +191,8 @@ def check_join(browser, cluster):
     assert joiner.ask("config", "set", "stream_mb", 100) == "OK"
     until("the switch", lambda: has_statuses(browser, "up", "up", "up", "up"))
     until("its history", lambda: "kv-3 joined" in browser.text("epochs"))
+    until("the writes", lambda: browser.run("return seen.load.history.samples.some(sample => sample[6] > 0)"
+                                            " && document.querySelector('#latency-chart path.write').getAttribute('d')"))
     assert not re.search("Epoch|epoch|metadata", browser.text("events")), browser.text("events")
 
 
