@@ -19,9 +19,10 @@ file(MAKE_DIRECTORY ${HENGE_RESULTS})
 set(HENGE_OWN_NETWORK ${PROJECT_SOURCE_DIR}/cmake/with-own-network)
 
 if(TARGET PkgConfig::CRITERION)
-    add_library(criterion_startup STATIC ${CMAKE_CURRENT_LIST_DIR}/criterion_startup.c)
+    add_library(criterion_startup STATIC ${CMAKE_CURRENT_LIST_DIR}/criterion_startup.c
+        ${CMAKE_CURRENT_LIST_DIR}/criterion_skip.c)
     target_link_libraries(PkgConfig::CRITERION INTERFACE criterion_startup)
-    target_link_options(criterion_startup INTERFACE
+    target_link_options(criterion_startup INTERFACE LINKER:--undefined=criterion_skip_listed
         LINKER:--undefined=mbedtls_x509_crt_parse_file,--export-dynamic-symbol=mbedtls_x509_crt_parse_file)
 endif()
 

@@ -61,6 +61,9 @@ expect 1 "the last lines of test_crash:" tools/test --no-setup --label unit
 last_line "6 passed, 3 failed"
 expect 0 "test_good" tools/test --no-setup --filter test_good
 last_line "2 passed, 0 failed"
+printf '%s\n' 'test_crash a/[cd]' 'test_good a/b' >skipped
+expect 0 "test_crash (2 of its cases)" env SKIPPED_TEST_CASES="$PWD/skipped" tools/test --no-setup --filter test_crash
+last_line "1 passed, 0 failed"
 expect 0 "integration_script" tools/test --no-setup --label integration
 last_line "1 passed, 0 failed"
 expect 2 "no test ran" tools/test --no-setup --filter no_such_test
