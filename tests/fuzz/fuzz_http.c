@@ -18,8 +18,10 @@ const struct page_file page_files[] = {
 json_t *control_client_ask(const char *path, const json_t *request, unsigned timeout_ms,
                            struct reason *reason) {
     const char *verb = json_text(request, "verb", "");
-    ASSERT(strstr("info members ring events lookup metrics topology history topology ok-to-stop",
-                  verb) != NULL);
+    ASSERT(!json_flag(request, "with_keys"));
+    ASSERT(
+        strstr("info members ring events lookup metrics load topology history topology ok-to-stop",
+               verb) != NULL);
     return daemon_ask(1, request);
 }
 
