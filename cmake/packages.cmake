@@ -6,13 +6,67 @@
 #     libhenge-dev   headers, static libraries, henge.pc, the CMake package
 #     henge          henged as a service, henge, henge-http, manual pages
 #     henge-bench    the simulator and the benchmarks
+#     henge-kv, henge-rocks   the servers of examples/kv and examples/rocks, if they are built
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 
 # Files of the service. EXCLUDE_FROM_ALL: `cmake --install` alone leaves /etc as it is.
 install(FILES ${packaging}/henged.conf DESTINATION /etc/henge COMPONENT programs EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/henged.service DESTINATION lib/systemd/system
     COMPONENT programs EXCLUDE_FROM_ALL)
-foreach(component library stores admin development programs benchmarks)
+
+set(components library stores admin development programs benchmarks)
+
+# The servers' files are made from the templates in packaging/server.
+set(storage_of_kv LMDB)
+set(storage_of_rocks RocksDB)
+set(settings_of_kv "\
+# Members that start without their volumes must not form a new cluster in gossip mode.
+mode = managed")
+set(settings_of_rocks "\
+# The number of worker threads is fixed once the member has data, so set it before the first start.
+# shards = 1
+# cache_mb = 256")
+foreach(engine kv rocks)
+    if(NOT TARGET henge_${engine})
+        continue()
+    endif()
+    list(APPEND components ${engine})
+    string(TOUPPER ${engine} upper)
+    set(package henge-${engine})
+    set(package_${engine} ${package})
+    set(engine_settings "${settings_of_${engine}}")
+    set(made ${PROJECT_BINARY_DIR}/packaging/${package})
+    set(deploy ${PROJECT_SOURCE_DIR}/examples/kv/deploy)
+    foreach(file conf service postinst prerm postrm)
+        configure_file(${packaging}/server/${file}.in ${made}/${file} @ONLY)
+    endforeach()
+    file(CONFIGURE OUTPUT ${made}/conffiles CONTENT "/etc/${package}/${package}.conf\n")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${deploy}/cluster.conf)
+    file(READ ${deploy}/cluster.conf text)
+    string(REPLACE henge-kv ${package} text "${text}")
+    file(CONFIGURE OUTPUT ${made}/cluster.conf CONTENT "${text}" @ONLY)
+    set(only_packaged COMPONENT ${engine} EXCLUDE_FROM_ALL)
+    install(FILES ${made}/conf DESTINATION /etc/${package} RENAME ${package}.conf ${only_packaged})
+    install(FILES ${made}/service DESTINATION lib/systemd/system RENAME ${package}.service
+        ${only_packaged})
+    install(FILES ${made}/cluster.conf ${deploy}/etcd.env DESTINATION share/${package} ${only_packaged})
+    install(PROGRAMS ${deploy}/make-secrets ${deploy}/enable-etcd-auth DESTINATION share/${package}
+        ${only_packaged})
+    set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA
+        ${made}/conffiles ${made}/postinst ${made}/prerm ${made}/postrm)
+    set(CPACK_DEBIAN_${upper}_PACKAGE_SECTION database)
+    # henge has the command, and henge-http, which serves the status page and the metrics.
+    set(CPACK_DEBIAN_${upper}_PACKAGE_DEPENDS "henge (= ${PROJECT_VERSION}), \
+libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
+libhenge-admin0 (= ${PROJECT_VERSION}), passwd")
+    set(CPACK_DEBIAN_${upper}_PACKAGE_SUGGESTS "etcd-server, etcd-client, openssl, redis-tools")
+    set(CPACK_COMPONENT_${upper}_DESCRIPTION
+        "replicated key-value store on ${storage_of_${engine}}, for Redis clients\n\
+Keeps linearizable replicas of each key in different zones, and fails over\n\
+and rebalances by itself. The topology is kept in etcd.")
+endforeach()
+
+foreach(component ${components})
     string(TOUPPER ${component} upper)
     set(package_library libhenge0)
     set(package_stores libhenge-stores0)
@@ -30,10 +84,17 @@ endforeach()
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_GROUPING IGNORE)
-set(CPACK_COMPONENTS_ALL library stores admin development programs benchmarks)
+set(CPACK_COMPONENTS_ALL ${components})
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR OFF)
-set(CPACK_STRIP_FILES ON) # but for henge-bench-*, which people profile
+set(CPACK_STRIP_FILES ON)
+# The benchmarks are installed under other names, as plain files, which CMake does not strip.
+install(CODE "file(GLOB programs \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/bin/henge-bench-*\")
+    execute_process(COMMAND ${CMAKE_STRIP} \${programs} COMMAND_ERROR_IS_FATAL ANY)"
+    COMPONENT benchmarks EXCLUDE_FROM_ALL)
+foreach(component LIBRARY STORES ADMIN)
+    set(CPACK_DEBIAN_${component}_PACKAGE_CONTROL_EXTRA ${packaging}/triggers)
+endforeach()
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT "henge maintainers <maintainers@henge.example>")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
@@ -49,11 +110,12 @@ libhenge-admin0 (= ${PROJECT_VERSION}), liburing-dev, libck-dev, libxxhash-dev, 
 set(CPACK_DEBIAN_STORES_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_STORES_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION}), libcurl4")
 set(CPACK_DEBIAN_ADMIN_PACKAGE_SECTION libs)
-set(CPACK_DEBIAN_ADMIN_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION})")
+set(CPACK_DEBIAN_ADMIN_PACKAGE_DEPENDS
+    "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION})")
 set(CPACK_DEBIAN_ADMIN_PACKAGE_SUGGESTS henge) # for the command and henge-http
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS libgcrypt20) # also loaded at run time
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_RECOMMENDS libcurl4)
-set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR})
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR} ${PROJECT_BINARY_DIR}/tools)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "libjemalloc-dev")
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
     ${packaging}/conffiles ${packaging}/postinst ${packaging}/prerm ${packaging}/postrm)
@@ -71,7 +133,7 @@ set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
     "development files for henge\n Headers and static libraries for building against libhenge0.")
 set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION
     "cluster membership daemon and command-line client\n\
- The henged service runs a cluster node; the henge command queries and controls it.")
+ The henged service runs a cluster node;\n the henge command queries and controls it.")
 set(CPACK_COMPONENT_BENCHMARKS_DESCRIPTION
     "simulator and benchmarks for henge\n Provides `henge sim` and `henge bench`.")
 include(CPack)

@@ -14,6 +14,7 @@ if(TARGET henge_jemalloc) # not with sanitizers
     # Like redis-server, use jemalloc: it takes 25% less CPU per command than glibc's malloc.
     target_link_libraries(example_kv PRIVATE PkgConfig::JEMALLOC)
 endif()
+henge_install_server(kv)
 
 # For tests: kv with its calls of each function in ARGN redirected to __wrap_FUNCTION in `source`.
 function(henge_kv_variant name source)

@@ -13,3 +13,4 @@ target_link_libraries(example_rocks PRIVATE example_frontend PkgConfig::ROCKSDB 
 if(TARGET henge_jemalloc) # not with sanitizers
     target_link_libraries(example_rocks PRIVATE PkgConfig::JEMALLOC)
 endif()
+henge_install_server(rocks)

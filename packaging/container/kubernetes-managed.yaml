@@ -74,6 +74,9 @@ spec:
           env:
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///henge-topology"}
             - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
+            - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
+            - name: HENGE_ZONE # Kubernetes 1.35 copies this label from the node
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 3}
           resources: {requests: {cpu: 20m, memory: 48Mi}, limits: {memory: 128Mi}}

@@ -7,7 +7,7 @@ man=${HENGE_INSTALLED_BIN:?}/../share/man
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for page in man1/henge.1 man5/henged.conf.5 man8/henged.8; do
+for page in man1/henge.1 man5/henged.conf.5 man8/henged.8 man8/henge-kv.8; do
     name=${page#*/}
     zcat "$man/$page.gz" >"$work/$name"
     # The date check would fail on a machine whose clock is behind.

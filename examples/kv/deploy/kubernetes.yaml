@@ -1,4 +1,4 @@
-# Five kv members, with the topology in a ConfigMap. README.md in this directory has the commands.
+# Six kv members in three zones, with the topology in a ConfigMap. README.md in this directory has the commands.
 apiVersion: v1
 kind: ConfigMap # created empty, because RBAC cannot limit `create` to one name
 metadata: {name: kv-topology}
@@ -32,7 +32,7 @@ spec:
     - {name: http, port: 7980}
 ---
 apiVersion: v1
-kind: Service # for clients, which kv does not authenticate
+kind: Service # for clients
 metadata: {name: kv}
 spec:
   selector: {app: kv}
@@ -95,7 +95,7 @@ kind: StatefulSet
 metadata: {name: kv}
 spec:
   serviceName: kv-members
-  replicas: 5
+  replicas: 6 # the same number in each zone
   podManagementPolicy: Parallel # no member can become ready alone
   updateStrategy: {type: RollingUpdate} # one at a time, once the previous one is ready
   minReadySeconds: 5
@@ -115,17 +115,26 @@ spec:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: kv}}}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway # the nodes may have no zones
+          labelSelector: {matchLabels: {app: kv}}
       containers:
         - name: kv
           image: kv
           imagePullPolicy: IfNotPresent
           command: [kv, "6379"]
+          envFrom: [{configMapRef: {name: kv-settings, optional: true}}]
           env:
             # By default SIGTERM drains the member, so every update would move its data out and back.
             - {name: KV_SIGTERM, value: stop}
             # Members that start without their volumes must not form a new cluster in gossip mode.
             - {name: KV_MODE, value: managed}
             - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            # Kubernetes 1.35 copies this label from the node. Without it, the zone is empty.
+            - name: HENGE_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: HENGE_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: HENGE_BIND, value: "0.0.0.0:7946"}
             - {name: HENGE_HTTP, value: "0.0.0.0:7980"}
@@ -134,7 +143,8 @@ spec:
             - {name: HENGE_DATA_DIR, value: /var/lib/kv}
             - {name: HENGE_CONTROL, value: /run/kv/kv.sock}
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///kv-topology"}
-            - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
+            - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "6"}
+            - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
           ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7980}]
           # A member is ready once it has caught up, so the next one can then be stopped.
           # It must also reach a majority, so that clients avoid a member that is partitioned.

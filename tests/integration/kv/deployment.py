@@ -10,11 +10,11 @@ import re
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -69,13 +69,12 @@ class Machine(KvProcess):
 
     def localize(self, text):
         text = re.sub(r"(?<==)/(etc|var|run)/", rf"{self.root}/\1/", text).replace("%H", self.name)
-        text = text.replace("/usr/bin/henge", f"{TOOLS}/henge")
         return text.replace("/usr/local/bin/kv", self.program)
 
     def settings(self, name):
         """The file's first paragraph differs between machines."""
         own, shared = self.localize((DEPLOY / name).read_text()).split("\n\n")
-        own = own.replace("10.0.0.1", self.host).replace("=etcd1", f"=etcd{self.number}")
+        own = own.replace("10.0.0.1", self.host)
         own = own.replace("ZONE=a", "ZONE=" + "abcab"[self.number - 1])
         return dict(re.findall(r"^(\w+)=(.*)$", f"{own}\n{shared}", re.MULTILINE))
 
@@ -85,12 +84,21 @@ class Machine(KvProcess):
                                                         env=BASE | self.settings("etcd.env"))
 
     def start(self):
+        assert directive("Type") == ["notify"]
+        (self.root / "notify").unlink(missing_ok=True)
+        self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.manager.bind(f"{self.root}/notify")
+        self.manager.settimeout(PATIENCE_S)
         self.launch(shlex.split(self.localize(directive("ExecStart")[0])),
-                    env=BASE | self.variables)
+                    env=BASE | self.variables | {"NOTIFY_SOCKET": f"{self.root}/notify"})
+
+    def await_ready(self):
+        while b"READY=1" not in self.manager.recv(1024):
+            pass
 
     def finish_start(self):
-        command = shlex.split(self.localize(directive("ExecStartPost")[0].removeprefix("-")))
-        must(*command, **self.variables)
+        until(lambda: run("henge", "wait", "--settled", **self.variables).returncode
+              and "not settled")
         self.ask = self.client()
 
     def stop_service(self):
@@ -128,10 +136,11 @@ def deploy(program):
         machine.start_etcd()
     until(lambda: etcdctl("endpoint", "health").returncode != 0 and "etcd is not healthy")
     must(DEPLOY / "enable-etcd-auth", "secrets", f"https://{ETCD_HOSTS[0]}:2379")
-    for machine in machines:
+    for machine in machines:  # each unit starts without those after it
         machine.start()
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(Machine.finish_start, machines))
+        machine.await_ready()
+    for machine in machines:
+        machine.finish_start()
     user = "--user=" + Path("secrets/kv/etcd.password").read_text().strip()
     assert etcdctl(user, "get", "--keys-only", "kv/topology").stdout.strip() == "kv/topology"
     assert "permission denied" in etcdctl(user, "put", "other", "value").stderr
@@ -147,6 +156,7 @@ def restart(machines):
     values = {f"key{number}": f"v{number}" for number in range(1000)}
     first.ask.write(values)
     before = first.henge("info")
+    assert " partitions; " in must("henge", "topology", "show", **first.variables)
     for machine, other in zip(machines, machines[1:] + [first]):
         load = Load(other, pause_s=0.004)
         machine.stop_service()

@@ -21,8 +21,8 @@ BASE = {key: value for key, value in os.environ.items() if not key.startswith(("
 
 
 def run(*arguments, **variables):
-    return subprocess.run([PROGRAM, *arguments], env=BASE | variables, capture_output=True, text=True,
-                          timeout=PATIENCE_S)
+    return subprocess.run([PROGRAM, *arguments], env=BASE | variables, capture_output=True,
+                          text=True, timeout=PATIENCE_S)
 
 
 def fails(code, message, *arguments, **variables):
@@ -32,8 +32,9 @@ def fails(code, message, *arguments, **variables):
 
 def sources(directory):
     """Flags override variables, which override the file, and the output can be read again."""
-    Path("a.conf").write_text(f"""port = 0\ntimeout_ms = 1\nstream_mb = 1\nsizes_mb = 1\nzone = a
-        name = one\ninsecure = yes\ndata_dir = {directory}\ntopology.store = file://{directory}/t\n""")
+    Path("a.conf").write_text(
+        "port = 0\ntimeout_ms = 1\nstream_mb = 1\nsizes_mb = 1\nzone = a\nname = one\n"
+        f"insecure = yes\ndata_dir = {directory}\ntopology.store = file://{directory}/t\n")
     done = run("--print-config", "--sizes-mb=3", "7001", KV_CONFIG="a.conf", KV_STREAM_MB="2",
                KV_SIZES_MB="2", KV_PORT="overridden", HENGE_ZONE="b")
     assert not done.stderr and {"port = 7001", "timeout_ms = 1", "stream_mb = 2", "sizes_mb = 3",
@@ -49,7 +50,8 @@ def sources(directory):
 
 def mistakes():
     Path("c.conf").write_text("timeout_sm = 5\nstream_mb = 0\n")
-    fails(2, "line 1: timeout_sm: unknown setting; did you mean 'timeout_ms'", "--config=c.conf", "0")
+    fails(2, "line 1: timeout_sm: unknown setting; did you mean 'timeout_ms'",
+          "--config=c.conf", "0")
     fails(2, "c.conf: stream_mb must be a number", "--config=c.conf", "0")
     fails(2, "did you mean '--sigterm'", "--sigtrem=stop", "0")
     for arguments in ([], ["65536"], ["0", "0"], ["0", "3", "3"], ["x"]):
@@ -58,18 +60,22 @@ def mistakes():
     fails(1, "HENGE_WEIGHT", "0", HENGE_WEIGHT="heavy")
     for key in ("weight", "log_level", "http"):
         fails(2, key, "--config=a.conf", "--validate", **{"HENGE_" + key.upper(): "nonsense"})
-    fails(2, "topology.store", "--config=a.conf", "--validate", "--cluster-port=0", HENGE_TOPOLOGY_STORE="")
+    fails(2, "topology.store", "--config=a.conf", "--validate", "--cluster-port=0",
+          HENGE_TOPOLOGY_STORE="")
 
 
 def warnings(directory):
-    """What released versions ignored does not prevent a start. The file configures the interface."""
-    ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR", "KV_TIMEOUT": "did you mean KV_TIMEOUT_MS",
+    """What released versions ignored does not prevent a start, and the file's settings apply."""
+    ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR",
+               "KV_TIMEOUT": "did you mean KV_TIMEOUT_MS",
                "KV_ZONE": "did you mean HENGE_ZONE", "HENGE_CONFIG": "did you mean KV_CONFIG",
-               "HENGE_LOG_LEVEL": "is invalid", "KV_SHARDS" if IS_KV else "KV_MAP_MB": "is ignored"}
+               "HENGE_LOG_LEVEL": "is invalid",
+               "KV_SHARDS" if IS_KV else "KV_MAP_MB": "is ignored"}
     with open("a.conf", "a") as file:
         file.write(f"log_format = json\ncontrol = {directory}/one.sock\n")
     server = Process("one", f"{directory}/one.log")
-    server.launch([PROGRAM, "--config=a.conf"], env=BASE | dict.fromkeys(ignored, "x"), stdout=subprocess.DEVNULL)
+    server.launch([PROGRAM, "--config=a.conf"], env=BASE | dict.fromkeys(ignored, "x"),
+                  stdout=subprocess.DEVNULL)
     until(lambda: not os.path.exists("one.sock") and f"no control socket\n{server.log()}")
     server.kill()
     messages = [json.loads(line)["message"] for line in server.log().splitlines()]
@@ -78,7 +84,7 @@ def warnings(directory):
 
 
 def service(directory):
-    """A restarted member is ready once it has caught up, and a twin exits with the conflict's code."""
+    """A restarted member is ready once it has caught up, and a twin exits as a conflict."""
     def await_message(text):
         while text not in manager.recv(1024).decode():
             pass
