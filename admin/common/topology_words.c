@@ -180,7 +180,7 @@ static const struct phrase {
     {"forgotten", "% {was|were} removed from the roster", ""},
     {"lost", "% {was|were} declared lost", ""},
     {"all data lost", "all data was lost, because %", ""},
-    {"partition", "the conversion to partitions began", ""},
+    {"partition", "the placement was set to partitions", ""},
     {"partitioned", "the conversion to partitions completed", ""},
     {"rebalance", "the moves that were left for a member's return began", ""},
     {"pause", "a hold was set, and the change was paused until its release", ""},
