@@ -18,7 +18,9 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *time_out) {
     return result;
 }
 
+#pragma GCC visibility push(default) /* libhenge-admin calls the wrapped function too */
 __typeof__(henge_replica_create) __real_henge_replica_create, __wrap_henge_replica_create;
+#pragma GCC visibility pop
 
 enum henge_status __wrap_henge_replica_create(struct henge_node *node,
                                               const struct henge_replica_options *options,
