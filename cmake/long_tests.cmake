@@ -17,17 +17,19 @@ endfunction()
 # tests/unit/slow-when-sanitized lists single test cases.
 set(HENGE_SLOW_WHEN_SANITIZED
     # Simulated clusters. sim_swarm, test_membership and test_detector run the same code.
-    "test_(absences|detecting|diagnosing|installing|managing|placing|publishing|reaching)"
-    "test_(returning|spreading|network_faults|agreement)" sim_command
-    # Variants. test_cluster_epoll and test_cluster_threads3 remain.
-    "test_(isolation|pause|stall)_.*" "test_cluster_(threads2|unpinned)"
+    "test_(absences|detecting|diagnosing|installing|managing|placing|publishing|reaching|returning)"
+    "test_(spreading|agreement|conditions|gray_failures|network_faults|sim|sim_runs)" sim_command
+    # Oracles and scenarios that mostly repeat the code of the others.
+    messenger_oracle "data_oracle_(firewalls|splits|replica_partitions)"
+    "data_oracle_directed_.*(silent|pause|slow|saturating|stalled|connect|probes|firewall|joiners).*"
+    # Variants. test_io_small, test_cluster_epoll and test_cluster_threads3 remain.
+    test_transport_rules "test_(isolation|pause|stall)_.*" "test_cluster_(threads2|unpinned)"
     # Scenarios of many processes or long waits, whose code shorter ones also run.
-    "test_(kv_chaos|lives|operator|pause|reach|stall)" "durability_.*_[0-9]_[0-9]"
-    "durability_(black_hole|cold_start)" restart_members rolling_restart runbook
-    evict ok_to_stop demo web_page_storage store_etcd_faults
-    "kv_(backup_mistakes|backup_ring_changes|deployment|full_disks|gossip_durability|migration)"
-    "kv_(foreign|in_memory|late_loss|old_disk|outage|power_cut|reboot|routing_clients|volumes)"
-    "rocks_(failures|full_disks|power_cut|shutdown)"
+    "test_(fifty|kv|kv_chaos|lives|operator|pause|reach|stall)" "durability_.*" demo evict ok_to_stop
+    restart_members rolling_restart runbook store_etcd_faults web_page_storage
+    "kv_(backup_mistakes|backup_ring_changes|conversion|deployment|(gossip_)?durability|foreign)"
+    "kv_(full_disks|full_log|in_memory|late_loss|migration|old_disk|outage|power_cut|reboot)"
+    "kv_(routing_clients|stop|volumes)" "rocks_(failures|full_disks|power_cut|shards|shutdown)"
     # Benchmarks.
     "bench_(messages_lose_none|store_scenarios)")
 
