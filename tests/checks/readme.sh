@@ -4,14 +4,16 @@
 . "$(dirname "$0")/common.sh"
 cd "$top"
 {
-    printf '#include <henge/henge.h>\nint worker(const void *key, size_t key_bytes);\n'
-    printf 'int worker(const void *key, size_t key_bytes) {\n'
+    echo '#include <henge/server.h>'
+    echo 'enum henge_status my_open(void *, const char *, struct henge_storage *);'
+    echo 'void my_close(void *);'
+    echo 'int main(void) {'
     awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' README.md
-    printf 'return up;\n}\n'
+    printf 'return !is_durable;\n}\n'
 } >"$scratch/readme.c"
 expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
     -fsyntax-only "$scratch/readme.c"
-grep -q henge_view_route "$scratch/readme.c" || fail "the README has no C block"
+grep -q henge_server_open "$scratch/readme.c" || fail "the README has no C block"
 
 awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' docs/embedding.md >"$scratch/embedding.c"
 expect 0 "" gcc -std=gnu11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
