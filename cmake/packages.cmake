@@ -133,7 +133,7 @@ set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
     "development files for henge\n Headers and static libraries for building against libhenge0.")
 set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION
     "cluster membership daemon and command-line client\n\
- The henged service runs a cluster node;\n the henge command queries and controls it.")
+The henged service runs a cluster node;\nthe henge command queries and controls it.")
 set(CPACK_COMPONENT_BENCHMARKS_DESCRIPTION
     "simulator and benchmarks for henge\n Provides `henge sim` and `henge bench`.")
 include(CPack)
