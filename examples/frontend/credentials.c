@@ -93,6 +93,14 @@ static bool load_passwords(char *reason) {
     if (!passwords_load(configured.password_file, &loaded, reason)) {
         return false;
     }
+    /* A truncated line would be a guessable password. Some files never have a final newline. */
+    if (passwords.ends_with_newline && !loaded.ends_with_newline) {
+        snprintf(
+            reason, HENGE_REASON_BYTES,
+            "password_file %s no longer ends with a newline, so it may be incomplete; if it is complete, append one",
+            configured.password_file);
+        return false;
+    }
     pthread_mutex_lock(&lock);
     passwords = loaded;
     pthread_mutex_unlock(&lock);

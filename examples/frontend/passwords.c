@@ -65,6 +65,7 @@ static const char *add_line(struct passwords *passwords, struct slice line) {
 
 static bool parse(const char *path, struct slice text, struct passwords *out, char *reason) {
     out->count = 0;
+    out->ends_with_newline = text.size > 0 && text.bytes[text.size - 1] == '\n';
     for (size_t at = 0, number = 1; at < text.size; number++) {
         const char *newline = memchr(text.bytes + at, '\n', text.size - at);
         const char *end = newline != NULL ? newline : text.bytes + text.size;

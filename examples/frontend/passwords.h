@@ -14,6 +14,7 @@ enum { PASSWORDS_MAX = 256, PASSWORD_DIGEST_BYTES = 32 };
 
 struct passwords {
     size_t count;
+    bool ends_with_newline;
     unsigned char digests[PASSWORDS_MAX][PASSWORD_DIGEST_BYTES];
 };
 

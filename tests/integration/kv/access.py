@@ -105,7 +105,10 @@ def check_rotation(cluster, member):
     assert float(metrics["kv_tls_certificate_expiry_timestamp_seconds"]) > time.time()
     assert reply_to(member, "auth", PASSWORD) == "OK"
     assert reply_to(member, "ping", tls=trusts_new) is None
-    cluster.password_file.write_text("second\nthird")
+    cluster.password_file.write_text("app")  # the start of app:PASSWORD
+    until(lambda: "no longer ends with a newline" not in member.log() and member.log())
+    assert [reply_to(member, "auth", each) for each in ("app", PASSWORD)] == [WRONGPASS, "OK"]
+    cluster.password_file.write_text("second\nthird\n")
     os.replace(new.key, old.key)
     until(lambda: member.info()["credentials_reload_failed"] != 0)
     assert [reply_to(member, "auth", each, tls=trusts_new)
@@ -198,6 +201,9 @@ def addresses(program, directory):
             cursor, page = closed.direct("scan", cursor or 0, "count", 1000)
             found.update(page)
         assert found == set(keys)
+        # This file has never had a final newline.
+        Path(directory, "password").write_text("rotated")
+        until(lambda: reply_to(closed, "auth", "rotated") != "OK")
 
 
 if __name__ == "__main__":
