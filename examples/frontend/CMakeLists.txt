@@ -5,7 +5,7 @@ if(NOT FRONTEND_TLS_FOUND)
     return()
 endif()
 
-add_library(example_frontend OBJECT admin.c allocator.c buffer.c client.c commands.c
+add_library(example_frontend OBJECT admin.c allocator.c buffer.c client.c closing.c commands.c
     credentials.c drain.c endpoints.c glob.c keys.c layout.c log.c newcomers.c operations.c passwords.c
     replicated.c replies.c resp.c routing.c scans.c server.c service.c session.c settings.c
     settings_table.c sizes.c slots.c tls.c updates.c)

@@ -195,8 +195,7 @@ static bool serve_input(struct client *client, size_t *moved) {
 }
 
 /* --- Output --- */
-/* Returns true if more can be sent. */
-static bool send_output(struct client *client, size_t *moved) {
+bool client_send(struct client *client, size_t *moved) {
     struct replies *replies = &client->session.replies;
     struct buffer *out = &replies->out;
     for (size_t left = TURN_BYTES;;) {
@@ -290,7 +289,7 @@ static bool serve(struct client *client) {
     update_input_age(client);
     const bool can_read = serve_input(client, &received);
     const bool was_blocked = session->dropped > 0 || !operations_have_capacity(session);
-    const bool can_send = send_output(client, &sent);
+    const bool can_send = client_send(client, &sent);
     const bool is_pending = replies->count > 0, has_output = buffer_size(&replies->out) > 0;
     /* The client owes the rest of a command only if all that it has sent has been read. */
     const bool is_partial =

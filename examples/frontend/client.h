@@ -1,4 +1,4 @@
-/* client.h - the state of one connection, which only client.c and newcomers.c use. */
+/* client.h - the state of one connection, which only client.c, closing.c and newcomers.c use. */
 #ifndef EXAMPLES_FRONTEND_CLIENT_H
 #define EXAMPLES_FRONTEND_CLIENT_H
 
@@ -27,6 +27,7 @@ struct client {
     bool has_hung_up; /* it has shut down its side, possibly behind input that is still unread */
     bool is_at_end;   /* nothing more will be read */
     bool is_evicted;
+    bool has_kept_sending, is_shut_down; /* see closing.c */
     struct newcomer newcomer;
     uint64_t first_turn_ms; /* of a newcomer, or 0 */
 };
@@ -37,5 +38,6 @@ static inline uint64_t monotonic_ms(void) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-void client_evict_newcomer(struct client *client); /* closes it; not during clients_turn */
+bool client_send(struct client *client, size_t *moved); /* returns true if more can be sent */
+void client_evict_newcomer(struct client *client);      /* closes it; not during clients_turn */
 #endif

@@ -128,8 +128,9 @@ struct result {
         NEEDS_TOPOLOGY,
         NEEDS_UPGRADE, /* a member does not support the operation; nothing was changed */
         TOO_LARGE,
-        NO_MEMORY,         /* GET: there was none for the value, of which only the size is set */
-        NO_MEMORY_IN_DOUBT /* likewise, for the value that a write has returned */
+        NO_MEMORY,          /* GET: there was none for the value, of which only the size is set */
+        NO_MEMORY_IN_DOUBT, /* likewise, for the value that a write has returned */
+        STOPPING            /* this member is; nothing was changed */
     } outcome;
     bool existed;       /* the key had a value before the operation; not set for SET */
     bool is_applied;    /* SET_NX, CHANGE: its conditions held */
@@ -366,4 +367,11 @@ void clients_finish(struct clients *clients); /* a last turn, for all clients */
 /* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
 uint64_t clients_due_ns(const struct clients *clients);
 size_t clients_total(void); /* in the whole process; any thread */
+
+/* --- closing.c: the end of the process --- */
+enum { CLOSING_MS = 2000 };
+
+/* Sends the replies that are complete, and closes the connections. Blocks for at most CLOSING_MS,
+ * or until interrupt_fd is readable. The engine is not called, and must not call back again. */
+void clients_close(struct clients *clients, int interrupt_fd);
 #endif

@@ -15,6 +15,11 @@ void server_log_open(enum henge_log_level level, bool as_json) {
     admin_log_init(level, as_json);
 }
 
+void server_log_set_level(enum henge_log_level level, bool as_json) {
+    sink.level = level;
+    admin_log_change(level, as_json);
+}
+
 void server_log(enum henge_log_level level, const char *format, ...) {
     char text[2 * HENGE_REASON_BYTES];
     va_list arguments;

@@ -7,6 +7,7 @@
 
 /* Call it before the first thread starts. */
 void server_log_open(enum henge_log_level level, bool as_json);
+void server_log_set_level(enum henge_log_level level, bool as_json); /* likewise */
 /* Writes one entry for each line of the text. */
 __attribute__((format(printf, 2, 3))) void server_log(enum henge_log_level level,
                                                       const char *format, ...);

@@ -32,7 +32,10 @@ static enum outcome outcome_of_update(enum operation_kind kind, const struct hen
 }
 
 static enum outcome outcome_of_failure(enum henge_status status) {
-    return status == HENGE_FULL ? FULL : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE : UNAVAILABLE;
+    return status == HENGE_FULL          ? FULL
+           : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE
+           : status == HENGE_STOPPED     ? STOPPING
+                                         : UNAVAILABLE;
 }
 
 static struct result result_of(enum operation_kind kind, const struct henge_result *result) {

@@ -17,6 +17,7 @@ enum {
 static const char rejection[] = "-OVERLOADED the server is busy; nothing was changed\r\n";
 static const char *const errors[] = {
     [UNAVAILABLE] = "-NOREPLICAS too few owners answered; nothing was changed",
+    [STOPPING] = "-NOREPLICAS this member is stopping; nothing was changed",
     [IN_DOUBT] = "-INDOUBT too few owners answered; the change may have happened",
     [FULL] = "-OOM an owner of this key is full; nothing was changed",
     [FULL_IN_DOUBT] = "-OOM an owner of this key is full; the change may have happened",
@@ -115,10 +116,13 @@ static bool fits_output(const struct replies *replies, size_t size) {
 static void write_error(const struct reply *reply, struct buffer *text) {
     /* A DEL or MSET that fails has changed something if any of its other parts has. */
     const bool is_in_doubt = reply->is_in_doubt || (reply->writes && reply->sum > 0);
-    if (reply->outcome == UNAVAILABLE && !is_in_doubt && reply->queue->is_cluster_port) {
+    const bool is_unavailable = reply->outcome == UNAVAILABLE || reply->outcome == STOPPING;
+    if (is_unavailable && !is_in_doubt && reply->queue->is_cluster_port) {
         /* After this error, a cluster client refreshes its table and retries. */
-        resp_write_text(text, "-CLUSTERDOWN too few owners answered; nothing was changed");
-    } else if (reply->outcome == UNAVAILABLE || reply->outcome == FULL) {
+        resp_write_text(text, reply->outcome == STOPPING
+                                  ? "-CLUSTERDOWN this member is stopping; nothing was changed"
+                                  : "-CLUSTERDOWN too few owners answered; nothing was changed");
+    } else if (is_unavailable || reply->outcome == FULL) {
         const enum outcome doubt = reply->outcome == FULL ? FULL_IN_DOUBT : IN_DOUBT;
         resp_write_text(text, errors[is_in_doubt ? doubt : reply->outcome]);
     } else {

@@ -1,7 +1,6 @@
 #include "examples/frontend/server.h"
 
 #include "examples/frontend/credentials.h"
-#include "examples/frontend/log.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -45,11 +44,6 @@ bool server_check(const struct server_settings *settings, char *reason) {
     }
     const struct credential_files files = credential_files_of(settings);
     const struct endpoint_options options = endpoint_options_of(settings);
-    if (settings->cluster_port == SETTING_UNSET &&
-        (options.announce_host[0] != '\0' || options.announce_port != 0 ||
-         options.announce_cluster_port != 0)) {
-        server_log(HENGE_LOG_WARN, "the announce_* settings are ignored without cluster_port");
-    }
     return endpoint_check(&options, reason) && credentials_check(&files, reason);
 }
 
@@ -180,6 +174,14 @@ bool server_accept(int epoll, const struct listeners *listeners, int listener,
         }
     }
     return true;
+}
+
+void server_close(const struct listeners *listeners, struct clients *clients, int signals) {
+    close(listeners->plain);
+    if (listeners->cluster >= 0) {
+        close(listeners->cluster);
+    }
+    clients_close(clients, signals);
 }
 
 /* --- Commands that describe the member --- */

@@ -42,6 +42,8 @@ bool server_watch_listeners(int epoll, const struct listeners *listeners);
 /* Returns false if `listener` is some other descriptor. */
 bool server_accept(int epoll, const struct listeners *listeners, int listener,
                    struct clients *clients, size_t clients_max);
+/* Closes the listeners, and then the connections: see clients_close. A signal ends the wait. */
+void server_close(const struct listeners *listeners, struct clients *clients, int signals);
 
 struct server_info {
     const char *name;

@@ -133,6 +133,14 @@ static void arguments_parse(struct server_settings *settings) {
     settings->members = count;
 }
 
+static void announcements_lint(const struct server_settings *settings) {
+    if (settings->cluster_port == SETTING_UNSET &&
+        (settings->announce_host[0] != '\0' || settings->announce_port != SETTING_UNSET ||
+         settings->announce_cluster_port != SETTING_UNSET)) {
+        server_log(HENGE_LOG_WARN, "the announce_* settings are ignored without cluster_port");
+    }
+}
+
 /* --- The operator interface --- */
 /* henge_admin_open reads the environment, so it needs only what a file or a flag has set. Its
  * options have no fields for the rest, such as the event handlers. */
@@ -177,8 +185,8 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     loader_open(&loader, argc, argv);
     defaults_set(&options);
     loader_read(&loader, &options, NULL, stderr);
-    const bool needs_warnings = options.validate && options.log_level < HENGE_LOG_WARN;
-    server_log_open(needs_warnings ? HENGE_LOG_WARN : options.log_level, options.log_as_json);
+    /* A misspelled variable can leave the server unprotected, so log_level does not hide that. */
+    server_log_open(HENGE_LOG_WARN, options.log_as_json);
     lint_environment(&program);
     lint_values(&options);
     *settings_out = (struct server_settings){
@@ -186,6 +194,10 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     arguments_parse(settings_out);
     for (size_t i = 0; i < program.settings_count; i++) {
         value_parse(rows[i], &loader.values[i], settings_out);
+    }
+    announcements_lint(settings_out);
+    if (!options.validate || options.log_level > HENGE_LOG_WARN) {
+        server_log_set_level(options.log_level, options.log_as_json);
     }
     /* Earlier versions exit with 1 if a HENGE_* variable is invalid. */
     if (loader.errors > 0) {

@@ -175,6 +175,9 @@ int main(int argc, char **argv) {
     service_stop(&server.service);
     /* Leave gracefully, so that the others need not detect a crash. Exiting frees the memory. */
     const enum henge_status status = henge_node_leave(server.cluster.node, LEAVE_MS);
+    if (!server.cluster.is_hurried) {
+        server_close(&server.listeners, &server.clients, server.signals);
+    }
     if (!server.cluster.has_failed && !server.cluster.is_hurried) { /* it may wait for the disk */
         henge_admin_close(server.admin.handle);
     }

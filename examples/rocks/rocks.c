@@ -17,6 +17,7 @@
 #include "examples/rocks/storage.h"
 
 #include <libgen.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -25,7 +26,8 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { JOIN_MS = 10000, LEAVE_MS = 1000, LAST_REPLIES_S = 2, FETCHES_MAX = 32 };
+enum { JOIN_MS = 10000, LEAVE_MS = 1000, FETCHES_MAX = 32 };
+enum { WORKERS_WAIT_S = CLOSING_MS / 1000 + 1 };
 enum { READERS_PER_SHARD = 3 }; /* two for henge, and one for the worker */
 /* The node's sockets, data_dir and the operator interface; a worker's event loop and messenger. */
 enum { PROCESS_DESCRIPTORS = 64, WORKER_DESCRIPTORS = 8 };
@@ -143,13 +145,19 @@ static enum henge_status open_replica(struct member *member, const struct henge_
                                                      reason, HENGE_REASON_BYTES);
 }
 
-static void *run_thread(void *worker) {
+static sem_t stopped_shards;
+
+static void *run_thread(void *context) {
+    struct worker *worker = context;
     (void)worker_run(worker); /* worker 0 gets the same status */
+    sem_post(&stopped_shards);
+    server_close(&worker->listeners, &worker->clients, worker->member->signals);
     return NULL;
 }
 
 static bool start_workers(struct member *member, char *reason) {
-    bool is_ok = server_watch(member->workers[0]->epoll, member->signals, EPOLLIN);
+    bool is_ok = sem_init(&stopped_shards, 0, 0) == 0 &&
+                 server_watch(member->workers[0]->epoll, member->signals, EPOLLIN);
     member->workers[0]->thread = pthread_self();
     member->info.name = henge_node_name(member->node);
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
@@ -167,11 +175,18 @@ static bool start_workers(struct member *member, char *reason) {
     return is_ok;
 }
 
-/* Lets the other workers send their last replies, but does not wait for one that hangs. */
-static void join_workers(const struct member *member) {
-    const struct timespec deadline = {.tv_sec = time(NULL) + LAST_REPLIES_S};
+/* Lets the other workers complete their operations, but does not wait for one that hangs. */
+static void await_shards(const struct member *member, const struct timespec *deadline) {
     for (uint32_t i = 1; i < member->shards; i++) {
-        (void)pthread_timedjoin_np(member->workers[i]->thread, NULL, &deadline);
+        (void)sem_timedwait(&stopped_shards, deadline);
+    }
+}
+
+/* Likewise lets all workers send their last replies. */
+static void close_workers(const struct member *member, const struct timespec *deadline) {
+    server_close(&member->workers[0]->listeners, &member->workers[0]->clients, member->signals);
+    for (uint32_t i = 1; i < member->shards; i++) {
+        (void)pthread_timedjoin_np(member->workers[i]->thread, NULL, deadline);
     }
 }
 
@@ -223,11 +238,15 @@ int main(int argc, char **argv) {
         const char *cause = henge_replica_reason(member.replica);
         server_log(HENGE_LOG_ERROR, "%s%s", cause, routing_advice(cause));
     }
+    const struct timespec deadline = {.tv_sec = time(NULL) + WORKERS_WAIT_S};
     if (status != HENGE_OK) {
-        join_workers(&member);
+        await_shards(&member, &deadline);
     }
     /* Leave gracefully, so that the others need not detect a crash. */
     const enum henge_status left = henge_node_leave(member.node, LEAVE_MS);
+    if (status != HENGE_OK) {
+        close_workers(&member, &deadline);
+    }
     if (status == HENGE_STOPPED) { /* it may wait for the disk */
         henge_admin_close(member.admin.handle);
     }

@@ -69,10 +69,11 @@ def warnings(directory):
     ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR",
                "KV_TIMEOUT": "did you mean KV_TIMEOUT_MS",
                "KV_ZONE": "did you mean HENGE_ZONE", "HENGE_CONFIG": "did you mean KV_CONFIG",
-               "HENGE_LOG_LEVEL": "is invalid",
+               "HENGE_LOG_LEVEL": "is invalid", "KV_PASWORD_FILE": "did you mean KV_PASSWORD_FILE",
                "KV_SHARDS" if IS_KV else "KV_MAP_MB": "is ignored"}
     with open("a.conf", "a") as file:
-        file.write(f"log_format = json\ncontrol = {directory}/one.sock\n")
+        file.write(f"log_format = json\nlog_level = error\ncontrol = {directory}/one.sock\n"
+                   "announce_port = 1\n")
     server = Process("one", f"{directory}/one.log")
     server.launch([PROGRAM, "--config=a.conf"], env=BASE | dict.fromkeys(ignored, "x"),
                   stdout=subprocess.DEVNULL)
@@ -81,6 +82,7 @@ def warnings(directory):
     messages = [json.loads(line)["message"] for line in server.log().splitlines()]
     for name, advice in ignored.items():
         assert any(f" {name} " in each and advice in each for each in messages), (name, messages)
+    assert any("ignored without cluster_port" in each for each in messages), messages
 
 
 def service(directory):

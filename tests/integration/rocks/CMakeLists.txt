@@ -22,7 +22,10 @@ henge_integration_test(rocks_settings SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/s
     ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_integration_test(rocks_access SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/access.py
     ARGUMENTS $<TARGET_FILE:example_rocks> protected)
+henge_integration_test(rocks_last_replies SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/last_replies.py
+    ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(5 rocks_access)
+henge_waits(10 rocks_last_replies)
 henge_integration_test(rocks_shards SCRIPT shards.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(10 rocks_shards)
 if(HENGE_SANITIZE STREQUAL "")
