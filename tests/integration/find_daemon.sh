@@ -42,6 +42,19 @@ daemon() { # NAME: its socket is at a path that henge cannot guess
     henged --insecure --name "$1" --bind 127.0.0.1:0 --control "$1.sock" >>log 2>&1 &
 }
 
+mount -t tmpfs tmpfs /run # hides this machine's packaged servers
+for server in henge-kv henge-rocks; do
+    mkdir /run/$server
+    ln -s "$(command -v henged)" $server # so that only its socket identifies it
+    ./$server --insecure --name $server --bind 127.0.0.1:0 --control /run/$server/$server.sock >>log 2>&1 &
+    for _ in {1..60}; do
+        henge -s /run/$server/$server.sock members >/dev/null 2>&1 && break
+    done
+    expect 0 "of $server" henge members
+    kill $!
+    wait $!
+done
+
 expect 1 "start henged" henge members
 expect 1 "none.sock: No such file" henge -s none.sock members
 

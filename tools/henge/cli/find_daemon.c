@@ -2,7 +2,7 @@
  *
  * The socket is the one that was given, or the one of the daemon named after this host. If no
  * daemon listens there, /proc shows which henged processes run: one may just be starting, or the
- * only one may have another name. */
+ * only one may have another name. The packaged henge-kv and henge-rocks count as daemons too. */
 #include "admin/common/clock.h"
 #include "tools/henge/cli/command.h"
 
@@ -177,6 +177,19 @@ static size_t daemons_search(struct found_daemon found_out[DAEMONS_MAX]) {
     return count;
 }
 
+/* Appends the packaged servers whose sockets this user can connect to. Returns the new count. */
+static size_t servers_add(struct found_daemon found[DAEMONS_MAX], size_t count) {
+    static const char *const paths[] = {"/run/henge-kv/henge-kv.sock",
+                                        "/run/henge-rocks/henge-rocks.sock"};
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]) && count < DAEMONS_MAX; i++) {
+        if (control_path_try(paths[i]) == 0) {
+            found[count] = (struct found_daemon){.user = geteuid(), .is_readable = true};
+            snprintf(found[count++].control, CONTROL_PATH_BYTES, "%s", paths[i]);
+        }
+    }
+    return count;
+}
+
 /* ---- error messages ---- */
 
 static const char *user_name(uid_t user, char name_out[USER_BYTES]) {
@@ -269,7 +282,7 @@ static size_t own_select(struct found_daemon *found, size_t count, bool *has_own
 static bool use_other_daemon(int error) {
     static struct found_daemon found[DAEMONS_MAX];
     bool has_own;
-    size_t count = daemons_search(found);
+    size_t count = servers_add(found, daemons_search(found));
     count = own_select(found, count, &has_own);
     if (!common_options.is_control_given && has_own && count == 1) {
         memcpy(common_options.control, found[0].control, sizeof(common_options.control));
