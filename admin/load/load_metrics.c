@@ -54,6 +54,15 @@ static void histograms_print(const struct printer *printer, const char *name, co
     }
 }
 
+static void failures_print(const struct printer *printer, const char *name, const char *help,
+                           const uint64_t *failures) {
+    header_print(printer->out, name, "counter", help);
+    for (size_t kind = 0; printer->has_replica && kind < LOAD_KINDS; kind++) {
+        fprintf(printer->out, PREFIX "%s{node=\"%s\",operation=\"%s\"} %" PRIu64 "\n", name,
+                printer->node, load_kinds[kind].name, failures[kind]);
+    }
+}
+
 void load_metrics_print(struct henge_node *node, FILE *out) {
     struct henge_load load = {.size_bytes = sizeof(load)};
     const struct printer printer = {out, henge_node_name(node),
@@ -67,10 +76,12 @@ void load_metrics_print(struct henge_node *node, FILE *out) {
         {"read_bytes_total", "counter", "Bytes of the values returned as the primary.",
          load.read_bytes, true},
         {"written_bytes_total", "counter",
-         "Bytes of the values and arguments received as the primary.", load.written_bytes, true},
+         "Bytes of the values and arguments received as the primary, except for failures.",
+         load.written_bytes, true},
         {"keys", "gauge", "Keys of which this member stores a copy; absent while unknown.",
          load.keys, has_keys},
-        {"keys_estimated", "gauge", "1 if henge_replica_keys is an estimate, typically within 2%.",
+        {"keys_estimated", "gauge",
+         "1 if henge_replica_keys is from a sample, typically within 2%, or may lack recent writes.",
          load.key_count == HENGE_KEYS_ESTIMATED, has_keys},
         {"hottest_key_operations_per_second", "gauge",
          "Estimated rate of this primary's hottest key, or 0 if none is hot. 'henge load' names it.",
@@ -83,6 +94,13 @@ void load_metrics_print(struct henge_node *node, FILE *out) {
                      "Latency of the operations executed by this member as the "
                      "primary." OPERATION_HELP,
                      load.executed);
+    failures_print(&printer, "operation_failures_total",
+                   "Failures among the operations of henge_replica_operation_seconds. Subtract "
+                   "them from its count to get the throughput.",
+                   load.submitted_failures);
+    failures_print(&printer, "primary_failures_total",
+                   "Failures among the operations of henge_replica_primary_seconds.",
+                   load.executed_failures);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         header_print(out, rows[i].name, rows[i].type, rows[i].help);
         if (printer.has_replica && rows[i].is_known) {

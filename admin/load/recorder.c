@@ -16,7 +16,7 @@ struct snapshot {
 
 struct interval {
     uint64_t began_ms, ended_ms, stored_bytes;
-    uint32_t counts[LOAD_GROUPS][HENGE_DURATION_BUCKETS];
+    uint32_t counts[LOAD_GROUPS][HENGE_DURATION_BUCKETS], failures[LOAD_GROUPS];
 };
 
 /* Two ring buffers. Interval i lies between the snapshots i and i + 1. */
@@ -35,6 +35,8 @@ static struct interval interval_between(const struct snapshot *from, const struc
     struct interval interval = {
         .began_ms = from->time_ms, .ended_ms = to->time_ms, .stored_bytes = to->load.stored_bytes};
     for (size_t kind = 0; kind < LOAD_KINDS; kind++) {
+        interval.failures[load_kinds[kind].group] +=
+            (uint32_t)(to->load.submitted_failures[kind] - from->load.submitted_failures[kind]);
         for (size_t i = 0; i < HENGE_DURATION_BUCKETS; i++) {
             interval.counts[load_kinds[kind].group][i] +=
                 (uint32_t)(to->load.submitted[kind].counts[i] -
@@ -77,7 +79,8 @@ static json_t *interval_json(const struct interval *interval) {
         for (size_t i = 0; i < HENGE_DURATION_BUCKETS; i++) {
             histogram.counts[i] = interval->counts[group][i];
         }
-        (void)json_array_append_new(entry, load_histogram_json(&histogram));
+        (void)json_array_append_new(entry,
+                                    load_histogram_json(&histogram, interval->failures[group]));
     }
     return entry;
 }
@@ -103,15 +106,16 @@ static json_t *history_json(const struct load_recorder *own, const struct snapsh
     return history;
 }
 
-static json_t *histograms_json(const struct henge_durations *from,
-                               const struct henge_durations *to) {
+static json_t *histograms_json(const struct henge_durations *from, const struct henge_durations *to,
+                               const uint64_t *failures_from, const uint64_t *failures_to) {
     json_t *object = json_object();
     for (size_t kind = 0; kind < LOAD_KINDS; kind++) {
         struct henge_durations recent = {.sum_ns = to[kind].sum_ns - from[kind].sum_ns};
         for (size_t i = 0; i < HENGE_DURATION_BUCKETS; i++) {
             recent.counts[i] = to[kind].counts[i] - from[kind].counts[i];
         }
-        json_put(object, load_kinds[kind].name, load_histogram_json(&recent));
+        json_put(object, load_kinds[kind].name,
+                 load_histogram_json(&recent, failures_to[kind] - failures_from[kind]));
     }
     return object;
 }
@@ -166,8 +170,12 @@ json_t *load_recorder_report(const struct load_recorder *recorder, struct henge_
         &recorder->snapshots[recorder->count < SNAPSHOTS ? 0 : recorder->count % SNAPSHOTS];
     json_t *report = json_object();
     json_put_u64(report, "window_ms", now_ms > from->time_ms ? now_ms - from->time_ms : 1);
-    json_put(report, "submitted", histograms_json(from->load.submitted, now.load.submitted));
-    json_put(report, "executed", histograms_json(from->load.executed, now.load.executed));
+    json_put(report, "submitted",
+             histograms_json(from->load.submitted, now.load.submitted,
+                             from->load.submitted_failures, now.load.submitted_failures));
+    json_put(report, "executed",
+             histograms_json(from->load.executed, now.load.executed, from->load.executed_failures,
+                             now.load.executed_failures));
     json_put_u64(report, "read_bytes", now.load.read_bytes - from->load.read_bytes);
     json_put_u64(report, "written_bytes", now.load.written_bytes - from->load.written_bytes);
     json_put_u64(report, "syncs", now.load.syncs - from->load.syncs);

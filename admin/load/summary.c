@@ -114,10 +114,12 @@ static void member_fill(json_t *member, const json_t *report, struct totals *tot
     }
     const double reads = load_rates_total(&executed[LOAD_READS]);
     const double writes = load_rates_total(&executed[LOAD_WRITES]);
-    json_put(member, "operations_per_s", load_rate_json(reads + writes));
+    const double succeeded =
+        load_rates_succeeded(&executed[LOAD_READS]) + load_rates_succeeded(&executed[LOAD_WRITES]);
+    json_put(member, "operations_per_s", load_rate_json(succeeded));
     json_put(member, "reads", load_rates_json(&executed[LOAD_READS]));
     json_put(member, "writes", load_rates_json(&executed[LOAD_WRITES]));
-    json_put(member, "submitted_per_s", load_rate_json(load_rates_total(&submitted)));
+    json_put(member, "submitted_per_s", load_rate_json(load_rates_succeeded(&submitted)));
     json_put(member, "read_bytes_per_s",
              load_rate_json(number_of(report, "read_bytes") / window_s));
     json_put(member, "written_bytes_per_s",
@@ -137,7 +139,7 @@ static void member_fill(json_t *member, const json_t *report, struct totals *tot
     values_out[MEASURE_SYNCS] =
         syncs >= 1 && sync_ns >= 1e9 ? sync_ns / syncs / 1000 : mean_us(sync_ns, syncs);
     values_out[MEASURE_RATE] =
-        is_primary && window_ms >= WINDOW_MIN_MS ? (reads + writes) / weight : NO_VALUE;
+        is_primary && window_ms >= WINDOW_MIN_MS ? succeeded / weight : NO_VALUE;
 }
 
 /* ---- comparing them ---- */

@@ -14,7 +14,8 @@
  *
  * RATES is that of kinds.h, and a FLAG is "slow", "hot", "nearly_full" or "full". A member without
  * data has "reason" instead of the fields after "has_data". "key_count" is "counted", "estimated"
- * or "unknown", and the cluster's "keys" counts each key once. */
+ * or "unknown", and the cluster's "keys" counts each key once. Only "failed_per_s" and the rates of
+ * hot keys include operations that have failed. */
 #ifndef ADMIN_LOAD_SUMMARY_H
 #define ADMIN_LOAD_SUMMARY_H
 

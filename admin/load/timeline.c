@@ -46,10 +46,12 @@ static json_t *point_json(const struct load_point *point) {
                                (json_int_t)point->members, load_rate_json(point->stored_bytes));
     for (size_t group = 0; group < LOAD_GROUPS; group++) {
         const struct load_rates *rates = &point->rates[group];
-        (void)json_array_append_new(sample, load_rate_json(load_rates_total(rates)));
+        (void)json_array_append_new(sample, load_rate_json(load_rates_succeeded(rates)));
         (void)json_array_append_new(sample, load_rates_quantile_us(rates, 0.5));
         (void)json_array_append_new(sample, load_rates_quantile_us(rates, 0.99));
     }
+    (void)json_array_append_new(sample, load_rate_json(point->rates[LOAD_READS].failed_per_s +
+                                                       point->rates[LOAD_WRITES].failed_per_s));
     return sample;
 }
 
@@ -61,7 +63,8 @@ json_t *load_timeline_json(const struct load_timeline *timeline) {
             (void)json_array_append_new(samples, point_json(point));
         }
     }
-    return json_pack("{si s[sssssssss] so}", "period_ms", LOAD_PERIOD_MS, "columns", "time_s",
+    return json_pack("{si s[ssssssssss] so}", "period_ms", LOAD_PERIOD_MS, "columns", "time_s",
                      "members", "stored_bytes", "reads_per_s", "read_p50_us", "read_p99_us",
-                     "writes_per_s", "write_p50_us", "write_p99_us", "samples", samples);
+                     "writes_per_s", "write_p50_us", "write_p99_us", "failed_per_s", "samples",
+                     samples);
 }

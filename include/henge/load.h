@@ -37,12 +37,12 @@ struct henge_hot_key {
 };
 
 enum henge_key_count {
-    /* The first count has not finished, the member's ranges have just changed, or it is being
-     * refilled. With an application's own key hash, a sample could miss any number of keys, so the
-     * count is also unknown once a shard has more than 262,144 records. */
+    /* The first count has not finished, the member's ranges have just changed, it is being
+     * refilled, or so many keys were added or deleted that counting has become slow. */
     HENGE_KEYS_UNKNOWN = 0,
-    HENGE_KEYS_ESTIMATED, /* from a sample of each range, typically within 2% */
-    HENGE_KEYS_COUNTED
+    /* It is from a sample, typically within 2%, or there have been writes since counting began. */
+    HENGE_KEYS_ESTIMATED,
+    HENGE_KEYS_COUNTED /* exact */
 };
 
 /* The counters start at 0 when the replica is created. */
@@ -55,12 +55,19 @@ struct henge_load {
      * leaves out forwarding, so it shows which member is slow or busy. */
     struct henge_durations submitted[HENGE_LOAD_KINDS_MAX];
     struct henge_durations executed[HENGE_LOAD_KINDS_MAX];
-    /* The values and arguments that it has returned and received as the primary, except scans. */
+    /* How many of those have failed, which a throughput must leave out. HENGE_STALE is the answer
+     * to a condition, so it is not a failure. */
+    uint64_t submitted_failures[HENGE_LOAD_KINDS_MAX];
+    uint64_t executed_failures[HENGE_LOAD_KINDS_MAX];
+    /* The values and arguments that it has returned and received as the primary, except for scans
+     * and failures. */
     uint64_t read_bytes, written_bytes;
     uint64_t syncs, sync_ns; /* as in struct henge_replica_stats */
 
     /* The keys of which this member stores a copy. It excludes tombstones, but includes expired
-     * keys until they are deleted. It may be a minute old. */
+     * keys until they are deleted. It may be a minute or two old. An application's own key hash
+     * cannot be sampled, nor can records that are nearly all tombstones. A shard then lists them
+     * all, which takes about 7 more minutes for each million. */
     uint64_t keys;
     enum henge_key_count key_count;
 

@@ -15,7 +15,8 @@ GIB = 1 << 30
 
 
 def rates(per_s, p99_us):
-    return {"per_s": per_s, "mean_us": p99_us // 4, "p50_us": p99_us // 5, "p99_us": p99_us}
+    return {"per_s": per_s, "failed_per_s": 0, "mean_us": p99_us // 4, "p50_us": p99_us // 5,
+            "p99_us": p99_us}
 
 
 def member_load(name, vary):
@@ -27,7 +28,8 @@ def member_load(name, vary):
                "keys": vary(1200000000), "key_count": "estimated", "capacity_bytes": 2000 * GIB,
                "stored_bytes": vary(900 * GIB), "free_bytes": vary(1000 * GIB)}
     return member | {
-        SLOW: {"flags": ["slow"], "slow_at": ["writes"], "writes": rates(4000, 98000),
+        SLOW: {"flags": ["slow"], "slow_at": ["writes"],
+               "writes": rates(4000, 98000) | {"p99_us": "Infinity"},
                "notes": ["writes take 41 ms (median 1.2 ms)"]},
         HOT: {"flags": ["hot"], "operations_per_s": 95000,
               "notes": ["95.0k operations/s (median 20.0k)"]},
@@ -50,14 +52,15 @@ def load():
     reporting = sum(member["has_data"] for member in members)
     samples = [[int(time.time()) - 5 * age, reporting - (300 < age < 340),
                 (890000 - 20 * age) * GIB, vary(14e6 + 2e6 * math.cos(age / 100)), vary(190),
-                vary(950), vary(4e6), vary(960), vary(4800)] for age in reversed(range(720))]
+                vary(950), vary(4e6), vary(960), "Infinity" if age == 9 else vary(4800),
+                700 * (age < 10)] for age in reversed(range(720))]
     columns = ["time_s", "members", "stored_bytes", "reads_per_s", "read_p50_us", "read_p99_us",
-               "writes_per_s", "write_p50_us", "write_p99_us"]
+               "writes_per_s", "write_p50_us", "write_p99_us", "failed_per_s"]
     return {"is_storage": True, "refresh_ms": 10000, "members_count": len(NAMES),
             "reporting": reporting, "members": members, "keys": 396 * 10**9,
             "key_count": "estimated", "capacity_bytes": 1978000 * GIB,
             "stored_bytes": 890000 * GIB, "free_bytes": 989000 * GIB,
-            "reads": rates(16000000, 950), "writes": rates(4000000, 4800),
+            "reads": rates(16000000, 950), "writes": rates(4000000, 4800) | {"failed_per_s": 700},
             "read_bytes_per_s": 8 * GIB, "written_bytes_per_s": 2 * GIB,
             "hot_keys": [{"member": HOT, "key": "<img src=x>", "operations_per_s": 75000,
                           "writes_per_s": 0, "percent": 78}],

@@ -205,6 +205,9 @@ def check_many_members(browser):
     assert len(browser.members()) == 20 and browser.text("shown") == "1000 of 1000"
     assert browser.run("return document.querySelectorAll('#members tr')[3].getBoundingClientRect().bottom < innerHeight")
     assert '"<img src=x>" on kv-803' in browser.text("hot-keys") and "~396G" in browser.text("capacity")
+    assert re.search(r"failed/s\s*700|700\s*failed/s", browser.text("throughput")), browser.text("throughput")
+    assert browser.run("return document.querySelector('#throughput-chart path.bad').getAttribute('d')")
+    assert browser.members()[0]["writes"] == ">10 s" and ">10 s" in browser.run("return $('latency-chart').textContent")
     assert "989 of 1000" in browser.text("load-note")
     browser.picture("storage-many")
     browser.run("document.querySelector('th.disk button').click()")

@@ -1,27 +1,32 @@
 /* key_count.c - estimates the number of a shard's keys. See load.h.
  *
  * A merge does not say whether it has added a key, so no running total can be kept. Instead, a pass
- * lists one page of each range. Hashes are uniform, so the density of that page holds for the rest
- * of the range, which is skipped:
+ * lists the first keys of each range. Hashes are uniform, so their density holds for the rest of
+ * the range, which is skipped:
  *
  *     |###.........|            |##|#|#.........|       # listed  . extrapolated
  *      a large range  not owned  small ones
  *
- * A pass therefore costs the same for a million keys as for a billion. Each page has an error of
- * 1/sqrt(SAMPLE_RECORDS), or 9%, which falls to 1% over 80 ranges. A small storage is listed
- * completely. So is one with an application's hash, which need not be uniform, up to a limit.
+ * A pass therefore costs the same for a million keys as for a billion. Tombstones are not part of
+ * a sample. If the standard error exceeds 1%, the pass is repeated with larger samples.
+ *
+ * A range with too few keys for a sample is listed completely. So is every range with an
+ * application's hash, which need not be uniform. That can be any number of records, so a pass slows
+ * down after QUICK_RECORDS.
  *
  * Only the ranges of the current ring count, so ranges that are moving in or out do no harm. */
 #include "services/replica/load/load.h"
 
-enum { SAMPLE_RECORDS = 128, FULL_PAGE_RECORDS = 512, FULL_RECORDS_MAX = 1 << 18 };
-enum { RESULT_SHIFT = 2, RESTS_PER_PASS = 4 };
-/* No page stands for more than 1/64 of all hashes. */
+enum { SAMPLE_KEYS_MIN = 32, PAGE_RECORDS_MIN = 128, PAGE_RECORDS_MAX = 512 };
+enum { QUICK_RECORDS = 1 << 18 };
+enum { RESULT_SHIFT = 2, RESTS_PER_PASS = 4, MOVING_DIVISOR = 20 };
+#define STANDARD_ERROR_MAX 0.01
+/* No sample stands for more than 1/64 of all hashes. */
 #define PIECE_MASK (UINT64_MAX >> 6)
 #define PAGE_PAUSE_NS (20 * NS_PER_MS)
+#define SLOW_PAGE_PAUSE_NS (200 * NS_PER_MS)
 #define REST_MIN_NS (5 * NS_PER_S)
 #define REST_MAX_NS (45 * NS_PER_S)
-#define TOO_MANY_REST_NS (600 * NS_PER_S)
 #define ERROR_REST_NS (3600 * NS_PER_S)
 
 static bool can_extrapolate(const struct henge_shard *shard) {
@@ -53,12 +58,35 @@ static double hashes_between(const struct henge_shard *shard, uint64_t after, ui
 
 /* --- A pass --- */
 
+static void pass_begin(struct henge_shard *shard) {
+    struct key_counter *keys = &shard->load.keys;
+    keys->is_running = true;
+    keys->syncs = counter_get(STAT(shard, syncs));
+    keys->ring = keys->view_ring;
+    keys->examined = keys->counted = 0;
+    keys->extrapolated = keys->variance = 0;
+    keys->piece = (struct key_piece){0};
+    cursor_set(&shard->blocks, &keys->cursor, 0);
+    task_schedule(shard, &keys->task, 0);
+}
+
+/* Every write is followed by a sync. */
+static bool has_written(struct henge_shard *shard) {
+    return shard->load.keys.syncs != counter_get(STAT(shard, syncs));
+}
+
 static void pass_end(struct henge_shard *shard, enum henge_key_count count) {
     struct key_counter *keys = &shard->load.keys;
     const uint64_t total = keys->counted + (uint64_t)(keys->extrapolated + 0.5);
-    const uint64_t rest_ns = RESTS_PER_PASS * (shard->now_ns - keys->began_ns);
+    /* A number that moves quickly is soon outdated. It takes many writes to move it so far, so the
+     * extra pass is cheap in comparison. */
+    const uint64_t change = total > keys->total ? total - keys->total : keys->total - total;
+    const bool is_moving = change > time_later(total, keys->examined) / MOVING_DIVISOR;
+    const uint64_t rest_ns = is_moving ? 0 : RESTS_PER_PASS * (shard->now_ns - keys->began_ns);
+    keys->total = total;
     counter_set(&keys->result, count != HENGE_KEYS_UNKNOWN ? total << RESULT_SHIFT | count : 0);
     keys->is_running = false;
+    keys->was_slow = keys->examined > QUICK_RECORDS;
     keys->rested_ns = shard->now_ns + time_earlier(time_later(rest_ns, REST_MIN_NS), REST_MAX_NS);
 }
 
@@ -68,47 +96,61 @@ static void pass_fail(struct henge_shard *shard) {
     shard->load.keys.ring = 0;
 }
 
-/* The records of a page that are in its last piece. */
-struct tail {
-    uint64_t first, last, piece_last;
-    uint32_t records, keys;
-    bool is_owned;
-};
-
-static struct tail count_page(struct henge_shard *shard, const struct byte_buffer *page) {
-    struct bytes_reader listing = bytes_reader_of(page->bytes, page->size);
-    struct henge_record record;
-    struct tail tail = {0};
-    while (listing_next(&listing, &record)) {
-        if (tail.records == 0 || record.hash > tail.piece_last) {
-            tail = (struct tail){.first = record.hash,
-                                 .piece_last = piece_last(shard, record.hash),
-                                 .is_owned = ring_has_owner(shard->view, HENGE_RING_CURRENT,
-                                                            record.hash, shard->self)};
-        }
-        tail.last = record.hash;
-        tail.records++;
-        tail.keys += !record.is_deleted;
-        shard->load.keys.counted += tail.is_owned && !record.is_deleted;
+static void pass_finish(struct henge_shard *shard) {
+    struct key_counter *keys = &shard->load.keys;
+    const double error_max = STANDARD_ERROR_MAX * ((double)keys->counted + keys->extrapolated);
+    if (keys->variance > error_max * error_max) {
+        /* The variance is inversely proportional to the sample. The margin saves a third pass. */
+        keys->sample_keys =
+            (uint32_t)(1.25 * keys->sample_keys * keys->variance / (error_max * error_max));
+        pass_begin(shard);
+    } else {
+        pass_end(shard, keys->extrapolated > 0 || has_written(shard) ? HENGE_KEYS_ESTIMATED
+                                                                     : HENGE_KEYS_COUNTED);
     }
-    return tail;
 }
 
-/* Returns false if the rest of the piece has to be listed. */
-static bool skip_piece(struct henge_shard *shard, const struct tail *tail, uint32_t page_records) {
+static void count_page(struct henge_shard *shard, const struct byte_buffer *page) {
     struct key_counter *keys = &shard->load.keys;
-    if (tail->records == 0 || !tail->is_owned) {
-        return tail->records > 0;
+    struct key_piece *piece = &keys->piece;
+    struct bytes_reader listing = bytes_reader_of(page->bytes, page->size);
+    struct henge_record record;
+    while (listing_next(&listing, &record)) {
+        if (piece->records == 0 || record.hash > piece->last) {
+            *piece = (struct key_piece){.last = piece_last(shard, record.hash),
+                                        .is_owned = ring_has_owner(shard->view, HENGE_RING_CURRENT,
+                                                                   record.hash, shard->self)};
+        }
+        piece->records++;
+        if (piece->is_owned && !record.is_deleted) {
+            keys->counted++;
+            piece->keys++;
+            piece->sample_first = piece->keys == 1 ? record.hash : piece->sample_first;
+            piece->sample_last =
+                piece->keys <= keys->sample_keys ? record.hash : piece->sample_last;
+        }
     }
-    const double spanned = hashes_between(shard, tail->first, tail->last);
-    if (!can_extrapolate(shard) || tail->records < page_records || tail->records < 3 ||
-        spanned <= 0) {
+}
+
+/* Returns false if more of the piece has to be listed. */
+static bool skip_piece(struct henge_shard *shard) {
+    struct key_counter *keys = &shard->load.keys;
+    const struct key_piece *piece = &keys->piece;
+    if (piece->records == 0 || !piece->is_owned) {
+        return piece->records > 0;
+    }
+    const double sample = keys->sample_keys;
+    const double spanned = hashes_between(shard, piece->sample_first, piece->sample_last);
+    if (!can_extrapolate(shard) || piece->keys < keys->sample_keys || spanned <= 0) {
         return false;
     }
-    /* For n points of a Poisson process, (n - 2) / span is the unbiased estimate of its rate. */
-    const double density = (tail->records - 2) / spanned * tail->keys / tail->records;
-    keys->extrapolated += density * hashes_between(shard, tail->last, tail->piece_last);
-    keys->is_estimate = true;
+    /* For n points of a Poisson process, (n - 2) / span is the unbiased estimate of its rate, with
+     * a relative variance of 1 / (n - 3). It replaces the keys that were counted in the piece. */
+    const double estimate =
+        1 + (sample - 2) / spanned * hashes_between(shard, piece->sample_first, piece->last);
+    keys->counted -= piece->keys;
+    keys->extrapolated += estimate;
+    keys->variance += estimate * estimate / (sample - 3);
     return true;
 }
 
@@ -122,28 +164,42 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         }
         return;
     }
-    const struct tail tail = count_page(shard, &call->output);
+    count_page(shard, &call->output);
     bool has_more = cursor_pass(&shard->blocks, &keys->cursor, call->listing);
     keys->examined += call->listing->examined;
-    if (has_more && tail.piece_last >= keys->cursor.hash &&
-        skip_piece(shard, &tail, call->listing->examined)) {
-        cursor_set(&shard->blocks, &keys->cursor, tail.piece_last + 1);
-        has_more = tail.piece_last != UINT64_MAX;
+    if (has_more && keys->piece.last >= keys->cursor.hash && skip_piece(shard)) {
+        cursor_set(&shard->blocks, &keys->cursor, keys->piece.last + 1);
+        has_more = keys->piece.last != UINT64_MAX;
+        keys->piece = (struct key_piece){0};
     }
     if (!has_more) {
-        pass_end(shard, keys->is_estimate ? HENGE_KEYS_ESTIMATED : HENGE_KEYS_COUNTED);
-    } else if (!can_extrapolate(shard) && keys->examined > FULL_RECORDS_MAX) {
-        pass_end(shard, HENGE_KEYS_UNKNOWN);
-        keys->rested_ns = shard->now_ns + TOO_MANY_REST_NS;
-    } else {
-        task_schedule(shard, &keys->task, shard->now_ns + PAGE_PAUSE_NS);
+        pass_finish(shard);
+        return;
     }
+    const bool is_slow = keys->examined > QUICK_RECORDS;
+    /* If the last pass was quick, much has changed since, and its result must not linger. */
+    if (is_slow && !keys->was_slow) {
+        counter_set(&keys->result, 0);
+    }
+    task_schedule(shard, &keys->task,
+                  shard->now_ns + (is_slow ? SLOW_PAGE_PAUSE_NS : PAGE_PAUSE_NS));
+}
+
+/* Returns about as many records as it takes to complete the sample. */
+static uint32_t page_records(const struct henge_shard *shard) {
+    const struct key_counter *keys = &shard->load.keys;
+    const struct key_piece *piece = &keys->piece;
+    if (!can_extrapolate(shard) || piece->keys >= keys->sample_keys) {
+        return PAGE_RECORDS_MAX;
+    }
+    const uint64_t records =
+        (keys->sample_keys - piece->keys) * (piece->records + 1) / (piece->keys + 1);
+    return (uint32_t)time_earlier(time_later(records, PAGE_RECORDS_MIN), PAGE_RECORDS_MAX);
 }
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct key_counter *keys = &shard->load.keys;
-    const struct scan scan = cursor_scan(
-        &keys->cursor, UINT64_MAX, can_extrapolate(shard) ? SAMPLE_RECORDS : FULL_PAGE_RECORDS);
+    const struct scan scan = cursor_scan(&keys->cursor, UINT64_MAX, page_records(shard));
     (void)task;
     if (shard->is_stopping || storage_scan(shard, &scan, 0, scanned, keys) == NULL) {
         pass_fail(shard);
@@ -165,28 +221,24 @@ void key_count_step(struct henge_shard *shard) {
         keys->view_number = shard->view->number;
         keys->view_ring = ring_of(shard);
     }
-    const uint64_t syncs = counter_get(STAT(shard, syncs));
+    const uint64_t result = counter_get(&keys->result);
     if (keys->ring != keys->view_ring) {
         counter_set(&keys->result, 0);
         keys->ring = 0;
+    } else if (result % (1 << RESULT_SHIFT) == HENGE_KEYS_COUNTED && has_written(shard)) {
+        counter_set(&keys->result, result - HENGE_KEYS_COUNTED + HENGE_KEYS_ESTIMATED);
     }
-    /* Every write is followed by a sync, so an idle shard scans nothing. */
-    if (keys->view_ring == 0 || (keys->ring == keys->view_ring && keys->syncs == syncs)) {
+    /* An idle shard scans nothing. */
+    if (keys->view_ring == 0 || (keys->ring == keys->view_ring && !has_written(shard))) {
         return;
     }
     if (shard->now_ns < keys->rested_ns) {
         shard_wake_at(shard, keys->rested_ns);
         return;
     }
-    keys->is_running = true;
-    keys->is_estimate = false;
     keys->began_ns = shard->now_ns;
-    keys->syncs = syncs;
-    keys->ring = keys->view_ring;
-    keys->examined = keys->counted = 0;
-    keys->extrapolated = 0;
-    cursor_set(&shard->blocks, &keys->cursor, 0);
-    task_schedule(shard, &keys->task, 0);
+    keys->sample_keys = SAMPLE_KEYS_MIN;
+    pass_begin(shard);
 }
 
 void key_count_free(struct henge_shard *shard) {

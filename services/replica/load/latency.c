@@ -24,11 +24,14 @@ void latency_flush_runs(struct henge_shard *shard) {
         const struct load_run *run = &load->runs[i];
         const uint64_t ns = now_ns - time_earlier(run->began_ns, now_ns);
         const uint32_t bucket = bucket_of(ns), kind = run->class % HENGE_LOAD_KINDS_MAX;
+        const uint32_t failures = (run->class & LOAD_FAILED) != 0 ? run->count : 0;
         if ((run->class & LOAD_SUBMITTED) != 0) {
             add(&load->submitted[kind], bucket, run->count, ns);
+            counter_add(&load->submitted_failures[kind], failures);
         }
         if ((run->class & LOAD_EXECUTED) != 0) {
             add(&load->executed[kind], bucket, run->count, ns);
+            counter_add(&load->executed_failures[kind], failures);
         }
     }
     load->runs_count = 0;

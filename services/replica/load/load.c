@@ -33,6 +33,10 @@ static void gather(const struct henge_replica *replica, uint64_t now_ns, struct 
         struct henge_shard *shard = replica->shards[i];
         histograms_sum(load->submitted, shard->load.submitted);
         histograms_sum(load->executed, shard->load.executed);
+        for (size_t kind = 0; kind < HENGE_LOAD_KINDS_MAX; kind++) {
+            load->submitted_failures[kind] += counter_get(&shard->load.submitted_failures[kind]);
+            load->executed_failures[kind] += counter_get(&shard->load.executed_failures[kind]);
+        }
         load->read_bytes += counter_get(&shard->load.read_bytes);
         load->written_bytes += counter_get(&shard->load.written_bytes);
         load->syncs += counter_get(STAT(shard, syncs));

@@ -11,8 +11,12 @@
 
 /* --- latency.c --- */
 
-/* The class of an operation is its enum henge_load_kind, plus one or both of these. */
-enum { LOAD_SUBMITTED = HENGE_LOAD_KINDS_MAX, LOAD_EXECUTED = 2 * HENGE_LOAD_KINDS_MAX };
+/* The class of an operation is its enum henge_load_kind, plus one or more of these. */
+enum {
+    LOAD_SUBMITTED = HENGE_LOAD_KINDS_MAX,
+    LOAD_EXECUTED = 2 * HENGE_LOAD_KINDS_MAX,
+    LOAD_FAILED = 4 * HENGE_LOAD_KINDS_MAX
+};
 
 /* Reads the clock, and moves the list to the histograms. */
 void latency_flush_runs(struct henge_shard *shard);

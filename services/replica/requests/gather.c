@@ -101,7 +101,9 @@ static void finish(struct henge_shard *shard, struct gather *gather, enum henge_
         }
         page.entries = entries;
     }
-    latency_note(shard, HENGE_LOAD_SCAN | LOAD_SUBMITTED, gather->began_ns);
+    latency_note(shard,
+                 HENGE_LOAD_SCAN | LOAD_SUBMITTED | (page.status != HENGE_OK ? LOAD_FAILED : 0),
+                 gather->began_ns);
     /* The callback may request the next page. */
     shard->scans.requested_bytes -= gather->charged_bytes;
     gather->charged_bytes = 0;

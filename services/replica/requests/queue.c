@@ -169,19 +169,25 @@ static bool is_executing(const struct queue *queue) {
     return queue->state > QUEUE_FORWARDING;
 }
 
+/* A condition that does not hold is an answer. */
+static uint32_t failure_class(const struct henge_result *result) {
+    return result->outcome == HENGE_DONE || result->status == HENGE_STALE ? 0 : LOAD_FAILED;
+}
+
 static void measure(struct henge_shard *shard, const struct operation *operation,
                     const struct henge_result *result) {
     const struct queue *queue = operation->queue;
     const struct operation_traits traits = operation_traits(operation->kind);
     const uint32_t kind = operation->is_superseded ? HENGE_LOAD_PUT : traits.load_kind;
+    const uint32_t failed = failure_class(result);
     uint32_t roles = operation->is_forwarded ? 0 : LOAD_SUBMITTED;
     if (is_executing(queue)) {
         roles |= LOAD_EXECUTED;
         counter_add(&shard->load.read_bytes, result->value_bytes);
-        counter_add(&shard->load.written_bytes, operation->argument_bytes);
+        counter_add(&shard->load.written_bytes, failed == 0 ? operation->argument_bytes : 0);
         hot_keys_note(shard, (struct key){queue->key, queue->key_bytes}, traits.may_write);
     }
-    latency_note(shard, kind | roles, operation->arrived_ns);
+    latency_note(shard, kind | roles | failed, operation->arrived_ns);
 }
 
 static void report(struct henge_shard *shard, struct operation *operation,
@@ -196,7 +202,8 @@ static void report(struct henge_shard *shard, struct operation *operation,
             has_info ? operation->terms->info : (struct henge_key_info){.now_ms = 0};
     }
     if (operation->kind == OP_PART && is_executing(operation->queue)) {
-        latency_note(shard, HENGE_LOAD_SCAN | LOAD_EXECUTED, operation->arrived_ns);
+        latency_note(shard, HENGE_LOAD_SCAN | LOAD_EXECUTED | failure_class(result),
+                     operation->arrived_ns);
     }
     /* Background work and scans do not steer the flows and the throttle. */
     if (operation->duty != DUTY_NONE || operation->kind == OP_PART) {

@@ -45,6 +45,7 @@ def check_metrics(port):
     assert samples[f"henge_replica_operation_seconds_count{labels}}}"] == str(KEYS + 1)
     assert samples[f'henge_replica_operation_seconds_bucket{labels},le="+Inf"}}'] == str(KEYS + 1)
     assert f'henge_replica_primary_seconds_bucket{labels},le="0.00025"}}' in samples
+    assert samples[f"henge_replica_operation_failures_total{labels}}}"] == "0"
     assert samples['henge_replica_keys{node="kv-0"}'] == str(KEYS + 1)
     queries = "".join(path.read_text() for path in (ROOT / "packaging/prometheus").iterdir())
     exported = {name.split("{")[0] for name in samples}

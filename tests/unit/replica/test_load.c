@@ -68,6 +68,35 @@ Test(load, an_operation_counts_once_where_it_is_submitted_and_once_on_its_primar
     cr_expect_eq(read_bytes, UINT64_C(5) * 200);
 }
 
+static void failed(void *context, const struct henge_result *result) {
+    (void)context;
+    cr_assert_neq(result->outcome, HENGE_DONE);
+    in_flight--;
+}
+
+Test(load, operations_without_a_quorum_count_as_failures) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    run_on_keys(HENGE_OP_PUT, 30);
+    const struct henge_load before = load_of(0);
+    cr_expect_eq(before.submitted_failures[HENGE_LOAD_PUT], 0);
+    replicas_close(&replicas.members[1]);
+    replicas_close(&replicas.members[2]);
+    for (uint32_t key = 0; key < 30; key++, in_flight++) {
+        submit_to(0, (struct henge_operation){.kind = HENGE_OP_PUT,
+                                              .key = &key,
+                                              .key_bytes = sizeof(key),
+                                              .value = "v",
+                                              .value_bytes = 1,
+                                              .done = failed});
+    }
+    REPLICAS_AWAIT(in_flight == 0);
+    const struct henge_load load = load_of(0);
+    cr_expect_eq(load.submitted_failures[HENGE_LOAD_PUT], 30);
+    cr_expect_eq(count_of(&load.executed[HENGE_LOAD_PUT]) - load.executed_failures[HENGE_LOAD_PUT],
+                 count_of(&before.executed[HENGE_LOAD_PUT]));
+    cr_expect_eq(load.written_bytes, before.written_bytes);
+}
+
 Test(load, a_storage_that_blocks_the_poll_is_timed) {
     replicas.copies = 1;
     replicas_form(1, (uint32_t[]){1});
@@ -133,16 +162,19 @@ Test(load, few_keys_are_counted_and_an_idle_member_does_not_count_again) {
     REPLICAS_AWAIT(load_of(0).key_count == HENGE_KEYS_COUNTED);
     cr_expect_eq(load_of(0).keys, 1000);
     run_on_keys(HENGE_OP_DELETE, 400);
-    REPLICAS_AWAIT(load_of(0).keys == 600);
+    replicas_run(100);
+    cr_expect_eq(load_of(0).key_count, HENGE_KEYS_ESTIMATED, "the count is outdated");
+    REPLICAS_AWAIT(load_of(0).key_count == HENGE_KEYS_COUNTED);
+    cr_expect_eq(load_of(0).keys, 600);
     replicas_run(20000);
     const uint64_t reads = storage_reads();
     replicas_run(20000);
     cr_expect_eq(storage_reads(), reads);
 }
 
-/* A storage with about `keys` records, of which a quarter are tombstones, in all of its hashes. */
+/* A storage with about `keys` records, of which `live` in 1,024 are not tombstones. */
 static struct synthetic {
-    uint32_t index, shards;
+    uint32_t index, shards, live;
     uint64_t keys, yielded;
 } synthetics[16];
 
@@ -158,7 +190,7 @@ static void synthetic_scan(void *context, struct henge_storage_call *call, uint6
                                             .version = {1, 1},
                                             .key = &hash,
                                             .key_bytes = sizeof(hash),
-                                            .is_deleted = random >> 62 == 0};
+                                            .is_deleted = random >> 54 >= own->live};
         own->yielded += lane_has(lane, hash);
         step = 1 + gap / 3 * (uint64_t)__builtin_ctzll(random | 1u << 20) * 2 +
                hash64_pair(hash, 2) % (2 * gap / 3);
@@ -169,10 +201,11 @@ static void synthetic_scan(void *context, struct henge_storage_call *call, uint6
     henge_storage_done(call, HENGE_OK);
 }
 
-static void use_synthetic_storages(uint32_t shards, uint64_t keys_per_shard) {
+static void use_synthetic_storages(uint32_t shards, uint64_t keys_per_shard, uint32_t live) {
     for (uint32_t i = 0; i < shards; i++) {
         struct henge_storage *engine = &replicas.members[0].replica->shards[i]->storage.engine;
-        synthetics[i] = (struct synthetic){.index = i, .shards = shards, .keys = keys_per_shard};
+        synthetics[i] =
+            (struct synthetic){.index = i, .shards = shards, .live = live, .keys = keys_per_shard};
         engine->scan = synthetic_scan;
         engine->context = &synthetics[i];
     }
@@ -197,7 +230,7 @@ Test(load, billions_of_keys_are_estimated_from_a_few_pages_of_the_ranges_that_it
     enum { SHARDS = 8 };
     const uint64_t keys = UINT64_C(40) * 1000 * 1000 * 1000;
     form_without_other_scans(4, (uint32_t[]){SHARDS, 1, 1, 1});
-    use_synthetic_storages(SHARDS, keys);
+    use_synthetic_storages(SHARDS, keys, 768);
     REPLICAS_AWAIT(load_of(0).key_count != HENGE_KEYS_UNKNOWN);
     const double expected = 0.75 * SHARDS * (double)keys * share_of_first_member();
     const double ratio = (double)load_of(0).keys / expected;
@@ -206,11 +239,29 @@ Test(load, billions_of_keys_are_estimated_from_a_few_pages_of_the_ranges_that_it
     cr_expect_lt(synthetics[0].yielded, 200000);
 }
 
+Test(load, tombstones_do_not_spoil_the_estimate) {
+    enum { RECORDS = 1 << 30, LIVE = 64 };
+    form_without_other_scans(3, (uint32_t[]){1, 1, 1});
+    use_synthetic_storages(1, RECORDS, LIVE);
+    REPLICAS_AWAIT(load_of(0).key_count != HENGE_KEYS_UNKNOWN);
+    const double ratio = (double)load_of(0).keys / (RECORDS / 1024.0 * LIVE);
+    cr_expect(ratio > 0.98 && ratio < 1.02, "the estimate is %f times the truth", ratio);
+}
+
+Test(load, a_few_keys_among_many_tombstones_are_counted) {
+    replicas.copies = 1;
+    form_without_other_scans(1, (uint32_t[]){1});
+    use_synthetic_storages(1, 200000, 1);
+    REPLICAS_AWAIT(load_of(0).key_count != HENGE_KEYS_UNKNOWN);
+    cr_expect_eq(load_of(0).key_count, HENGE_KEYS_COUNTED);
+    cr_expect(load_of(0).keys > 150 && load_of(0).keys < 250);
+}
+
 static uint64_t own_hash(const void *key, size_t key_bytes) {
     return henge_ring_hash(key, key_bytes) + 1;
 }
 
-Test(load, many_keys_with_the_applications_hash_are_unknown) {
+Test(load, many_keys_with_the_applications_hash_are_counted_slowly) {
     replicas.options.hash = own_hash;
     replicas.options.hash_id = 7;
     form_without_other_scans(3, (uint32_t[]){1, 1, 1});
@@ -218,11 +269,13 @@ Test(load, many_keys_with_the_applications_hash_are_unknown) {
     REPLICAS_AWAIT(load_of(1).key_count == HENGE_KEYS_COUNTED);
     cr_expect_eq(load_of(1).keys, 2000);
     replicas_run(5000);
-    use_synthetic_storages(1, 1000000);
+    use_synthetic_storages(1, 350000, 1024);
     (void)load_of(0);
-    replicas_run(15000);
+    replicas_run(25000);
     cr_expect_eq(load_of(0).key_count, HENGE_KEYS_UNKNOWN);
-    cr_expect(synthetics[0].yielded > 250000 && synthetics[0].yielded < 300000);
+    cr_expect(synthetics[0].yielded > 250000 && synthetics[0].yielded < 310000);
+    REPLICAS_AWAIT(load_of(0).key_count == HENGE_KEYS_COUNTED);
+    cr_expect(load_of(0).keys > 346000 && load_of(0).keys < 354000);
 }
 
 Test(load, a_failed_scan_makes_the_keys_unknown_and_is_not_repeated_soon) {

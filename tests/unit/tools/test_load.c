@@ -13,9 +13,9 @@ static json_t *member_add(json_t *members, int puts, int put_ms) {
     struct henge_durations histogram = {.sum_ns = (uint64_t)puts * (uint64_t)put_ms * 1000000};
     histogram.counts[put_ms <= 1 ? 3 : 8] = (uint64_t)puts;
     json_t *report = json_pack("{si s{so} s{so} si ss si si}", "window_ms", 10000, "executed",
-                               "put", load_histogram_json(&histogram), "submitted", "put",
-                               load_histogram_json(&histogram), "keys", 900, "key_count", "counted",
-                               "capacity_bytes", 4096, "free_bytes", 1024);
+                               "put", load_histogram_json(&histogram, 0), "submitted", "put",
+                               load_histogram_json(&histogram, 0), "keys", 900, "key_count",
+                               "counted", "capacity_bytes", 4096, "free_bytes", 1024);
     json_t *member =
         json_pack("{so ss si so}", "name", json_sprintf("n%zu", json_array_size(members)), "status",
                   "UP", "weight", 1, "report", report);
@@ -78,12 +78,26 @@ Test(load, the_keys_of_the_cluster_are_estimated_or_unknown_without_some_members
     }
 }
 
+Test(load, failures_are_not_throughput_and_a_percentile_beyond_the_last_bound_is_no_number) {
+    struct henge_durations histogram = {.sum_ns = UINT64_C(200) * 19 * 1000000000};
+    histogram.counts[HENGE_DURATION_BUCKETS - 1] = 200;
+    json_t *members = json_array();
+    json_t *report = json_object_get(member_add(members, 0, 0), "report");
+    json_put(json_object_get(report, "submitted"), "put", load_histogram_json(&histogram, 200));
+    json_put(json_object_get(report, "executed"), "put", load_histogram_json(&histogram, 170));
+    char *text = shown(members);
+    cr_expect(strstr(text, " 0 writes/s (0 B/s)\nfailures   0 reads/s, 20 writes/s\n"), "%s", text);
+    cr_expect(strstr(text, "\nput            0        20  19.0 s  >10 s  >10 s\n"), "%s", text);
+    cr_expect(strstr(text, "\nn0    UP          3         -      >10 s"), "%s", text);
+    free(text);
+}
+
 Test(load, a_malformed_report_is_shown_without_harm) {
     json_t *members = json_array();
     member_add(members, 100, 1);
     json_put(member_add(members, 100, 1), "report",
              json_loads("{\"window_ms\":1,\"keys\":9223372036854775807,\"capacity_bytes\":\"x\","
-                        "\"executed\":{\"put\":[-5,9223372036854775807,null],\"get\":7},"
+                        "\"executed\":{\"put\":[-5,7,9223372036854775807,null],\"get\":7},"
                         "\"syncs\":1,\"sync_ns\":1e300,\"hot_keys\":[3,{\"operations_per_s\":1e300,"
                         "\"key\":\"\\u001b[2J\"}]}",
                         0, NULL));
@@ -94,7 +108,7 @@ Test(load, a_malformed_report_is_shown_without_harm) {
 
 Test(load, the_timeline_requests_each_point_once_and_adds_up_rates) {
     static struct load_timeline timeline;
-    json_t *history = json_loads("[[5000,10,[0,500],[0]],[2500,10,[0,500],[0]]]", 0, NULL);
+    json_t *history = json_loads("[[5000,10,[0,50,550],[0]],[2500,10,[0,0,500],[0]]]", 0, NULL);
     load_timeline_advance(&timeline, 100002000, 2);
     cr_expect_eq(timeline.wanted, LOAD_POINTS);
     load_timeline_add(&timeline, history);
@@ -104,9 +118,9 @@ Test(load, the_timeline_requests_each_point_once_and_adds_up_rates) {
     load_timeline_add(&timeline, history);
     json_t *document = load_timeline_json(&timeline);
     char *text = json_dumps(json_object_get(document, "samples"), JSON_COMPACT);
-    cr_expect_str_eq(text, "[[99995,2,20,400,50,99,0,null,null],"
-                           "[100000,2,20,200,50,99,0,null,null],"
-                           "[100005,1,10,100,50,99,0,null,null]]");
+    cr_expect_str_eq(text, "[[99995,2,20,400,50,99,0,null,null,0],"
+                           "[100000,2,20,200,50,99,0,null,null,20],"
+                           "[100005,1,10,100,50,99,0,null,null,10]]");
     free(text);
     json_decref(document);
     json_decref(history);

@@ -22,6 +22,10 @@ typedef const char *quantity_function(double value, char text_out[QUANTITY_BYTES
 static const char *field_text(const json_t *object, const char *key, quantity_function *format,
                               char text_out[QUANTITY_BYTES]) {
     const json_t *value = json_object_get(object, key);
+    /* A percentile beyond the last bound of the histogram. */
+    if (strcmp(json_text(object, key, ""), "Infinity") == 0) {
+        return ">10 s";
+    }
     return json_is_number(value) ? format(json_number_value(value), text_out) : "-";
 }
 
@@ -80,18 +84,25 @@ static void totals_print(const json_t *document, FILE *out) {
             field_text(document, "read_bytes_per_s", quantity_bytes, texts[1]),
             field_text(json_object_get(document, "writes"), "per_s", quantity_count, texts[2]),
             field_text(document, "written_bytes_per_s", quantity_bytes, texts[3]));
+    label_print("failures", out);
+    fprintf(
+        out, "%s reads/s, %s writes/s\n",
+        field_text(json_object_get(document, "reads"), "failed_per_s", quantity_count, texts[0]),
+        field_text(json_object_get(document, "writes"), "failed_per_s", quantity_count, texts[1]));
 }
 
 static void operations_print(json_t *operations, FILE *out) {
-    static const char *const headings[] = {"OPERATION", ">OPS/S", ">MEAN", ">P50", ">P99", NULL};
+    static const char *const headings[] = {"OPERATION", ">OPS/S", ">FAILED/S", ">MEAN",
+                                           ">P50",      ">P99",   NULL};
     struct table *table = NULL;
     const char *name;
     const json_t *rates;
     json_object_foreach(operations, name, rates) {
-        if (json_fraction(rates, "per_s", 0) > 0) {
+        if (json_fraction(rates, "per_s", 0) + json_fraction(rates, "failed_per_s", 0) > 0) {
             table = table != NULL ? table : table_create(headings);
             table_cell(table, "%s", name);
             field_cell(table, rates, "per_s", quantity_count);
+            field_cell(table, rates, "failed_per_s", quantity_count);
             field_cell(table, rates, "mean_us", quantity_duration);
             field_cell(table, rates, "p50_us", quantity_duration);
             field_cell(table, rates, "p99_us", quantity_duration);
@@ -250,16 +261,20 @@ int verb_load(int argc, char **argv) {
                "The operations are timed on the member that received them, so they include "
                "forwarding. A member's row covers only what it executed as the primary, and SYNC "
                "is the mean duration of its disk syncs. Percentiles are interpolated from the "
-               "histograms of /metrics.\n\n"
+               "histograms of /metrics, which end at 10 s. A higher one is \"Infinity\" in JSON. "
+               "Throughput and OPS/S count only the operations that succeeded, but the durations "
+               "include failures.\n\n"
                "A member is slow if its reads, writes or syncs take three times as long as the "
                "median member's on average, and at least 2 ms longer. It is hot if it executes "
                "twice as many operations for its weight, and at least 100 more per second. It is "
                "nearly_full or full while it reports that its disk is. Flagged members are listed "
                "first. A member has no data if it is unreachable, runs an older release, lacks the "
                "operator interface or has 'remote = none'.\n\n"
-               "A key count with ~ is an estimate, typically within 2%. It is unknown for some "
-               "seconds after a start or a change of the ring. With an application's own key hash, "
-               "it is also unknown beyond 262,144 records per shard.\n\n"
+               "A key count with ~ is from a sample, typically within 2%, or may lack the writes "
+               "of the last minute or two. It is unknown until it has been counted after a start "
+               "or a change of the ring. With an application's own key hash, or if nearly all "
+               "records are tombstones, every record is listed. That takes about 7 more minutes "
+               "for each million records of a shard, and the count lags accordingly.\n\n"
                "A key is hot if it gets 2% of the operations of its shard, and at least 10 per "
                "second. SHARE is its part of its primary's operations. Special bytes appear as "
                "\\xNN, and a key that is longer than 96 bytes ends with \\... instead of the rest.",

@@ -4,6 +4,8 @@
 
 const LOAD_POLL_MS = 200; // while the members are being asked
 
+const BEYOND_US = 1e8; // where a chart draws a percentile that exceeds the histograms' last bound
+
 // ---- quantities, as in admin/common/quantities.c; null is a value that was not measured ----
 
 function scaled(value, base, units) {
@@ -25,6 +27,7 @@ function countText(count) {
 
 function durationText(us) {
   if (us === null) return '–';
+  if (Number(us) === Infinity) return '>10 s';
   return us >= 1e6 ? `${(us / 1e6).toFixed(1)} s` : `${(us / 1000).toFixed((us < 1000) + (us < 10000))} ms`;
 }
 
@@ -47,8 +50,8 @@ function logTicks(lowest, highest) {
 
 const CHARTS = [
   { id: 'capacity', format: bytesText, base: 1024, lines: [['stored_bytes', 'stored', 'stored']] },
-  { id: 'throughput', format: countText, base: 10, lines: [['reads_per_s', 'read', 'reads/s'], ['writes_per_s', 'write', 'writes/s']] },
-  { id: 'latency', format: durationText, isLog: true,
+  { id: 'throughput', format: countText, base: 10, lines: [['reads_per_s', 'read', 'reads/s'], ['writes_per_s', 'write', 'writes/s'], ['failed_per_s', 'bad', 'failed/s']] },
+  { id: 'latency', format: us => durationText(us === BEYOND_US ? Infinity : us), isLog: true,
     lines: [['read_p99_us', 'read', 'read p99'], ['write_p99_us', 'write', 'write p99'], ['read_p50_us', 'read median'], ['write_p50_us', 'write median']] },
 ];
 
@@ -82,7 +85,7 @@ function chartDraw(chart, samples, period, [start, end]) {
     const distance = sample => Math.abs(x(sample.time_s) - (event.clientX - svg.getBoundingClientRect().left));
     const near = samples.reduce((best, sample) => (distance(sample) < distance(best) ? sample : best), samples[0]);
     $('load-pointer').textContent = !near ? '' : `${new Date(1000 * near.time_s).toLocaleTimeString()}: ${
-      chart.lines.filter(line => line[2]).map(([column, , name]) => `${name} ${chart.format(near[column])}`).join(', ')}`;
+      chart.lines.filter(line => line[2] && near[line[0]] !== null).map(([column, , name]) => `${name} ${chart.format(near[column])}`).join(', ')}`;
   };
   svg.onpointerleave = () => $('load-pointer').replaceChildren();
   return partial.length > 0;
@@ -91,7 +94,9 @@ function chartDraw(chart, samples, period, [start, end]) {
 function chartsDraw() {
   const history = seen.load?.history;
   if (!history) return;
-  const all = history.samples.map(sample => Object.fromEntries(history.columns.map((column, index) => [column, sample[index]])));
+  const all = history.samples.map(sample => Object.fromEntries(history.columns.map((column, index) => (
+    [column, sample[index] === 'Infinity' ? BEYOND_US : sample[index]]))));
+  for (const sample of all) sample.failed_per_s ||= null; // a line at zero would look like an alarm
   const span = timeSpan(all[0]?.time_s ?? Date.now() / 1000, all.at(-1)?.time_s ?? Date.now() / 1000);
   const isPartial = CHARTS.map(chart => chartDraw(chart, all.filter(sample => sample.time_s >= span[0]), history.period_ms / 1000, span))[0];
   const { reporting, members_count: count } = seen.load;
@@ -103,9 +108,11 @@ function chartsDraw() {
 
 function totalsDraw(load) {
   const used = usedShare(load);
+  const failed = load.reads.failed_per_s + load.writes.failed_per_s;
   pairsDraw($('capacity'), [['stored', bytesText(load.stored_bytes)],
     [used === null ? 'free' : `free of ${bytesText(load.capacity_bytes)}`, bytesText(load.free_bytes)], ['keys', keysText(load)]]);
   pairsDraw($('throughput'), [['reads/s', countText(load.reads.per_s), 'read'], ['writes/s', countText(load.writes.per_s), 'write'],
+    ...(failed > 0 ? [['failed/s', countText(failed), 'bad']] : []),
     ['bandwidth', `${bytesText(load.read_bytes_per_s + load.written_bytes_per_s)}/s`]]);
   pairsDraw($('latency'), [['read p99', durationText(load.reads.p99_us), 'read'], ['write p99', durationText(load.writes.p99_us), 'write'],
     ['medians (dashed)', `${durationText(load.reads.p50_us)} / ${durationText(load.writes.p50_us)}`.replace(/ ms(?= .* ms)/, '')]]);

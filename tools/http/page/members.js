@@ -84,7 +84,7 @@ const numberColumn = (name, title, value, format, more) => (
   { name, title, value: row => value(row) ?? -1, text: row => format(value(row), row), isNumber: true, ...more });
 const loadColumn = (name, title, value, format, more) => numberColumn(name, title, row => (row.load?.has_data ? value(row.load) : undefined),
   (number, row) => (number === undefined ? '' : format(number, row.load)), { isLoad: true, ...more });
-const slowColumn = (name, title, value, hint, wide) => loadColumn(name, title, value, us => durationText(us),
+const slowColumn = (name, title, value, hint, wide) => loadColumn(name, title, load => value(load) && Number(value(load)), us => durationText(us),
   { hint, wide, color: row => row.load?.slow_at?.includes(name) && 'bad' });
 const flagColor = (row, ...flags) => FLAG_COLORS[flags.find(flag => row.load?.flags.includes(flag))];
 const usedShare = load => (load.capacity_bytes ? 1 - load.free_bytes / load.capacity_bytes : null);
@@ -95,7 +95,7 @@ const columns = [
   textColumn('state', 'Status', row => [statusOf(row)[0], ...flagsOf(row)].join(' '), { fill: statusFill }),
   textColumn('zone', 'Zone', row => row.zone, { fill: (cell, row) => cell.append(spot(row.zone), row.zone), wideWithLoad: true }),
   loadColumn('operations', 'Ops/s', load => load.operations_per_s, count => countText(count), {
-    hint: 'Operations that it executes as the primary', color: row => flagColor(row, 'hot'),
+    hint: 'Operations that it executes successfully as the primary', color: row => flagColor(row, 'hot'),
     bar: row => row.load.operations_per_s / seen.load.busiest }),
   slowColumn('reads', 'Read p99', load => load.reads.p99_us, 'As the primary, without forwarding', true),
   slowColumn('writes', 'Write p99', load => load.writes.p99_us, 'As the primary, without forwarding', false),
