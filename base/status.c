@@ -16,7 +16,7 @@ static const char *const texts[] = {
     [HENGE_REFUSED] = "refused by the cluster",
     [HENGE_STOPPED] = "not running",
     [HENGE_CORRUPT] = "corrupt data",
-    [HENGE_CONFLICT] = "another live process bears this name",
+    [HENGE_CONFLICT] = "conflict with another process or with stored data",
     [HENGE_STALE] = "the ring or version is out of date",
     [HENGE_GONE] = "the other member is gone",
 };

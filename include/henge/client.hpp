@@ -139,24 +139,32 @@ inline page page_of(const henge_page &raw, scan next) noexcept {
     }
 }
 
-template <class Value> auto fulfiller(std::promise<Value> promise) {
-    return [promise = std::move(promise)](Value value) mutable {
-        promise.set_value(std::move(value));
-    };
+/* `start` submits a request with the callback that it is given. */
+template <class Value, class Start, class Rejection>
+std::future<Value> future_of(const Start &start, const Rejection &rejection) {
+    const auto promise = std::make_shared<std::promise<Value>>();
+    std::future<Value> future = promise->get_future();
+    const henge_status status =
+        start([promise](Value value) { promise->set_value(std::move(value)); });
+    if (status != HENGE_OK) {
+        promise->set_value(rejection(status));
+    }
+    return future;
 }
 
 } // namespace detail
 
 /* A copyable handle of a replica, which must outlive it. Any thread may use it.
  *
- * A callback runs on a shard's thread, or on the caller's if the request is rejected. It must not
- * throw, block or wait for a future. */
+ * A callback runs on a shard's thread, and only if `submit` has returned HENGE_OK. It may submit
+ * further requests, but must not throw, block or wait for a future. */
 class client {
   public:
     explicit client(henge_replica *of) noexcept : replica(of) {}
 
-    /* Calls done(henge::result). Backpressure and overload are both HENGE_BUSY. */
-    template <class Callback> void submit(const operation &given, Callback done) const {
+    /* Calls done(henge::result), or fails as henge_replica_submit does. */
+    template <class Callback>
+    [[nodiscard]] henge_status submit(const operation &given, Callback done) const {
         struct pending {
             Callback done;
             henge_operation_kind kind;
@@ -173,20 +181,17 @@ class client {
         const henge_status status = terms ? henge_replica_submit_with(replica, &raw, &*terms)
                                           : henge_replica_submit(replica, &raw);
         if (status != HENGE_OK) {
-            const henge_result rejected = {HENGE_NOT_EXECUTED,
-                                           status == HENGE_FULL ? HENGE_BUSY : status,
-                                           false,
-                                           0,
-                                           nullptr,
-                                           0};
-            raw.done(context, &rejected);
+            delete context;
         }
+        return status;
     }
+    /* In the result, backpressure and overload are both HENGE_BUSY. */
     std::future<result> submit(const operation &given) const {
-        std::promise<result> promise;
-        std::future<result> future = promise.get_future();
-        submit(given, detail::fulfiller(std::move(promise)));
-        return future;
+        return detail::future_of<result>(
+            [&](auto done) { return submit(given, std::move(done)); },
+            [](henge_status status) {
+                return result{HENGE_NOT_EXECUTED, status == HENGE_FULL ? HENGE_BUSY : status};
+            });
     }
     /* Waits for the result, as henge_replica_execute does. */
     result execute(const operation &given) const {
@@ -199,8 +204,9 @@ class client {
         return copy;
     }
 
-    /* Requests one page, and calls done(henge::page). */
-    template <class Callback> void submit(const scan &given, Callback done) const {
+    /* Requests one page, and calls done(henge::page), or fails as henge_replica_scan does. */
+    template <class Callback>
+    [[nodiscard]] henge_status submit(const scan &given, Callback done) const {
         struct pending {
             Callback done;
             scan requested;
@@ -227,15 +233,15 @@ class client {
             new pending{std::move(done), given}};
         const henge_status status = henge_replica_scan(replica, &raw);
         if (status != HENGE_OK) {
-            const henge_page rejected = {status, nullptr, 0, &raw};
-            raw.done(raw.context, &rejected);
+            delete static_cast<pending *>(raw.context);
         }
+        return status;
     }
     std::future<page> submit(const scan &given) const {
-        std::promise<page> promise;
-        std::future<page> future = promise.get_future();
-        submit(given, detail::fulfiller(std::move(promise)));
-        return future;
+        return detail::future_of<page>([&](auto done) { return submit(given, std::move(done)); },
+                                       [&](henge_status status) {
+                                           return page{status, {}, given};
+                                       });
     }
 
     henge_replica_stats_t stats() const noexcept {

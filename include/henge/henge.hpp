@@ -34,6 +34,8 @@ struct error : std::runtime_error {
     error(henge_status why, const std::string &text)
         : std::runtime_error((text.empty() ? text : text + ": ") + henge_status_text(why)),
           status(why) {}
+    /* For a message that is complete without the text of the status. */
+    error(const char *message, henge_status why) : std::runtime_error(message), status(why) {}
 };
 
 inline void require(henge_status status, const std::string &text) {
@@ -42,23 +44,34 @@ inline void require(henge_status status, const std::string &text) {
     }
 }
 
+namespace detail {
+/* `reason` is a pointer, because the call that fills it in may be evaluated after it. */
+inline void require_reason(henge_status status, const char *reason) {
+    if (status != HENGE_OK) {
+        throw error(reason[0] != '\0' ? reason : henge_status_text(status), status);
+    }
+}
+} // namespace detail
+
 class config {
   public:
     explicit config(henge_preset preset = HENGE_PRESET_LAN) { henge_config_init(&all, preset); }
 
     config &set(const std::string &key, const std::string &value) {
         char reason[HENGE_REASON_BYTES] = "";
-        require(henge_config_set(&all, key.c_str(), value.c_str(), reason, sizeof(reason)), reason);
+        detail::require_reason(
+            henge_config_set(&all, key.c_str(), value.c_str(), reason, sizeof(reason)), reason);
         return *this;
     }
     config &load(const std::string &path) {
         char reason[HENGE_REASON_BYTES] = "";
-        require(henge_config_load(&all, path.c_str(), reason, sizeof(reason)), reason);
+        detail::require_reason(henge_config_load(&all, path.c_str(), reason, sizeof(reason)),
+                               reason);
         return *this;
     }
     config &load_environment() {
         char reason[HENGE_REASON_BYTES] = "";
-        require(henge_config_load_environment(&all, reason, sizeof(reason)), reason);
+        detail::require_reason(henge_config_load_environment(&all, reason, sizeof(reason)), reason);
         return *this;
     }
 
@@ -147,7 +160,7 @@ class node {
         const henge_status status =
             henge_open(&settings.all, runtime.get(), join_ms, &self, reason, sizeof(reason));
         if (status != HENGE_TIMEOUT) {
-            require(status, reason);
+            detail::require_reason(status, reason);
         }
     }
     ~node() { henge_close(self, closing_ms); }

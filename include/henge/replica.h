@@ -276,7 +276,7 @@ HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
  *                   replaced or restored, or it joins with records that the cluster lacks. They
  *                   are left untouched. Or another process has taken the node's name
  *                   (henge/node.h), or the topology has another key hash.
- *   HENGE_SYSTEM    A storage could not save its state.
+ *   HENGE_SYSTEM    A storage could not save the member's identity.
  *
  * [non-blocking, except for the callbacks, the last poll of a stop, and with `threads = 0`] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status

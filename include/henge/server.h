@@ -62,8 +62,8 @@ struct henge_server_options {
      * that `open` starts do not inherit the CPU. */
     const int *cpus;
     uint32_t stop_timeout_ms; /* for handing over the primaries in a graceful stop (5000) */
-    /* Until the server is closed, the first SIGINT or SIGTERM calls henge_server_stop, and the next
-     * one kills the process. Only one server of a process can have this set. */
+    /* Once the server is open, and until it is closed, the first SIGINT or SIGTERM calls
+     * henge_server_stop, and the next kills the process. Only one server can have this set. */
     bool handles_signals;
 };
 

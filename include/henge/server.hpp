@@ -71,7 +71,7 @@ class server {
                                           given.stop_timeout_ms,
                                           given.handles_signals};
         char reason[HENGE_REASON_BYTES] = "";
-        require(henge_server_open(&all, &self, reason, sizeof(reason)), reason);
+        detail::require_reason(henge_server_open(&all, &self, reason, sizeof(reason)), reason);
     }
     ~server() { henge_server_close(self); }
     server(const server &) = delete;
@@ -86,7 +86,7 @@ class server {
     /* Waits until the server has stopped, and throws if it has failed. */
     void wait() const {
         const henge_status status = henge_server_wait(self);
-        require(status, henge_replica_reason(henge_server_replica(self)));
+        detail::require_reason(status, henge_replica_reason(henge_server_replica(self)));
     }
 
     std::string control() const { return henge_server_control(self); }

@@ -34,7 +34,7 @@ enum henge_status {
     HENGE_REFUSED,     /* the peer or the cluster rejected the request */
     HENGE_STOPPED,     /* the runtime or the node is not running */
     HENGE_CORRUPT,     /* the data is corrupt or in a different format */
-    HENGE_CONFLICT,    /* another live process has this node's name; this node has stopped */
+    HENGE_CONFLICT,    /* another process has this node's name, or stored data does not fit */
     HENGE_STALE,       /* the ring or version in the request is out of date */
     HENGE_GONE,        /* the member has died, left or restarted, or is unreachable */
     HENGE_STATUS_COUNT

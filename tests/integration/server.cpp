@@ -110,17 +110,26 @@ static void run_cluster(const std::string &root, counting_allocator &memory) {
     servers.front().stop();
     servers.front().wait();
     REQUIRE(servers.front().client().submit(operation::get("key1")).get().status == HENGE_STOPPED);
+    REQUIRE(servers.front().client().submit(henge::scan{}).get().next);
+    REQUIRE(servers.front().client().submit(
+                operation::get("key1"), [](const henge::result &) { abort(); }) == HENGE_STOPPED);
     REQUIRE(servers.back().client().execute(operation::get("key1")).value == "x");
     try {
         const henge::server second(henge::engine_of<log_storage>(), options);
         REQUIRE(false);
     } catch (const henge::error &error) {
-        REQUIRE(error.status == HENGE_BUSY);
+        REQUIRE(error.status == HENGE_BUSY && strstr(error.what(), "in use") != nullptr);
     }
 }
 
 int main(int argc, char **argv) try {
     REQUIRE(argc == 2);
+    try {
+        henge::config().set("bnid", "x");
+        REQUIRE(false);
+    } catch (const henge::error &error) {
+        REQUIRE(strstr(error.what(), "did you mean") != nullptr);
+    }
     henge::check_options small;
     small.value_bytes_max = small.key_bytes_max = 64;
     REQUIRE(henge::check_storage(henge::engine_of<forgetful_storage>(), small) > 0);
