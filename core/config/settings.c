@@ -306,6 +306,10 @@ static const struct setting settings[] = {
             "Moves partitions in small steps, if all live members allow it. With no, a joiner owns "
             "nothing until its change ends, so an abort is always immediate, but a restart repeats "
             "the whole copy and repairs wait for the change."),
+    SETTING("topology.reuse_names", topology_reuse_names, yes_no, "yes | no", ALWAYS(0),
+            "Lets a member that was drained, taken out or replaced join again without `henge "
+            "topology in`, if it starts with an empty data_dir. Set it on the members that have "
+            "the store's URL if new members get the names of old ones, as in a StatefulSet."),
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
            "Initializes the topology once this many members own keys. Set it to the size of a new "
            "cluster; 0 waits for `henge topology init`."),

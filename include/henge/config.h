@@ -300,7 +300,9 @@ struct henge_config {
     /* topology.steps: yes | no (yes). Partitions move in small steps if all live members allow it.
      * It is off for applications that were built without this field. */
     uint32_t topology_steps;
-    uint32_t topology_steps_reserved; /* 0 */
+    /* topology.reuse_names: yes | no (no). On a coordinator: a member that an operator has removed
+     * joins again if it starts with an empty data_dir. */
+    uint32_t topology_reuse_names;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -38,6 +38,7 @@ x-node: &node
     HENGE_TOPOLOGY_STORE: etcd://etcd1:2379,etcd2:2379,etcd3:2379
     HENGE_TOPOLOGY_INIT_MEMBERS: "5"
     HENGE_TOPOLOGY_PLACEMENT: partitions
+    HENGE_TOPOLOGY_REUSE_NAMES: "yes"
   depends_on: {keygen: {condition: service_completed_successfully}}
   read_only: true
   cap_drop: [ALL]

@@ -75,6 +75,8 @@ spec:
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///henge-topology"}
             - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
             - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
+            # A pod that is added after a scale-down has the name of the one that was drained.
+            - {name: HENGE_TOPOLOGY_REUSE_NAMES, value: "yes"}
             - name: HENGE_ZONE # Kubernetes 1.35 copies this label from the node
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2}

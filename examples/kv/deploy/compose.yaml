@@ -22,6 +22,7 @@ x-member: &member
     HENGE_TOPOLOGY_STORE: file:///etc/kv/topology # a file suffices on one machine
     HENGE_TOPOLOGY_INIT_MEMBERS: "3"
     HENGE_TOPOLOGY_PLACEMENT: partitions
+    HENGE_TOPOLOGY_REUSE_NAMES: "yes"
   depends_on: {keygen: {condition: service_completed_successfully}}
   stop_grace_period: 2m # to hand over the primaries and write a checkpoint
   read_only: true

@@ -145,6 +145,8 @@ spec:
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///kv-topology"}
             - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "6"}
             - {name: HENGE_TOPOLOGY_PLACEMENT, value: partitions}
+            # A pod that is added after a scale-down has the name of the one that was drained.
+            - {name: HENGE_TOPOLOGY_REUSE_NAMES, value: "yes"}
           ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7980}]
           # A member is ready once it has caught up, so the next one can then be stopped.
           # It must also reach a majority, so that clients avoid a member that is partitioned.

@@ -26,6 +26,7 @@ struct coordinator *coordinator_create(const struct coordinator_options *options
     (void)snprintf(coordinator->name, sizeof(coordinator->name), "%s", options->name);
     coordinator->init_members = options->init_members;
     coordinator->replicas = options->replicas != 0 ? options->replicas : REPLICAS;
+    coordinator->reuses_names = options->reuses_names;
     coordinator->random = random_of_seed(options->seed);
     coordinator->policy.out_after_ms =
         options->out_after_ms != 0 ? options->out_after_ms : OUT_AFTER_MS;
@@ -204,6 +205,7 @@ static void run_round(struct coordinator *coordinator, const struct coordinator_
                                         .watches = &coordinator->watches,
                                         .planned = &coordinator->planned,
                                         .self = coordinator->name,
+                                        .reuses_names = coordinator->reuses_names,
                                         .now_ns = input->now_ns,
                                         .wall_ms = input->wall_ms,
                                         .next_ns = input->now_ns + EVALUATION_PERIOD_NS}};

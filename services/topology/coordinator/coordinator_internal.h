@@ -44,6 +44,7 @@ struct coordinator {
     struct watches watches;
     struct planned_table *planned;
     struct policy policy;
+    bool reuses_names;
     struct change change;
     /* A request that arrived during a step. No step uses this field. */
     struct {

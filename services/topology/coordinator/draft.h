@@ -17,6 +17,7 @@ struct situation {
     struct watches *watches;        /* up to date with the base */
     struct planned_table **planned; /* cached results of assignment.c, newest first */
     const char *self;
+    bool reuses_names; /* topology.reuse_names */
     uint64_t now_ns, wall_ms;
     uint64_t next_ns;                /* transitions lower it to when they will be due */
     char reason[HENGE_REASON_BYTES]; /* why a change was refused, or has to wait */

@@ -122,6 +122,7 @@ struct coordinator_options {
     const char *label;           /* the cluster's label, or NULL */
     uint64_t seed;               /* must differ between members and between runs */
     uint32_t init_members, replicas, out_after_ms; /* as in struct henge_topology_options */
+    bool reuses_names;                             /* topology.reuse_names */
 };
 
 /* Returns NULL if out of memory. */

@@ -66,8 +66,8 @@ static void revoke_loss(struct draft *draft, struct topology_member *member) {
     }
 }
 
-/* An operator removes a member with its disk, not its name. A supervisor reuses names, as when a
- * StatefulSet grows again, so a process on a new disk may join like any new member. Without a
+/* Where a supervisor reuses names, as when a StatefulSet grows again, an operator removes a disk
+ * rather than a name, so a process on a new disk may join like any new member. Without a
  * data_dir every restart has a new disk, and a lost member must not return by accident. */
 static void release_name(struct topology_member *member, uint64_t disk_id) {
     if (member_role(member) == TOPOLOGY_ROLE_REMOVED && !member_is_lost(member) &&
@@ -81,7 +81,7 @@ static void record_run(struct draft *draft, struct topology_member *member,
                        const struct peer *peer) {
     const bool is_first = member->disk_id == 0; /* a replacement that has just started */
     const bool has_new_disk = !is_first && peer->report.disk_id != member->disk_id;
-    if (has_new_disk) {
+    if (has_new_disk && draft->situation->reuses_names) {
         release_name(member, peer->report.disk_id);
     }
     if (member_match_disk(member, peer->report.disk_id) == DISK_IS_FORMER) {

@@ -320,14 +320,16 @@ void steering_step(struct henge_topology *topology) {
 
 enum henge_status steering_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]) {
     struct steering *steering = &topology->steering;
-    const struct coordinator_options options = {.memory = &topology->memory,
-                                                .log = offload_log(topology->node->runtime),
-                                                .name = topology->node->config.name,
-                                                .label = topology->node->config.label,
-                                                .seed = random_id(topology),
-                                                .init_members = topology->options.init_members,
-                                                .replicas = topology->options.replicas,
-                                                .out_after_ms = topology->options.out_after_ms};
+    const struct coordinator_options options = {
+        .memory = &topology->memory,
+        .log = offload_log(topology->node->runtime),
+        .name = topology->node->config.name,
+        .label = topology->node->config.label,
+        .seed = random_id(topology),
+        .init_members = topology->options.init_members,
+        .replicas = topology->options.replicas,
+        .out_after_ms = topology->options.out_after_ms,
+        .reuses_names = topology->node->config.topology_reuse_names != 0};
     offload_allow_allocator(&steering->step.offload, topology->node->runtime);
     steering->census_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     const int all[] = {henge_events_fd(topology->events), steering->census_fd, steering->store.fd};

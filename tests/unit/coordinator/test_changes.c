@@ -30,8 +30,13 @@ Test(changes, drains_stop_at_the_number_of_replicas_and_resume_after_a_join) {
     cr_assert(entry('b')->weight == 1);
 }
 
-Test(changes, a_drained_member_stays_out_until_its_name_returns_with_a_new_disk) {
+static void drain_and_wipe(bool reuses_names) {
     world_begin_managed(4, 1);
+    world.reuses_names = reuses_names;
+    for (const char *name = "abc"; *name != '\0'; name++) {
+        node_start(*name);
+        world_settle();
+    }
     cr_assert(change('a', "drain:d") == HENGE_OK);
     world_settle();
     node_start('d');
@@ -41,6 +46,15 @@ Test(changes, a_drained_member_stays_out_until_its_name_returns_with_a_new_disk)
     world_settle();
     node_start('d');
     world_settle();
+}
+
+Test(changes, a_drained_member_stays_out_with_a_new_disk) {
+    drain_and_wipe(false);
+    cr_assert(member_role(entry('d')) == TOPOLOGY_ROLE_REMOVED);
+}
+
+Test(changes, a_reused_name_joins_with_a_new_disk) {
+    drain_and_wipe(true);
     cr_assert(member_role(entry('d')) == TOPOLOGY_ROLE_OWNER && !member_is_empty(entry('d')));
 }
 

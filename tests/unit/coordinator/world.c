@@ -94,7 +94,8 @@ void node_start(char letter) {
                                                 .label = world.label,
                                                 .seed = random_u64(&world.random),
                                                 .init_members = world.init_members,
-                                                .out_after_ms = OUT_AFTER_MS};
+                                                .out_after_ms = OUT_AFTER_MS,
+                                                .reuses_names = world.reuses_names};
     while (node->coordinator == NULL) { /* a test may make one allocation fail */
         node->coordinator = coordinator_create(&options);
     }

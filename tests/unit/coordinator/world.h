@@ -61,6 +61,7 @@ struct world {
     struct random random;
     uint64_t now_ms, peers_hash, peers_version;
     uint32_t init_members;
+    bool reuses_names;
     const char *label;
     struct henge_ring *ring; /* of gossip mode */
     const void *installed;

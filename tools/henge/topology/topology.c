@@ -103,14 +103,14 @@ static const struct change {
      "Ends a hold or a pause. Members that have been down for topology.out_after_s are then taken out."},
     {"drain", NAMES,
      "Moves the ranges of running members to the others, after any change in progress. They stay "
-     "out until 'henge topology in', or until they start with an empty data_dir."},
+     "out until 'henge topology in'."},
     {"weight", NAME_AND_WEIGHT,
      "Sets a member's weight, and moves ranges accordingly. Unlike 'henge set-weight', this also "
      "works for applications that embed henge."},
     {"out", NAMES,
      "Re-replicates the ranges of members on the others, without waiting for "
      "topology.out_after_s. This preempts a change that has stalled. They stay out until 'henge "
-     "topology in', or until they start with an empty data_dir."},
+     "topology in'."},
     {"in", NAMES, "Gives ranges to running members that were drained or taken out."},
     {"replace", OLD_AND_NEW,
      "Gives the tokens of OLD to NEW, which must be in the same zone, so that data moves only to "
