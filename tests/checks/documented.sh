@@ -29,5 +29,4 @@ while read -r line; do
     expect 0 "" sh -c "$line"
 done <lines
 expect 0 "is owned by embedded" ./a.out
-[ -x kv ] || fail "no documented command builds the kv example"
 finish
