@@ -66,7 +66,7 @@ henge_bench(messenger/fanout LINK henge_static)
 # It uses only the public API, and talks to daemons as the henge command does.
 add_executable(bench_cluster
     cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
-    cluster/crew.c cluster/nodes.c cluster/state.c
+    cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE

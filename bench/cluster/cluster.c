@@ -78,6 +78,7 @@ static bool run(void) {
     row("dropped: queue of the socket full", (double)totals.packets_dropped_kernel, "packets");
     row("dropped: receive buffers taken", (double)totals.packets_dropped_quota, "packets");
     row("dropped: nothing to send with", (double)totals.packets_dropped_send, "packets");
+    row("whole run: peak resident memory", memory_kib(RESIDENT_MOST) / 1024, "MiB");
     row("whole run: joins not done in a minute", cluster.joins_late, "in all");
     row("whole run: verdicts, the right ones too", (double)totals.verdicts, "in all");
     return true;

@@ -5,6 +5,7 @@
  *     options.c     the command line
  *     nodes.c       starts and stops nodes; sums over nodes
  *     crew.c        a thread pool for the calls that block
+ *     descriptors.c fits the file descriptors under the limit
  *     state.c       the shared state, and failure reporting
  *     in_process.c  nodes of runtimes in this process
  *     processes.c   a henged for each node
@@ -76,7 +77,8 @@ struct node {
     uint32_t feed_mask;
 };
 
-/* What the nodes run in. A caller with a slot holds its lock, unless it says otherwise. */
+/* What the nodes run in. A caller with a slot holds its lock, unless it says otherwise.
+ * Calls on a slot, except for stats and ring_members, are made inside descriptors_call. */
 struct kind {
     bool (*open)(void);
     void (*close)(void); /* ends all nodes without a leave */
@@ -125,7 +127,7 @@ extern struct cluster {
     _Atomic uint32_t joins_late; /* joins that were not done in time */
     bool is_whole;               /* the bootstrap is done: joiners ask both seeds */
     bool has_failed;             /* something did not happen in time */
-    bool is_terminal;            /* progress is shown on stderr */
+    bool is_terminal;            /* progress overwrites one line of stderr */
     struct sample *samples;      /* the timeline */
     size_t samples_count;
     const char *phase_names[1 + PHASES];
@@ -151,6 +153,14 @@ bool crew_open(void);
 void crew_start(bool (*job)(uint32_t slot), uint32_t first, uint32_t count, double over_s);
 bool crew_is_done(void);
 bool crew_has_failed(void); /* call it once the crew is done */
+
+/* descriptors.c */
+/* The fewest runtimes among which the nodes' descriptors fit. */
+uint32_t descriptors_runtimes_needed(void);
+bool descriptors_open(void); /* false, with the reason on stderr */
+/* Runs `job` on a thread that has the descriptors of the slot's runtime, and returns its result.
+ * Slot r belongs to runtime r, so a runtime's number may be passed too. */
+bool descriptors_call(bool (*job)(uint32_t slot), uint32_t slot);
 
 /* nodes.c. False, with the reason on stderr. */
 bool nodes_open(void);

@@ -58,28 +58,38 @@ static bool runtime_open(uint32_t number) {
 
 static bool runtimes_open(void) {
     uint32_t number = 0;
-    while (number < cluster.options.runtimes && runtime_open(number)) {
+    while (number < cluster.options.runtimes && descriptors_call(runtime_open, number)) {
         number++;
     }
     return number == cluster.options.runtimes;
 }
 
-static void runtimes_close(void) {
-    for (uint32_t number = 0; number < cluster.options.runtimes; number++) {
-        if (runtimes[number] != NULL) {
-            henge_runtime_stop(runtimes[number]);
-        }
+static bool runtime_stop(uint32_t number) {
+    if (runtimes[number] != NULL) {
+        henge_runtime_stop(runtimes[number]);
     }
-    for (uint32_t slot = 0; slot < cluster.slots; slot++) {
+    return true;
+}
+
+static bool runtime_close(uint32_t number) {
+    for (uint32_t slot = number; slot < cluster.slots; slot += cluster.options.runtimes) {
         if (cluster.nodes[slot].reader != NULL) {
             henge_reader_destroy(cluster.nodes[slot].reader);
         }
     }
+    if (runtimes[number] != NULL) {
+        henge_runtime_destroy(runtimes[number]);
+    }
+    allocator_close(number);
+    return true;
+}
+
+static void runtimes_close(void) {
     for (uint32_t number = 0; number < cluster.options.runtimes; number++) {
-        if (runtimes[number] != NULL) {
-            henge_runtime_destroy(runtimes[number]);
-        }
-        allocator_close(number);
+        (void)descriptors_call(runtime_stop, number);
+    }
+    for (uint32_t number = 0; number < cluster.options.runtimes; number++) {
+        (void)descriptors_call(runtime_close, number);
     }
 }
 

@@ -3,41 +3,12 @@
 #include "bench/cluster/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
-enum {
-    SEEDS = 2,
-    FILES_PER_NODE = 3, /* UDP, TCP and the event descriptor; a daemon needs fewer */
-    STREAMS_MAX = 1024, /* per runtime, and at most one per node */
-    FILES_RESERVED = 256,
-    KIB_PER_GIB = 1 << 20,
-    JOIN_TIMEOUT_MS = 60000,
-    LEAVE_TIMEOUT_MS = 10000
-};
+enum { SEEDS = 2, KIB_PER_GIB = 1 << 20, JOIN_TIMEOUT_MS = 60000, LEAVE_TIMEOUT_MS = 10000 };
 
 static pthread_mutex_t ended_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct totals ended; /* counters of stopped nodes; under ended_lock */
-
-/* Raises the descriptor limit to its maximum. Returns whether that is enough. */
-static bool files_ensure(uint32_t slots) {
-    struct rlimit limit;
-    const uint32_t streams_max = STREAMS_MAX * cluster.options.runtimes;
-    const uint32_t streams = slots < streams_max ? slots : streams_max;
-    const rlim_t needed = (rlim_t)slots * FILES_PER_NODE + streams + FILES_RESERVED;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return complain("getrlimit", 0, "RLIMIT_NOFILE");
-    }
-    limit.rlim_cur = limit.rlim_max;
-    if (setrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_max >= needed) {
-        return true;
-    }
-    fprintf(stderr,
-            "henge bench cluster: %u nodes need %llu file descriptors, but the limit is %llu; "
-            "raise it with `ulimit -n` or use fewer nodes\n",
-            slots, (unsigned long long)needed, (unsigned long long)limit.rlim_max);
-    return false;
-}
 
 /* Each node holds a record of every other. Fitted to the peak, measured up to 5000 nodes. */
 static double memory_needed_kib(double nodes) {
@@ -79,7 +50,7 @@ static void announce_duration(void) {
 bool nodes_open(void) {
     const uint32_t slots = cluster.options.nodes + SPARE;
     cluster.kind = cluster.options.has_processes ? &processes : &in_process;
-    if (!files_ensure(slots) || !memory_ensure()) {
+    if (!descriptors_open() || !memory_ensure()) {
         return false;
     }
     announce_duration();
@@ -125,12 +96,16 @@ static bool join(uint32_t slot) {
     return status == HENGE_OK || complain("join of node", slot, henge_status_text(status));
 }
 
-bool node_start(uint32_t slot) {
+static bool start(uint32_t slot) {
     if (!cluster.kind->begin(slot)) {
         return false;
     }
     cluster.up++;
     return join(slot);
+}
+
+bool node_start(uint32_t slot) {
+    return descriptors_call(start, slot);
 }
 
 static void totals_add(struct totals *totals, const struct henge_stats *stats) {
@@ -143,13 +118,22 @@ static void totals_add(struct totals *totals, const struct henge_stats *stats) {
     totals->verdicts += stats->verdicts;
 }
 
+static bool leave(uint32_t slot) {
+    return cluster.kind->leave(slot, LEAVE_TIMEOUT_MS);
+}
+
+static bool end(uint32_t slot) {
+    cluster.kind->end(slot);
+    return true;
+}
+
 void node_stop(uint32_t slot, bool is_leaving) {
     struct node *self = &cluster.nodes[slot];
     struct henge_stats stats;
     pthread_mutex_lock(&self->lock);
     const bool has_stats = cluster.kind->stats(slot, &stats); /* a daemon exits after leaving */
     pthread_mutex_unlock(&self->lock);
-    if (is_leaving && !cluster.kind->leave(slot, LEAVE_TIMEOUT_MS)) {
+    if (is_leaving && !descriptors_call(leave, slot)) {
         (void)complain("leave of node", slot, "no member acknowledged it");
     }
     cluster.up--;
@@ -159,7 +143,7 @@ void node_stop(uint32_t slot, bool is_leaving) {
         totals_add(&ended, &stats);
         pthread_mutex_unlock(&ended_lock);
     }
-    cluster.kind->end(slot);
+    (void)descriptors_call(end, slot);
     self->is_up = false;
     pthread_mutex_unlock(&self->lock);
 }

@@ -25,7 +25,8 @@ static const char help[] =
     "                   with --runtimes or --no-readers\n"
     "  --threads N      threads per runtime, 1..3 (3)\n"
     "  --runtimes R     runtimes to spread the nodes over, 1..64 (1; with 500 nodes or more\n"
-    "                   and no --threads, one single-threaded runtime per CPU)\n"
+    "                   and no --threads, one single-threaded runtime per CPU; more if\n"
+    "                   their file descriptors would exceed the limit)\n"
     "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn (all)\n"
     "  --idle S         duration of the idle phase in seconds, 1..86400 (30)\n"
     "  --updates N      updates in the update phase, 1..1000 (10)\n"
@@ -36,7 +37,8 @@ static const char help[] =
     "  --duration S     duration of the churn phase in seconds, 1..86400 (60)\n"
     "  --loss P         percentage of IP packets to drop, 0..50 (0)\n"
     "  --busy N         CPU-bound processes to run after the bootstrap, 0..256 (0)\n"
-    "  --limit S        timeout of each wait in seconds, 1..86400 (120)\n"
+    "  --limit S        timeout of each wait in seconds, 1..86400 (120; more with over\n"
+    "                   4000 nodes)\n"
     "  --no-readers     create no readers, so that nodes build no views or rings\n"
     "  --set KEY=VALUE  apply any setting except name, bind and join to all nodes\n"
     "  --svg FILE       write a chart of convergence and CPU usage over time\n"
@@ -44,6 +46,7 @@ static const char help[] =
     "  --help           show this help\n";
 
 static bool has_threads; /* --threads or --set threads was given */
+static bool has_members_max;
 
 static bool refuse(const char *name, const char *text) {
     fprintf(stderr, "henge bench cluster: --%s: invalid value '%s'; see --help\n", name, text);
@@ -79,6 +82,7 @@ static bool take_setting(const char *name, const char *value) {
         return false;
     }
     has_threads |= strcmp(name, "threads") == 0;
+    has_members_max |= strcmp(name, "members_max") == 0;
     return add_flag(name, value);
 }
 
@@ -198,7 +202,6 @@ static bool take(const struct word *word, const char *text) {
 static bool set_defaults(void) {
     cluster.options = (struct options){.nodes = 100,
                                        .idle_s = 30,
-                                       .limit_s = 120,
                                        .updates = 10,
                                        .crashes = 3,
                                        .changes = 3,
@@ -235,14 +238,33 @@ static bool choose_runtimes(void) {
     if (options->runtimes != 0) {
         return true;
     }
-    options->runtimes = 1;
+    options->runtimes = options->has_processes ? 1 : descriptors_runtimes_needed();
     if (has_threads || options->has_processes || options->nodes < SHARED_RUNTIME_MAX) {
         return true;
     }
     cpu_set_t allowed;
     const int cpus = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed) : 1;
-    options->runtimes = cpus < RUNTIMES_MAX ? (uint32_t)cpus : RUNTIMES_MAX;
+    if (options->runtimes < (uint32_t)cpus) {
+        options->runtimes = cpus < RUNTIMES_MAX ? (uint32_t)cpus : RUNTIMES_MAX;
+    }
     return take_setting("threads", "1");
+}
+
+/* Raises the defaults that a large cluster outgrows. Every node learns of every other, so the time
+ * to converge grows with the square of their number. */
+static bool scale_defaults(void) {
+    enum { LIMIT_S = 120, LIMIT_NODES = 4000 };
+    struct options *options = &cluster.options;
+    if (options->limit_s == 0) {
+        const double ratio = (double)options->nodes / LIMIT_NODES;
+        options->limit_s = ratio > 1 ? (uint32_t)(LIMIT_S * ratio * ratio) : LIMIT_S;
+    }
+    if (has_members_max || options->config.members_max >= options->nodes + SPARE) {
+        return true;
+    }
+    char members_max[16];
+    snprintf(members_max, sizeof(members_max), "%u", 2 * options->nodes);
+    return take_setting("members_max", members_max);
 }
 
 int options_parse(int count, char **arguments) {
@@ -271,5 +293,5 @@ int options_parse(int count, char **arguments) {
         fputs(help, stderr);
         return 2;
     }
-    return check() && choose_runtimes() ? -1 : 2;
+    return check() && choose_runtimes() && scale_defaults() ? -1 : 2;
 }

@@ -36,9 +36,11 @@ static bool find(const char *installed, const char *built, char path[PATH_MAX]) 
     return false;
 }
 
-/* The child always exits with this process. */
+/* The child always exits with this process. fork would pause all nodes while it copies the page
+ * tables of their gigabytes, and then make each page fault again. */
 static pid_t start(const char *const *words) {
-    const pid_t parent = getpid(), child = fork();
+    /* NOLINTBEGIN(clang-analyzer-*fork): the child only makes system calls */
+    const pid_t parent = getpid(), child = vfork();
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() == parent) {
@@ -46,6 +48,7 @@ static pid_t start(const char *const *words) {
         }
         _exit(127);
     }
+    /* NOLINTEND(clang-analyzer-*fork) */
     return child;
 }
 

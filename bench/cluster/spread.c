@@ -77,21 +77,27 @@ static uint32_t subject_of(uint32_t turn) {
     return 1 + turn * STEP % (cluster.options.nodes - 1);
 }
 
+/* Gives the node's metadata a value that it has not had before. */
+static bool annotate(uint32_t slot) {
+    static uint32_t updates;
+    char value[24];
+    snprintf(value, sizeof(value), "%u", updates++);
+    return cluster.kind->annotate(slot, value);
+}
+
 /* One update after the other, each of another node; all their delays together. */
 void phase_update(void) {
     const uint32_t others = cluster.up - 1, updates = cluster.options.updates;
     double *delays_ms = calloc((size_t)updates * (others + 1), sizeof(*delays_ms));
     size_t count = 0;
-    char value[24];
     phase_begin("update");
     if (delays_ms == NULL) {
         return;
     }
     events_hear(1U << HENGE_MEMBER_UPDATED, NULL, hear);
     for (uint32_t turn = 0; turn < updates; turn++) {
-        snprintf(value, sizeof(value), "%u", turn);
         spread_begin(subject_of(turn), HENGE_MEMBER_UPDATED);
-        if (cluster.kind->annotate(spread.subject, value)) {
+        if (descriptors_call(annotate, spread.subject)) {
             spread_wait(others);
         }
         for (uint32_t i = 0; i < spread.heard && i < others; i++) {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { REST_MS = 50, HEAR_MS = 250, SAMPLED_NODES = 1500 };
+enum { REST_MS = 50, HEAR_MS = 250, SAMPLED_NODES = 1500, PROGRESS_S = 10 };
 
 static struct {
     void *context;
@@ -19,6 +19,7 @@ static struct {
 static struct {
     size_t capacity;
     uint64_t taken_ns, cpu_ns;
+    double shown_s;
 } sampling;
 
 static uint64_t begin_ns; /* of the run */
@@ -46,7 +47,7 @@ bool crew_run(bool (*job)(uint32_t slot), uint32_t first, uint32_t count, double
 
 /* Events. */
 
-static bool subscribe(uint32_t slot) {
+static bool subscribe_here(uint32_t slot) {
     struct node *self = &cluster.nodes[slot];
     pthread_mutex_lock(&self->lock);
     const bool is_good = !self->is_up || cluster.kind->subscribe(slot, listener.mask);
@@ -54,12 +55,20 @@ static bool subscribe(uint32_t slot) {
     return is_good;
 }
 
-static bool unsubscribe(uint32_t slot) {
+static bool unsubscribe_here(uint32_t slot) {
     struct node *self = &cluster.nodes[slot];
     pthread_mutex_lock(&self->lock);
     cluster.kind->unsubscribe(slot);
     pthread_mutex_unlock(&self->lock);
     return true;
+}
+
+static bool subscribe(uint32_t slot) {
+    return descriptors_call(subscribe_here, slot);
+}
+
+static bool unsubscribe(uint32_t slot) {
+    return descriptors_call(unsubscribe_here, slot);
 }
 
 void events_hear(uint32_t mask, void *context,
@@ -81,9 +90,9 @@ uint64_t events_lost(void) {
     return listener.lost;
 }
 
-static void hear_all(void) {
+static bool hear_runtime(uint32_t runtime) {
     struct henge_event event;
-    for (uint32_t slot = 0; slot < cluster.slots; slot++) {
+    for (uint32_t slot = runtime; slot < cluster.slots; slot += cluster.options.runtimes) {
         struct node *self = &cluster.nodes[slot];
         if (pthread_mutex_trylock(&self->lock) != 0) {
             continue;
@@ -93,6 +102,13 @@ static void hear_all(void) {
             listener.hear(listener.context, slot, &event);
         }
         pthread_mutex_unlock(&self->lock);
+    }
+    return true;
+}
+
+static void hear_all(void) {
+    for (uint32_t runtime = 0; runtime < cluster.options.runtimes; runtime++) {
+        (void)descriptors_call(hear_runtime, runtime);
     }
 }
 
@@ -176,6 +192,19 @@ static void keep(const struct sample *sample) {
     cluster.samples[cluster.samples_count++] = *sample;
 }
 
+/* A terminal shows every sample in one line, and a log gets a new line periodically. */
+static void show_progress(const struct sample *sample) {
+    if (!cluster.is_terminal && sample->at_s - sampling.shown_s < PROGRESS_S) {
+        return;
+    }
+    sampling.shown_s = sample->at_s;
+    fprintf(stderr, "%s%7.1f s  %-12s %5.0f up, %5.1f %% agree, CPU %3.0f %%, %.0f MiB%s",
+            cluster.is_terminal ? "\r" : "", sample->at_s,
+            cluster.phase_names[cluster.phases_count - 1], sample->values[UP],
+            sample->values[AGREED] * 100, sample->values[CPU] * 100,
+            sample->values[RESIDENT_KIB] / 1024, cluster.is_terminal ? "\033[K" : "\n");
+}
+
 static void take_sample(uint64_t now_ns) {
     uint64_t cpu = cpu_ns();
     cpu = cpu > sampling.cpu_ns ? cpu : sampling.cpu_ns;
@@ -185,17 +214,12 @@ static void take_sample(uint64_t now_ns) {
                    [CPU] = (double)(cpu - sampling.cpu_ns) / (double)(now_ns - sampling.taken_ns),
                    [UP] = cluster.up,
                    [RESIDENT_KIB] = memory_kib(RESIDENT)}};
-    const double *const values = sample.values;
     sampling.taken_ns = now_ns;
     sampling.cpu_ns = cpu;
     totals_memory(&sample.values[ALLOCATED_TAG_KIB]);
     sample.values[ALLOCATED_KIB] = memory_sum(&sample.values[ALLOCATED_TAG_KIB]);
     keep(&sample);
-    if (cluster.is_terminal) {
-        fprintf(stderr, "\r%7.1f s  %-12s %4.0f up, %5.1f %% agree, CPU %3.0f %% \033[K",
-                sample.at_s, cluster.phase_names[cluster.phases_count - 1], values[UP],
-                values[AGREED] * 100, values[CPU] * 100);
-    }
+    show_progress(&sample);
 }
 
 /* sample_ms 0: no samples. */

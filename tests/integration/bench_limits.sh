@@ -32,4 +32,7 @@ refuse() {
 refuse "at most --nodes 1601" --nodes 3000
 refuse "at most --nodes 132" --nodes 300 --processes
 ulimit -n 512
-refuse "the limit is 512" --nodes 1000
+refuse "the limit is 512" --nodes 1000 --runtimes 2
+# Left to choose the number of runtimes, it fits more sockets than the limit.
+ulimit -n 320
+"$henge" bench cluster --nodes 170 --threads 1 --phases update,join --idle 1 --updates 1 --changes 1
