@@ -6,7 +6,10 @@
  *
  * An assigned table obeys the ring's rules. With M members of nonzero weight in Z zones, each row
  * has min(replicas, M) distinct owners followed by PARTITION_NO_OWNER, and its first
- * min(replicas, Z) owners are in distinct zones. As in the ring, regions play no part. */
+ * min(replicas, Z) owners are in distinct zones. As in the ring, regions play no part.
+ *
+ * Each row is also spread evenly over the zones (zone_rounds.h). The exception is a layout in which
+ * some member has only_fills: a row that was uneven may then stay so, but gets no worse. */
 #ifndef RING_PARTITIONS_H
 #define RING_PARTITIONS_H
 

@@ -51,9 +51,10 @@ struct assignment {
     const uint16_t *previous; /* the caller's table */
     uint32_t partitions, replicas, width;
     uint32_t peers_max, links_capacity;
-    bool is_small;     /* too few members for any to exceed peers_max */
-    int64_t tolerance; /* the fill above FULL that is acceptable */
-    int64_t moved;     /* replicas that their owners do not have in `previous` */
+    bool is_small;        /* too few members for any to exceed peers_max */
+    bool has_uneven_rows; /* some rows were left above the zone quota */
+    int64_t tolerance;    /* the fill above FULL that is acceptable */
+    int64_t moved;        /* replicas that their owners do not have in `previous` */
 
     struct owner *owners; /* by member index */
     struct row *rows;

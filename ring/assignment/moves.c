@@ -214,7 +214,8 @@ static void sample(struct search *search, int64_t sign, uint32_t cell, const str
                    struct shortlist *list) {
     const struct assignment *assignment = search->assignment;
     const struct partition_shares *shares = assignment->shares;
-    const bool is_zone_fixed = shares->zones == shares->width;
+    /* Only a row that is still uneven can then move a replica to another zone. */
+    const bool is_zone_fixed = shares->are_zones_fixed && !assignment->has_uneven_rows;
     ASSERT(shares->owners > 0 && search->shortlist_size > 0);
     const uint32_t stride = SAMPLE_STRIDE % shares->owners;
     list->count = 0;

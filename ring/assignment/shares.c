@@ -1,8 +1,8 @@
 /* ring/assignment/shares.c - divides replicas and primaries among members by water-filling.
  *
  * A level is a number of replicas per unit of weight. A member holds at most one replica of each
- * partition. A zone holds at most one if there are enough zones, and at least one otherwise. The
- * level rises until the zones hold all replicas, and each zone then divides its part likewise. */
+ * partition. A zone holds the quota's depth or one fewer, if it has the members for that. The level
+ * rises until the zones hold all replicas, and each zone then divides its part likewise. */
 #include "ring/assignment/shares.h"
 #include <stdlib.h>
 #include <string.h>
@@ -37,11 +37,13 @@ static uint64_t member_holds(const struct filling *filling, uint32_t index, uint
 static uint64_t all_hold(const struct filling *filling, uint64_t level) {
     uint64_t total = 0;
     uint64_t in_zone = 0;
+    uint64_t capacity = 0;
     for (uint32_t i = 0; i < filling->count; i++) {
         in_zone += member_holds(filling, i, level);
+        capacity += filling->member_max;
         if (i + 1 == filling->count || filling->members[i + 1].zone != filling->members[i].zone) {
-            total += clamp(in_zone, filling->zone_min, filling->zone_max);
-            in_zone = 0;
+            total += clamp(in_zone, clamp(filling->zone_min, 0, capacity), filling->zone_max);
+            in_zone = capacity = 0;
         }
     }
     return total;
@@ -64,11 +66,12 @@ static uint64_t level_for(const struct filling *filling, uint64_t total) {
 
 static void divide(struct partition_shares *shares, uint32_t partitions) {
     const uint64_t all = (uint64_t)partitions * SHARE_ONE;
+    const uint32_t depth = shares->quota.depth;
     const struct filling cluster = {.members = shares->by_zone,
                                     .count = shares->owners,
                                     .member_max = all,
-                                    .zone_min = shares->zones <= shares->width ? all : 0,
-                                    .zone_max = all * (shares->width - shares->spread + 1)};
+                                    .zone_min = all * (shares->are_zones_fixed ? depth : depth - 1),
+                                    .zone_max = all * depth};
     const uint64_t level = level_for(&cluster, all * shares->width);
     for (uint32_t first = 0; first < cluster.count; first = zone_end(&cluster, first)) {
         struct filling zone = cluster;
@@ -91,6 +94,23 @@ static int compare_by_zone(const void *one, const void *other) {
     const struct member_share *second = other;
     const int order = strcmp(first->zone_name, second->zone_name);
     return order != 0 ? order : first->member - second->member;
+}
+
+/* Numbers the zones, and derives the rules for a row from their sizes. */
+static void describe_zones(struct partition_shares *shares) {
+    struct zone_rounds rounds = {{0}};
+    for (uint32_t i = 0, first = 0; i < shares->owners; i++) {
+        struct member_share *share = &shares->by_zone[i];
+        if (i == 0 || strcmp(share->zone_name, share[-1].zone_name) != 0) {
+            shares->zones++;
+            first = i;
+        }
+        share->zone = (uint16_t)(shares->zones - 1);
+        rounds.sizes[zone_round_of(i - first)]++;
+    }
+    shares->spread = (uint32_t)clamp(shares->zones, 0, shares->width);
+    shares->quota = zone_quota_of(&rounds, shares->width);
+    shares->are_zones_fixed = shares->quota.deepest_zones == rounds.sizes[shares->quota.depth - 1];
 }
 
 static bool is_valid(const struct partition_layout *layout) {
@@ -123,16 +143,12 @@ enum henge_status partition_shares_compute(struct memory *memory,
                                       .only_fills = member->only_fills,
                                       .is_filling = member->is_filling};
             shares.weight += member->weight;
+            shares.spares_members |= member->only_fills;
         }
     }
     qsort(shares.by_zone, shares.owners, sizeof(*shares.by_zone), compare_by_zone);
-    for (uint32_t i = 0; i < shares.owners; i++) {
-        struct member_share *share = &shares.by_zone[i];
-        shares.zones += i == 0 || strcmp(share->zone_name, share[-1].zone_name) != 0;
-        share->zone = (uint16_t)(shares.zones - 1);
-    }
     shares.width = (uint32_t)clamp(shares.owners, 0, layout->replicas);
-    shares.spread = (uint32_t)clamp(shares.zones, 0, shares.width);
+    describe_zones(&shares);
     if (shares.weight > 0) {
         divide(&shares, layout->partitions);
     }

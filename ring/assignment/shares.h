@@ -6,6 +6,7 @@
 #define RING_ASSIGNMENT_SHARES_H
 
 #include "ring/partitions.h"
+#include "ring/zone_rounds.h"
 
 enum { SHARE_ONE = 1 << 12 };        /* shares are fixed-point numbers of partitions */
 enum { PARTITIONS_PER_MEMBER = 32 }; /* at least, until there are PARTITIONS_MAX */
@@ -23,6 +24,9 @@ struct partition_shares {
     uint32_t members_count, owners, zones;
     uint32_t width;  /* owners per partition */
     uint32_t spread; /* distinct zones per partition */
+    struct zone_quota quota;
+    bool are_zones_fixed; /* the quota leaves no choice of how many owners each zone has */
+    bool spares_members;  /* some member has only_fills */
     uint64_t weight;
 };
 

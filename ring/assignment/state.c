@@ -160,38 +160,56 @@ void assignment_give(struct assignment *assignment, uint32_t cell, uint16_t memb
     assignment->moved += !was_owner(assignment, partition, member);
 }
 
-/* Returns whether another owner of the row is in the same zone as the one at `position`. Looks only
- * at the first `count`. */
-static bool repeats_zone(const struct assignment *assignment, const struct row *row,
-                         uint32_t position, uint32_t count) {
+/* Returns how many of the row's first `count` owners are in the zone of the one at `position`, or 0
+ * if that is vacant. */
+static uint32_t count_in_zone(const struct assignment *assignment, const struct row *row,
+                              uint32_t position, uint32_t count) {
     const uint16_t member = row->owners[position];
+    uint32_t found = 0;
     for (uint32_t i = 0; member != PARTITION_NO_OWNER && i < count; i++) {
-        if (i != position && row->owners[i] != PARTITION_NO_OWNER &&
-            assignment->owners[row->owners[i]].zone == assignment->owners[member].zone) {
-            return true;
-        }
+        found += row->owners[i] != PARTITION_NO_OWNER &&
+                 assignment->owners[row->owners[i]].zone == assignment->owners[member].zone;
     }
-    return false;
+    return found;
 }
 
-/* Returns whether the row spans enough zones, or can once its vacancies are filled. */
-static bool is_spread(const struct assignment *assignment, const struct row *row) {
-    uint32_t repeats = 0;
-    for (uint32_t i = 1; i < assignment->width; i++) {
-        repeats += repeats_zone(assignment, row, i, i);
+/* How a row obeys the zone rules, assuming that its vacancies are filled well. */
+struct row_zones {
+    bool is_spread;   /* it spans enough zones */
+    uint32_t surplus; /* owners above the quota; if there is none, the row is also spread */
+};
+
+static struct row_zones zones_of(const struct assignment *assignment, const struct row *row) {
+    struct zone_quota quota = assignment->shares->quota;
+    uint32_t repeats = 0, surplus = 0;
+    for (uint32_t i = 0; i < assignment->width; i++) {
+        if (row->owners[i] == PARTITION_NO_OWNER) {
+            continue;
+        }
+        const uint32_t depth = 1 + count_in_zone(assignment, row, i, i);
+        repeats += depth > 1;
+        if (depth == quota.depth && quota.deepest_zones > 0) {
+            quota.deepest_zones--;
+        } else {
+            surplus += depth >= quota.depth;
+        }
     }
-    return repeats <= assignment->width - assignment->shares->spread;
+    return (struct row_zones){
+        .is_spread = repeats <= assignment->width - assignment->shares->spread, .surplus = surplus};
 }
 
 bool assignment_fits(const struct assignment *assignment, uint32_t cell, uint16_t member) {
-    struct row row = assignment->rows[cell / ROW_WIDTH];
+    const struct row *before = &assignment->rows[cell / ROW_WIDTH];
+    struct row row = *before;
     for (uint32_t i = 0; i < assignment->width; i++) {
         if (row.owners[i] == member) {
             return false;
         }
     }
     row.owners[cell % ROW_WIDTH] = member;
-    return is_spread(assignment, &row);
+    const struct row_zones zones = zones_of(assignment, &row);
+    return zones.surplus == 0 || (assignment->has_uneven_rows && zones.is_spread &&
+                                  zones.surplus <= zones_of(assignment, before).surplus);
 }
 
 /* Owners keep their positions, unless the row has become narrower. */
@@ -221,20 +239,34 @@ static void vacate(struct assignment *assignment, struct row *row, uint32_t posi
     row->owners[position] = PARTITION_NO_OWNER;
 }
 
-/* Makes way for a new zone, by removing the fullest of the owners that share a zone. */
-static void vacate_repeats(struct assignment *assignment, struct row *row) {
-    while (!is_spread(assignment, row)) {
-        uint32_t fullest = 0;
-        int64_t highest = -1;
-        for (uint32_t i = 0; i < assignment->width; i++) {
-            if (repeats_zone(assignment, row, i, assignment->width) &&
-                owner_fill(&assignment->owners[row->owners[i]]) > highest) {
-                fullest = i;
-                highest = owner_fill(&assignment->owners[row->owners[i]]);
-            }
+/* Returns the position of the fullest owner in the zones that have the most owners. */
+static uint32_t most_redundant(const struct assignment *assignment, const struct row *row) {
+    uint32_t position = 0, deepest = 1;
+    int64_t highest = -1;
+    for (uint32_t i = 0; i < assignment->width; i++) {
+        const uint32_t depth = count_in_zone(assignment, row, i, assignment->width);
+        if (depth < deepest) {
+            continue;
         }
-        vacate(assignment, row, fullest);
+        const int64_t fill = owner_fill(&assignment->owners[row->owners[i]]);
+        if (depth > deepest || fill > highest) {
+            position = i;
+            deepest = depth;
+            highest = fill;
+        }
     }
+    return position;
+}
+
+/* Makes way for the zones that have too few of the row's owners. Any member may have to fill such a
+ * vacancy, so while some are to be spared, this is done only for a zone that has none. */
+static void vacate_repeats(struct assignment *assignment, struct row *row) {
+    struct row_zones zones = zones_of(assignment, row);
+    while (!zones.is_spread || (zones.surplus > 0 && !assignment->shares->spares_members)) {
+        vacate(assignment, row, most_redundant(assignment, row));
+        zones = zones_of(assignment, row);
+    }
+    assignment->has_uneven_rows |= zones.surplus > 0;
 }
 
 /* When many members join together, they take over whole partitions. Replacing one owner at a time

@@ -29,11 +29,35 @@ static uint32_t smaller(uint32_t one, uint32_t other) {
     return one < other ? one : other;
 }
 
+/* A row is uneven if a zone with a member to spare has two owners fewer than another. */
+static uint32_t count_uneven_rows(void) {
+    enum { ZONES = sizeof(zones) / sizeof(zones[0]) };
+    uint32_t sizes[ZONES] = {0}, uneven = 0;
+    for (uint32_t i = 0; i < layout.members_count; i++) {
+        sizes[*members[i].zone - 'a'] += members[i].weight > 0;
+    }
+    for (size_t partition = 0; partition < layout.partitions; partition++) {
+        const uint16_t *row = &table[partition * layout.replicas];
+        uint32_t owners[ZONES] = {0}, most = 0, fewest = layout.replicas;
+        for (uint32_t i = 0; i < layout.replicas && row[i] != PARTITION_NO_OWNER; i++) {
+            owners[*members[row[i]].zone - 'a']++;
+        }
+        for (uint32_t zone = 0; zone < ZONES; zone++) {
+            most = owners[zone] > most ? owners[zone] : most;
+            fewest = owners[zone] < sizes[zone] ? smaller(fewest, owners[zone]) : fewest;
+        }
+        uneven += most > fewest + 1;
+    }
+    return uneven;
+}
+
 static void check_rules(void) {
+    bool spares_members = false;
     uint32_t owners = 0;
     uint32_t zones_used = 0;
     for (uint32_t i = 0; i < layout.members_count; i++) {
         owners += members[i].weight > 0;
+        spares_members |= members[i].only_fills;
         zones_used |= members[i].weight > 0 ? 1u << (*members[i].zone - 'a') : 0;
     }
     const uint32_t spread = smaller((uint32_t)__builtin_popcount(zones_used), layout.replicas);
@@ -49,6 +73,7 @@ static void check_rules(void) {
         }
     }
     cr_assert(is_valid, "%u owners, %u replicas, %u zones", owners, layout.replicas, spread);
+    cr_assert(spares_members || count_uneven_rows() == 0);
 }
 
 /* Plans as the coordinator does, and returns the number of replicas that move. */
@@ -249,6 +274,7 @@ Test(partitions, every_result_obeys_the_rules_and_is_reproducible) {
                 members[i].zone = zones[random_below(&random, zones_count)];
                 members[i].weight = weights[random_below(&random, weights_count)];
             }
+            members[i].only_fills = seed % 5 == 0 && i % 2 == 0;
         }
         memcpy(again, table, table_bytes());
         cr_assert_eq(partitions_assign(&memory, &layout, table), HENGE_OK);
@@ -327,4 +353,57 @@ static uint32_t moves_beside_joins(bool only_fill) {
 Test(partitions, a_join_can_spare_the_other_members) {
     cr_expect_gt(moves_beside_joins(false), 0);
     cr_expect_eq(moves_beside_joins(true), 0);
+}
+
+static void check_replica_load(void) {
+    struct partition_limits limits;
+    cr_assert_eq(partitions_limits(&memory, &layout, &limits), HENGE_OK);
+    const double load = assess().replicas;
+    cr_expect_leq(load, 1.05 * limits.zones_permille / 1000, "%u members, %u replicas: %.3f",
+                  layout.members_count, layout.replicas, load);
+}
+
+Test(partitions, more_replicas_than_zones_stay_even_and_balanced) {
+    static const uint32_t layouts[][3] = {{9, 3, 5},  {30, 3, 5}, {300, 3, 5}, {20, 2, 4},
+                                          {20, 2, 5}, {30, 3, 6}, {31, 3, 7},  {24, 5, 8}};
+    struct random random = random_of_seed(5);
+    for (size_t i = 0; i < sizeof(layouts) / sizeof(layouts[0]); i++) {
+        form(layouts[i][0], layouts[i][1], layouts[i][2]);
+        check_replica_load();
+        for (uint16_t step = 0; step < 6; step++) {
+            members[random_below(&random, layout.members_count)].weight = step % 3;
+            plan();
+            check_replica_load();
+        }
+    }
+}
+
+/* Three of five owners share a zone in every other row, as earlier releases allowed. */
+static void form_uneven(uint32_t count) {
+    static const uint32_t offsets[2][5] = {{0, 1, 2, 3, 4}, {0, 1, 2, 3, 6}};
+    form(count, 3, 5);
+    for (uint32_t cell = 0; cell < layout.partitions * 5; cell++) {
+        table[cell] = (uint16_t)((cell / 10 + offsets[cell / 5 % 2][cell % 5]) % count);
+    }
+    cr_assert_eq(count_uneven_rows(), layout.partitions / 2);
+}
+
+Test(partitions, evening_out_a_table_moves_about_one_replica_per_uneven_row) {
+    static const uint32_t sizes[] = {9, 30, 120};
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        form_uneven(sizes[i]);
+        cr_expect_leq(plan(), 1.25 * layout.partitions / 2);
+        check_replica_load();
+    }
+}
+
+Test(partitions, a_join_that_spares_the_other_members_does_not_even_out_their_rows) {
+    form_uneven(30);
+    resize(31, 3);
+    for (uint32_t i = 0; i < 30; i++) {
+        members[i].only_fills = true;
+    }
+    const uint32_t moved = plan();
+    cr_assert(moved > 0 && moved == assess().loads[30]);
+    cr_assert_leq(count_uneven_rows(), layout.partitions / 2);
 }
