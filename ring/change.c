@@ -239,6 +239,7 @@ enum henge_status ring_apply(struct memory *memory, struct henge_ring *ring,
         ring->up_by_slot = parameters->up_by_slot;
         ring->version = parameters->version;
         ring->fingerprint = ring_fingerprint_of_sum(parameters, change.hash_sum, count);
+        even_zones_set(ring, parameters->has_even_zones);
     }
     return status;
 }

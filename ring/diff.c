@@ -55,12 +55,27 @@ static void repeats_find(struct henge_ring_diff_side *side, uint32_t found, uint
     }
 }
 
+static void even_owners_begin(struct henge_ring_diff_side *side) {
+    even_zones_walk(side->ring, side->index, side->count, side->slots);
+    for (uint32_t i = 0; i < side->count; i++) {
+        uint32_t point = side->index;
+        while (point_slot(side->ring->points[point]) != side->slots[i]) {
+            point = next_index(side->ring, point);
+        }
+        side->places[i] = point;
+    }
+}
+
 /* Finds the owners at the point side->index. */
 static void owners_begin(struct henge_ring_diff_side *side, uint32_t count) {
     const struct henge_ring *ring = side->ring;
     side->count = count < ring->members_count ? count : ring->members_count;
     if (ring->partitions != 0) {
         (void)partitioned_walk(ring, ring->points[side->index], side->count, side->slots);
+        return;
+    }
+    if (ring_needs_even_walk(ring, side->count)) {
+        even_owners_begin(side);
         return;
     }
     side->zones_count = side->count < ring->zones_count ? side->count : ring->zones_count;
@@ -110,6 +125,37 @@ static void repeats_next(struct henge_ring_diff_side *side, uint16_t removed, ui
     repeats_find(side, found, last);
 }
 
+/* Orders the owners by round, and within a round by their distance. */
+static void even_owners_sort(struct henge_ring_diff_side *side) {
+    for (uint32_t i = 1; i < side->count; i++) {
+        owner_insert(side, 0, i, side->places[i]);
+    }
+    const struct henge_ring_diff_side walk = *side;
+    for (uint32_t round = 0, found = 0; found < walk.count; round++) {
+        for (uint32_t i = 0; i < walk.count; i++) {
+            if (ring_count_in_zone(walk.ring, walk.slots, i, walk.slots[i]) == round) {
+                owner_set(side, found++, walk.places[i]);
+            }
+        }
+    }
+}
+
+/* Like owners_next. The spread stays even if the replacement's zone has as many of the remaining
+ * owners as the vacated zone. At the latest, the removed member's own next point qualifies. */
+static void even_owners_next(struct henge_ring_diff_side *side) {
+    const struct henge_ring *ring = side->ring;
+    const uint16_t *staying = side->slots + 1;
+    const uint32_t count = side->count - 1;
+    const uint32_t in_vacated = ring_count_in_zone(ring, staying, count, side->slots[0]);
+    side->index = next_index(ring, side->index);
+    owner_set(side, 0, side->index);
+    while (contains(staying, count, side->slots[0]) ||
+           ring_count_in_zone(ring, staying, count, side->slots[0]) != in_vacated) {
+        owner_set(side, 0, next_index(ring, side->places[0]));
+    }
+    even_owners_sort(side);
+}
+
 /* Advances to the next point. The first owner is the member of the current point, so it drops out.
  * It is replaced by the next member whose zone differs from those of the remaining owners, which
  * may be the zone that has just been vacated. */
@@ -117,6 +163,10 @@ static void owners_next(struct henge_ring_diff_side *side) {
     if (side->ring->partitions != 0) {
         side->index = next_index(side->ring, side->index);
         owners_begin(side, side->count);
+        return;
+    }
+    if (ring_needs_even_walk(side->ring, side->count)) {
+        even_owners_next(side);
         return;
     }
     const uint32_t staying = side->zones_count - 1;

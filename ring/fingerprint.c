@@ -44,7 +44,9 @@ uint64_t ring_fingerprint_of_sum(const struct ring_parameters *parameters, uint6
                                  size_t count) {
     const uint64_t salt_hash = hash64(parameters->salt, sizeof(parameters->salt));
     sum += parameters->partitions != NULL ? parameters->partitions->hash : 0;
-    return hash64_pair(hash64_pair(RING_ALGORITHM, salt_hash), hash64_pair(sum, count));
+    const uint64_t algorithm =
+        ring_algorithm(parameters->has_even_zones && parameters->partitions == NULL);
+    return hash64_pair(hash64_pair(algorithm, salt_hash), hash64_pair(sum, count));
 }
 
 /* For algorithm 1 this is the hash of the salt alone, which is what version 0.1.0 sends. */

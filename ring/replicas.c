@@ -6,7 +6,8 @@
  *     walk      a (east)  b (east)  c (west)  d (west)  e (north)
  *     owners    a  c  e   b  d
  *
- * The order depends only on tokens, names and zones, so it is the same on every node.
+ * The order depends only on tokens, names and zones, so it is the same on every node. A ring with
+ * has_even_zones orders the skipped members differently: see even_zones.c.
  *
  * The walk knows how many zones and members it needs, and stops at the last one. That takes a few
  * steps if the zones have similar sizes, more to reach a rare zone, and never more than one full
@@ -68,6 +69,10 @@ static uint32_t smaller_of(uint32_t one, uint32_t other) {
 static uint32_t find_owners(const struct henge_ring *ring, size_t index, uint32_t count,
                             uint16_t *slots_out) {
     const uint32_t wanted = smaller_of(count, ring->members_count);
+    if (ring_needs_even_walk(ring, wanted)) {
+        even_zones_walk(ring, index, wanted, slots_out);
+        return wanted;
+    }
     const uint32_t firsts_wanted = smaller_of(wanted, ring->zones_count);
     struct walk walk = {
         .ring = ring, .firsts_wanted = firsts_wanted, .repeats_wanted = wanted - firsts_wanted};

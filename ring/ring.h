@@ -28,8 +28,13 @@ enum {
      * tie-breaking, zones or the key hash. Nodes with different algorithms have different
      * fingerprints, and refuse to join each other. test_fingerprint.c fails if this is
      * forgotten. */
-    RING_ALGORITHM = 1
+    RING_ALGORITHM = 1,
+    RING_ALGORITHM_EVEN_ZONES = 1 << 16 /* a flag that is added to it */
 };
+
+static inline uint64_t ring_algorithm(bool has_even_zones) {
+    return RING_ALGORITHM + (has_even_zones ? RING_ALGORITHM_EVEN_ZONES : 0u);
+}
 
 /* The ring's view of a member. The strings are read only during the call. */
 struct ring_member {
@@ -64,6 +69,7 @@ struct ring_parameters {
      * every slot. NULL means that all are up. */
     const _Atomic uint8_t *up_by_slot;
     bool is_compact;                   /* use few cells, trading lookup speed for memory */
+    bool has_even_zones;               /* see even_zones.c; ignored with partitions */
     const struct token_source *tokens; /* NULL, except in tests that force equal tokens */
     /* If NULL, keys are placed by tokens. Every slot in the table must belong to a member. */
     const struct ring_partitions *partitions;

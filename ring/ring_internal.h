@@ -44,6 +44,7 @@
 #include "henge/config.h"
 #include "henge/inline.h"
 #include "ring/ring.h"
+#include "ring/zone_rounds.h"
 
 #define POINT_TOKEN_MASK (~UINT64_C(0xffff))
 
@@ -162,6 +163,8 @@ struct henge_ring {
     bool has_spread_partitions; /* each has TABLE_OWNERS owners in as many zones as possible */
     uint32_t partition_width;   /* owners per partition */
     struct memory *own_memory;  /* NULL unless the application owns the ring (standalone.c) */
+    bool has_even_zones;        /* see struct ring_parameters */
+    struct zone_rounds rounds;  /* only with has_even_zones */
 };
 
 /* --- allocate.c --- */
@@ -297,6 +300,16 @@ struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t inde
 enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                    struct henge_route *route_out);
 
+/* --- even_zones.c: token rings that spread owners evenly over the zones --- */
+
+/* Counts the members of any ring. O(slots). */
+struct zone_rounds ring_zone_rounds(const struct henge_ring *ring);
+/* Selects the order of owners. Call it last whenever a ring is built or changed. */
+void even_zones_set(struct henge_ring *ring, bool has_even_zones);
+/* Writes the first `count` owners at the point `index`. The ring has that many members. */
+void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count,
+                     uint16_t *slots_out);
+
 /* --- partitioned.c, partitioned_build.c: rings with a table of partitions --- */
 
 /* As ring_allocate. */
@@ -348,6 +361,21 @@ static inline uint64_t last_hash_of(uint64_t token) {
 /* The slot must be below slots_count. */
 static inline char *ring_name(const struct henge_ring *ring, uint32_t slot) {
     return ring->names + (size_t)slot * ring->name_bytes;
+}
+
+/* Returns how many of `slots` are in the same zone as `slot`. */
+static inline uint32_t ring_count_in_zone(const struct henge_ring *ring, const uint16_t *slots,
+                                          uint32_t count, uint32_t slot) {
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        found += ring->zone_of_slot[slots[i]] == ring->zone_of_slot[slot];
+    }
+    return found;
+}
+
+/* True if this many owners are in the order of even_zones.c, and that can make a difference. */
+static inline bool ring_needs_even_walk(const struct henge_ring *ring, uint32_t count) {
+    return count > TABLE_OWNERS && count > ring->zones_count + 1 && ring->has_even_zones;
 }
 
 static inline size_t ring_cells_count(const struct henge_ring *ring) {

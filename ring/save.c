@@ -15,6 +15,7 @@ static const uint8_t MAGIC[] = {'H', 'R', 'N', 'G'};
 enum {
     FORMAT_TOKENS = 1,
     FORMAT_PARTITIONS = 2,
+    FORMAT_EVEN_ZONES = 3, /* the same fields as FORMAT_TOKENS */
     HEADER_BYTES = sizeof(MAGIC) + 4 + 8 + 4 + 4,
     MEMBER_BYTES_MIN = 1 + 1 + 2, /* name length, a one-byte name, zone */
     POINT_BYTES = 8,
@@ -103,7 +104,9 @@ static void write_partitions(const struct henge_ring *ring, const struct order *
 static void write_ring(const struct henge_ring *ring, const struct order *order,
                        struct bytes_writer *writer) {
     bytes_put(writer, MAGIC, sizeof(MAGIC));
-    bytes_put_u32(writer, ring->partitions != 0 ? FORMAT_PARTITIONS : FORMAT_TOKENS);
+    bytes_put_u32(writer, ring->partitions != 0  ? FORMAT_PARTITIONS
+                          : ring->has_even_zones ? FORMAT_EVEN_ZONES
+                                                 : FORMAT_TOKENS);
     bytes_put_u64(writer, ring->fingerprint);
     bytes_put_u32(writer, order->count);
     bytes_put_u32(writer, ring->partitions != 0 ? ring->partitions : ring->points_count);
@@ -147,7 +150,7 @@ struct header {
     uint64_t fingerprint;
     uint32_t members_count;
     uint32_t points_count; /* or that of the partitions */
-    bool has_partitions;
+    bool has_partitions, has_even_zones;
 };
 
 /* Reads the header and verifies the checksum. On success the reader is at the first member, with at
@@ -160,10 +163,11 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     if (magic == NULL || memcmp(magic, MAGIC, sizeof(MAGIC)) != 0 || format == 0) {
         return HENGE_CORRUPT;
     }
-    if (format > FORMAT_PARTITIONS) {
+    if (format > FORMAT_EVEN_ZONES) {
         return HENGE_UNSUPPORTED;
     }
     header_out->has_partitions = format == FORMAT_PARTITIONS;
+    header_out->has_even_zones = format == FORMAT_EVEN_ZONES;
     header_out->fingerprint = bytes_get_u64(reader);
     header_out->members_count = bytes_get_u32(reader);
     header_out->points_count = bytes_get_u32(reader);
@@ -237,6 +241,7 @@ static enum henge_status read_body(struct memory *memory, const struct header *h
     if (status == HENGE_OK) {
         ring->fingerprint = header->fingerprint;
         cells_fill(ring);
+        even_zones_set(ring, header->has_even_zones);
         *ring_out = ring;
     } else {
         ring_destroy(memory, ring);

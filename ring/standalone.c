@@ -178,7 +178,8 @@ static enum henge_status build(struct memory *memory,
     if (points_of(taken, taken_count) == 0) { /* all are joining, so they must own the keys */
         taken_count = take_members(HENGE_RING_NEXT, members, count, taken);
     }
-    struct ring_parameters inner = {.version = parameters->version};
+    struct ring_parameters inner = {.version = parameters->version,
+                                    .has_even_zones = parameters->even_zones != 0};
     memcpy(inner.salt, parameters->salt, sizeof(inner.salt));
     status = ring_build(memory, &inner, taken, taken_count, ring_out);
     memory_release(memory, taken, count * sizeof(*taken), HENGE_MEMORY_RING);

@@ -92,6 +92,9 @@ HENGE_PUBLIC void henge_ring_owner_many(const struct henge_ring *ring, const uin
  * keeps its position but lacks HENGE_OWNER_UP. If the ring has fewer than `count` members, the
  * route is correspondingly shorter.
  *
+ * By default, the further owners of a token ring may all be in one zone, so five owners in three
+ * zones can be spread 3-1-1. The setting ring.even_zones makes that 2-2-1 (docs/ring.md).
+ *
  *   HENGE_INVALID  `count` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
  *   HENGE_EMPTY    The ring is empty.
  *
@@ -151,10 +154,11 @@ HENGE_PUBLIC bool henge_ring_is_mine(const struct henge_ring *ring, uint64_t has
 
 /* --- Ring properties --- */
 
-/* Returns a hash of all inputs that determine ownership: the salt, and each member's name, vnodes,
- * weight, token choices, zone, region, role and ring state. Nodes with the same ring have the same
- * fingerprint, so it can be sent with requests and checked with henge_ring_check_fingerprint. It
- * changes when a member starts to drain, even though no keys move yet. [wait-free] */
+/* Returns a hash of all inputs that determine ownership: the salt, ring.even_zones, and each
+ * member's name, vnodes, weight, token choices, zone, region, role and ring state. Nodes with the
+ * same ring have the same fingerprint, so it can be sent with requests and checked with
+ * henge_ring_check_fingerprint. It changes when a member starts to drain, even though no keys move
+ * yet. [wait-free] */
 HENGE_PUBLIC uint64_t henge_ring_fingerprint(const struct henge_ring *ring);
 /* Returns this ring's position in the sequence of rings published by the local node. Versions are
  * not comparable between nodes. [wait-free] */
@@ -235,6 +239,7 @@ struct henge_ring_parameters {
     enum henge_ring_which which;             /* build the current or the next ring */
     uint64_t version;                        /* returned by henge_ring_version */
     const struct henge_allocator *allocator; /* copied; NULL uses malloc */
+    uint64_t even_zones;                     /* nonzero if the cluster sets ring.even_zones */
 };
 
 /* Builds the ring that a node with these members in its view would have. Each member's slot is its

@@ -255,7 +255,7 @@ Test(load, detects_every_flipped_bit_and_every_missing_end) {
     }
     struct henge_ring *ring = NULL;
     cr_assert(henge_ring_load(NULL, NULL, 0, &ring) == HENGE_CORRUPT);
-    text.bytes[4] = 3;
+    text.bytes[4] = 4;
     cr_assert(henge_ring_load(NULL, text.bytes, text.size, &ring) == HENGE_UNSUPPORTED);
     free(text.bytes);
 }

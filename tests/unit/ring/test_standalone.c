@@ -127,7 +127,7 @@ Test(standalone, ring_is_not_built_of_invalid_members) {
     cr_assert(try_build(&parameters, members, 4) == HENGE_OK);
     cr_assert(try_build(&parameters, NULL, 0) == HENGE_OK);
 
-    parameters.size_bytes--;
+    parameters.size_bytes = offsetof(struct henge_ring_parameters, even_zones) - 1;
     cr_assert(try_build(&parameters, members, 4) == HENGE_INVALID);
     parameters.size_bytes++;
     parameters.which = (enum henge_ring_which)2;

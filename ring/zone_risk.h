@@ -1,0 +1,12 @@
+/* ring/zone_risk.h - finds keys that needlessly depend on a single zone. Any thread. */
+#ifndef RING_ZONE_RISK_H
+#define RING_ZONE_RISK_H
+
+#include "henge/ring.h"
+
+/* Returns the share of the keys (0..1) that lose the majority of their `replicas` owners with some
+ * zone. Returns 0 if the zones are too few or too small for any placement to do better.
+ * O(points). */
+double ring_zone_risk(const struct henge_ring *ring, uint32_t replicas);
+
+#endif
