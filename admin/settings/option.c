@@ -34,7 +34,7 @@ const struct henge_config_key admin_own_settings[OWN_SETTINGS + 1] = {
     {"on_ring_change", "absolute path and arguments; default none; reload",
      "Command to run when the ring changes."},
     {"handler_timeout_ms", "1..86400000; default 30000; reload",
-     "Time after which such a command is terminated. Raise it for slow commands; later events wait meanwhile."},
+     "Time after which an event handler is terminated. Raise it for slow commands; later events wait meanwhile."},
     {NULL, NULL, NULL}};
 
 const char *admin_own_key_find(const char *typed) {

@@ -126,7 +126,8 @@ static const struct change {
      "Advertises this node's health to all members, until it is set again or the "
      "daemon restarts. By default, a slow node sheds half of its keys and a failing "
      "node sheds all of them, unless too many members are unhealthy. The health.* "
-     "settings control this policy."},
+     "settings control this policy. Under a managed topology, no keys move, but a failing "
+     "member is marked down if others can take over."},
     {"broadcast", take_text, "TEXT", "missing text: henge broadcast TEXT", false,
      "has sent the broadcast",
      "Sends a message of up to 512 bytes to all live members. henged logs the message, "

@@ -105,8 +105,8 @@ static const struct change {
      "Moves the ranges of running members to the others, after any change in progress. They stay "
      "out until 'henge topology in'."},
     {"weight", NAME_AND_WEIGHT,
-     "Sets a member's weight, and moves ranges accordingly. Unlike 'henge set-weight', this also "
-     "works for applications that embed henge."},
+     "Sets a member's weight, and moves ranges accordingly. Unlike 'henge set-weight', this "
+     "need not be run on that member."},
     {"out", NAMES,
      "Re-replicates the ranges of members on the others, without waiting for "
      "topology.out_after_s. This preempts a change that has stalled. They stay out until 'henge "
