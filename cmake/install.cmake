@@ -11,24 +11,24 @@ install(TARGETS henge_shared henge_static EXPORT hengeTargets
 install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
     ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-if(TARGET henge_jemalloc)
-    # Not in the export: hengeConfig.cmake describes it, with jemalloc found on the user's machine.
-    install(TARGETS henge_jemalloc
-        LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development
-        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-endif()
 
 # The .pc files find their prefix from where they lie, so `cmake --install --prefix` may choose it late.
 file(RELATIVE_PATH HENGE_PREFIX_FROM_PC
     /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
 string(REGEX REPLACE "/$" "" HENGE_PREFIX_FROM_PC "${HENGE_PREFIX_FROM_PC}")
 configure_file(${PROJECT_SOURCE_DIR}/cmake/henge.pc.in ${PROJECT_BINARY_DIR}/henge.pc @ONLY)
-configure_file(${PROJECT_SOURCE_DIR}/cmake/henge_jemalloc.pc.in
-    ${PROJECT_BINARY_DIR}/henge_jemalloc.pc @ONLY)
 configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
-install(FILES ${PROJECT_BINARY_DIR}/henge.pc ${PROJECT_BINARY_DIR}/henge_jemalloc.pc
-    ${PROJECT_BINARY_DIR}/henge-stores.pc
+install(FILES ${PROJECT_BINARY_DIR}/henge.pc ${PROJECT_BINARY_DIR}/henge-stores.pc
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+
+if(TARGET henge_jemalloc)
+    # Not in the export: hengeConfig.cmake describes it, with jemalloc found on the user's machine.
+    install(TARGETS henge_jemalloc ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+    configure_file(${PROJECT_SOURCE_DIR}/cmake/henge_jemalloc.pc.in
+        ${PROJECT_BINARY_DIR}/henge_jemalloc.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/henge_jemalloc.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+endif()
 
 install(EXPORT hengeTargets NAMESPACE henge:: DESTINATION ${HENGE_CMAKE_DIR} COMPONENT development)
 configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/hengeConfig.cmake.in

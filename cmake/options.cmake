@@ -20,6 +20,8 @@ option(HENGE_PROGRAMS "build the daemon, the command and the benchmarks, which n
 option(HENGE_TESTS "build the tests, which need Criterion" ON)
 option(HENGE_WERROR "treat warnings as errors, as the presets do" OFF)
 option(HENGE_INSTALL "add the library to the install target" ${PROJECT_IS_TOP_LEVEL})
+option(HENGE_JEMALLOC "without the programs, still build libhenge_jemalloc if jemalloc is found"
+    ${PROJECT_IS_TOP_LEVEL})
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
     set(is_embedded OFF)

@@ -3,6 +3,7 @@
 # the checkout and without an installed henge, and runs a lookup. To save time, builds are unoptimized,
 # and take most objects from $REUSED_BUILD if that is set.
 # dependents.sh cargo_replica builds the Rust example of a replicated store in the same way.
+# dependents.sh library installs only the library, and builds an application that uses jemalloc with it.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 unset LD_LIBRARY_PATH PYTHONPATH HENGE_LIBRARY HENGE_USE_SYSTEM GIT_DIR GIT_WORK_TREE
@@ -53,6 +54,37 @@ END
     expect 0 "Total Tests: 0" ctest --test-dir build -N
     expect 0 "" cmake --install build --prefix prefix
     [ ! -e prefix ] || fail "the application's install target installs henge"
+}
+
+# install_library PREFIX OPTION...
+install_library() {
+    expect 0 "" cmake -S "$repository" -B library -G Ninja -DHENGE_LIBRARY_ONLY=ON -DCMAKE_INSTALL_LIBDIR=lib "${@:2}"
+    expect 0 "" cmake --build library --parallel 2
+    expect 0 "" cmake --install library --prefix "$1"
+    for file in "$1"/lib/pkgconfig/*.pc; do
+        [ -e "$1/lib/lib$(basename "$file" .pc).a" ] || fail "$file is installed without its library"
+    done
+}
+
+with_library() {
+    install_library "$PWD/prefix"
+    install_library "$PWD/without" -DHENGE_JEMALLOC=OFF
+    [ ! -e without/lib/libhenge_jemalloc.a ] || fail "HENGE_JEMALLOC=OFF has no effect"
+    rm -rf "$repository" library
+    cp "$top/tests/checks/uses_jemalloc.c" .
+    cat >CMakeLists.txt <<END
+cmake_minimum_required(VERSION 3.25)
+project(application LANGUAGES C)
+find_package(henge REQUIRED)
+add_executable(with_cmake uses_jemalloc.c)
+target_link_libraries(with_cmake PRIVATE henge::henge henge::jemalloc)
+END
+    expect 0 "" cmake -S . -B build -G Ninja -DCMAKE_PREFIX_PATH="$PWD/prefix"
+    expect 0 "" cmake --build build
+    expect 0 "bytes in the arena" build/with_cmake
+    read -ra flags < <(PKG_CONFIG_PATH=prefix/lib/pkgconfig pkg-config --cflags --libs henge_jemalloc)
+    expect 0 "" gcc uses_jemalloc.c "${flags[@]}" -o with_pkg_config
+    expect 0 "bytes in the arena" env LD_LIBRARY_PATH=prefix/lib ./with_pkg_config
 }
 
 # create_crate EXAMPLE FEATURES
