@@ -53,6 +53,7 @@ if(HENGE_TESTS)
 endif()
 if(HENGE_INSTALL)
     include(cmake/manual.cmake)
+    include(cmake/operator_files.cmake)
     include(cmake/packages.cmake)
 endif()
 

@@ -4,7 +4,7 @@
 #     libhenge-stores0  the shared library with the etcd and Kubernetes stores
 #     libhenge-admin0   the shared library with the operator interface
 #     libhenge-dev   headers, static libraries, henge.pc, the CMake package
-#     henge          henged as a service, henge, henge-http, manual pages
+#     henge          henged as a service, henge, henge-http, henge-migrate, manual pages
 #     henge-bench    the simulator and the benchmarks
 #     henge-kv, henge-rocks   the servers of examples/kv and examples/rocks, if they are built
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
@@ -16,16 +16,9 @@ install(FILES ${packaging}/henged.service DESTINATION lib/systemd/system
 
 set(components library stores admin development programs benchmarks)
 
-# The servers' files are made from the templates in packaging/server.
+# operator_files.cmake has made each server's config file and unit.
 set(storage_of_kv LMDB)
 set(storage_of_rocks RocksDB)
-set(settings_of_kv "\
-# Members that start without their volumes must not form a new cluster in gossip mode.
-mode = managed")
-set(settings_of_rocks "\
-# The number of worker threads is fixed once the member has data, so set it before the first start.
-# shards = 1
-# cache_mb = 256")
 foreach(engine kv rocks)
     if(NOT TARGET henge_${engine})
         continue()
@@ -34,23 +27,14 @@ foreach(engine kv rocks)
     string(TOUPPER ${engine} upper)
     set(package henge-${engine})
     set(package_${engine} ${package})
-    set(engine_settings "${settings_of_${engine}}")
     set(made ${PROJECT_BINARY_DIR}/packaging/${package})
-    set(deploy ${PROJECT_SOURCE_DIR}/examples/kv/deploy)
-    foreach(file conf service postinst prerm postrm)
+    foreach(file postinst prerm postrm)
         configure_file(${packaging}/server/${file}.in ${made}/${file} @ONLY)
     endforeach()
     file(CONFIGURE OUTPUT ${made}/conffiles CONTENT "/etc/${package}/${package}.conf\n")
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${deploy}/cluster.conf)
-    file(READ ${deploy}/cluster.conf text)
-    string(REPLACE henge-kv ${package} text "${text}")
-    file(CONFIGURE OUTPUT ${made}/cluster.conf CONTENT "${text}" @ONLY)
     set(only_packaged COMPONENT ${engine} EXCLUDE_FROM_ALL)
     install(FILES ${made}/conf DESTINATION /etc/${package} RENAME ${package}.conf ${only_packaged})
     install(FILES ${made}/service DESTINATION lib/systemd/system RENAME ${package}.service
-        ${only_packaged})
-    install(FILES ${made}/cluster.conf ${deploy}/etcd.env DESTINATION share/${package} ${only_packaged})
-    install(PROGRAMS ${deploy}/make-secrets ${deploy}/enable-etcd-auth DESTINATION share/${package}
         ${only_packaged})
     set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA
         ${made}/conffiles ${made}/postinst ${made}/prerm ${made}/postrm)
@@ -59,6 +43,7 @@ foreach(engine kv rocks)
     set(CPACK_DEBIAN_${upper}_PACKAGE_DEPENDS "henge (= ${PROJECT_VERSION}), \
 libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
 libhenge-admin0 (= ${PROJECT_VERSION}), passwd")
+    set(CPACK_DEBIAN_${upper}_PACKAGE_RECOMMENDS python3) # for henge-migrate
     set(CPACK_DEBIAN_${upper}_PACKAGE_SUGGESTS "etcd-server, etcd-client, openssl, redis-tools")
     set(CPACK_COMPONENT_${upper}_DESCRIPTION
         "replicated key-value store on ${storage_of_${engine}}, for Redis clients\n\
@@ -119,7 +104,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR} ${PROJECT_
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "libjemalloc-dev")
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
     ${packaging}/conffiles ${packaging}/postinst ${packaging}/prerm ${packaging}/postrm)
-set(CPACK_DEBIAN_PROGRAMS_PACKAGE_SUGGESTS "henge-bench")
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_SUGGESTS "henge-bench, python3")
 set(CPACK_DEBIAN_BENCHMARKS_PACKAGE_DEPENDS "henge (= ${PROJECT_VERSION})")
 set(CPACK_COMPONENT_LIBRARY_DESCRIPTION
     "cluster membership and consistent hashing library\n\

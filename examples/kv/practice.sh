@@ -1,15 +1,30 @@
-# shellcheck shell=bash
-# examples/kv/practice.sh: sets up a shell for docs/operations.md and docs/backup.md.
-# Source it with bash from the repository root, after a release build. It enters a new directory
-# under $HOME, and defines these commands, in which NAME is kv1 to kv9:
+#!/usr/bin/env bash
+# henge-practice.sh: sets up a shell for docs/operations.md and docs/backup.md.
+# Source it with bash: `. henge-practice.sh`, or in a built checkout, `. examples/kv/practice.sh`.
+# It enters a new directory under $HOME, and defines these commands, in which NAME is kv1 to kv9:
 #
 #   start NAME ZONE   starts a member. kvN serves clients on 127.0.0.1:700N, and has the data
 #                     directory kvN, the control socket kvN.sock and the log kvN.log.
-#   stop NAME...      stops members gracefully, as `systemctl stop kv` does
+#   stop NAME...      stops members gracefully, as `systemctl stop henge-kv` does
 #   crash NAME        kills a member
 #
 # The henge command talks to kv1. Stop the members and delete the directory when you have finished.
-PATH=$PWD/build/release/tools:$PWD/build/release/examples:$PWD/examples/kv:$PATH
+if [ "${BASH_SOURCE[0]}" = "$0" ]; then
+    echo "This script defines shell functions, so source it: . $0" >&2
+    exit 2
+fi
+
+practice_directory=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+practice_server=henge-kv
+PATH=$practice_directory:$PATH
+if [ -e "$practice_directory/kv.c" ]; then # in a checkout
+    PATH=$practice_directory/../../build/release/tools:$practice_directory/../../build/release/examples:$PATH
+    practice_server=example_kv
+    henge-migrate() { migrate "$@"; }
+fi
+hash henge "$practice_server" || return
+hash redis-cli || echo "The guides use redis-cli. On Debian, install the package redis-tools." >&2
+
 cd "$(mktemp -d "$HOME/henge-practice.XXXX")" || return
 henge keygen cluster.key >/dev/null
 
@@ -25,7 +40,7 @@ start() {
     done
     mkdir -p "$1"
     HENGE_NAME=$1 HENGE_ZONE=$2 HENGE_BIND=127.0.0.1:794$number HENGE_DATA_DIR=$PWD/$1 \
-        HENGE_JOIN=$seeds HENGE_CONTROL=$PWD/$1.sock example_kv "700$number" >>"$1.log" 2>&1 &
+        HENGE_JOIN=$seeds HENGE_CONTROL=$PWD/$1.sock "$practice_server" "700$number" >>"$1.log" 2>&1 &
     member_pids[$1]=$!
     for ((attempt = 0; attempt < 600; attempt++)); do
         henge -s "$1.sock" info >/dev/null 2>&1 && return

@@ -21,8 +21,25 @@ while read -ra words; do
 done <commands
 expect 0 "sessions" henge bench sessions --members 10
 
+# Each installed file that the manual names, and each file that the deployment guide links to.
+deploy=$top/examples/kv/deploy/README.md
+while read -r path; do
+    [ -e "$prefix/$path" ] || [[ $path == *rocks* && ! -e $prefix/bin/henge-rocks ]] || fail "$path is not installed"
+done < <(grep -ohE '\b(bin|share)/henge[A-Za-z0-9_./-]*[a-z]' "${pages[@]}" "$deploy"
+    grep -oP '\]\(\K[a-z]+\.[a-z]+(?=\))' "$deploy" | sed 's|^|share/henge-kv/|')
+
+# The deployment guide's steps, with a scratch directory for /etc and loopback for the machines.
+expect 0 "" "$prefix/share/henge-kv/make-secrets" secrets 127.0.0.1
+expect 2 "usage" "$prefix/share/henge-kv/enable-etcd-auth"
+for samples in "$prefix"/share/henge-*; do
+    server=${samples##*/}
+    sed -E "s|/etc/$server|$PWD/secrets/kv|; s#/(var/lib|run)/$server#$PWD#; s/10\.0\.0\./127.0.0./g" \
+        "$samples/$server.conf" "$samples/cluster.conf" >server.conf
+    expect 0 "" "$server" --config server.conf --validate
+done
+
 # Each compile line, as it is written.
-cp -r "$top/examples" .
+cp -r "$prefix/share/henge/examples" .
 cp examples/embed.c program.c
 grep -hE '^    cc ' "${pages[@]}" | sort -u >lines
 while read -r line; do
