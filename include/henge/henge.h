@@ -7,7 +7,7 @@
  *                        members.h, events.h; examples/watch.c
  *   A cache or router    Also the owners of each key, from henge_view_route. The ring is eventually
  *                        consistent, so nodes disagree during a change or a partition.
- *                        reader.h, ring.h; examples/embed.c
+ *                        reader.h, routing.h; examples/embed.c
  *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
  *                        server.h, storage.h, replica.h; examples/replica.c
  *
@@ -65,6 +65,7 @@
 #include <henge/primary.h>
 #include <henge/reader.h>
 #include <henge/ring.h>
+#include <henge/routing.h>
 #include <henge/runtime.h>
 #include <henge/sessions.h>
 #include <henge/stats.h>

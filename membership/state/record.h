@@ -71,9 +71,10 @@ struct record {
     uint32_t references;
     uint32_t zone_number; /* equal for records in one store with the same region and zone */
     uint64_t generation;
-    const uint8_t *encoded; /* the canonical encoding */
-    uint32_t payload_version;
+    uint64_t endpoint_id; /* henge_endpoint.id; routing reads it together with the address */
     struct henge_address address;
+    uint32_t payload_version;
+    const uint8_t *encoded; /* the canonical encoding */
     uint8_t name_bytes, role_bytes, region_bytes, zone_bytes;
     uint8_t metadata_count;
     uint8_t boot_id_offset; /* in the encoding */

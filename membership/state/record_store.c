@@ -27,12 +27,15 @@ struct record_store *record_store_create(struct memory *memory) {
     return store;
 }
 
-/* Computes the member's contribution to the fingerprint, from the fields that must be equal on
- * nodes that agree. Versions and suspicions are excluded, because they change constantly. */
+/* Also computes the two hashes that depend on the generation. The member's contribution to the
+ * fingerprint covers the fields that must be equal on nodes that agree. Versions and suspicions are
+ * excluded, because they change constantly. The endpoint ID is never 0. */
 static void set_generation(struct record *record, uint64_t held_generation) {
     record->held_generation = held_generation;
     record->share =
         hash64_pair(record->name_hash, hash64_pair(held_generation, record->payload_version));
+    const uint64_t seed = hash64_pair(record->name_hash, held_generation);
+    record->endpoint_id = hash64_seeded(&record->address, sizeof(record->address), seed) | 1;
 }
 
 static void block_release(struct record_store *store, struct record *record) {

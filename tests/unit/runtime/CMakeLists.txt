@@ -42,7 +42,8 @@ henge_unit_test(test_runtime
     LINK runtime)
 
 henge_unit_test(test_primary
-    SOURCES gossip_world.c test_gossip_topology.c test_node_topology.c test_primary.c topology_world.c
+    SOURCES gossip_world.c test_gossip_topology.c test_node_topology.c test_primary.c test_routing.c
+        topology_world.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
     LINK runtime)
 

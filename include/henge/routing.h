@@ -1,0 +1,69 @@
+/* henge/routing.h - from a key to a connection: endpoints, the first live owner, and batches.
+ *
+ * These functions are for the request path of an application that has its own network. Any thread
+ * may call them while it holds the view (henge/reader.h).
+ *
+ *     struct henge_endpoint owner;
+ *     char text[HENGE_ADDRESS_TEXT_BYTES];
+ *     if (henge_view_locate(view, henge_ring_hash(key, key_bytes), 3, &owner) == HENGE_OK) {
+ *         printf("send it to %s\n", henge_address_format(&owner.address, text));
+ *     }
+ *
+ * Keep your connections in an array that is indexed by slot, and store with each one the ID of the
+ * endpoint for which you opened it. The slot alone is not enough, because a member keeps its slot
+ * when it restarts or moves, and the slot of a forgotten member is reused. The ID changes in all of
+ * these cases, so reconnect if it differs. docs/embedding.md has an example. */
+#ifndef HENGE_ROUTING_H
+#define HENGE_ROUTING_H
+
+#include <henge/reader.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* One generation of a member at one address. A plain value that may be kept after the section. */
+struct henge_endpoint {
+    /* A hash of the name, the generation and the address. Changes of status or metadata do not
+     * affect it. No member has ID 0, so a zeroed array holds no connections. */
+    uint64_t id;
+    struct henge_address address; /* as in henge_member, so the port is henge's */
+    uint32_t slot;                /* below HENGE_NO_SLOT */
+};
+
+/* Returns the endpoint of the member in a slot, whatever its status, or HENGE_NOT_FOUND if the slot
+ * is unused in this view. It is much cheaper than henge_members_by_slot. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_endpoint(const struct henge_view *view, uint32_t slot,
+                    struct henge_endpoint *endpoint_out);
+
+/* Returns the endpoint of the first owner that is up, among the `replicas` owners that
+ * henge_view_route lists for the hash. Pending owners are not considered.
+ *
+ *   HENGE_INVALID  `replicas` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
+ *   HENGE_EMPTY    The ring is empty.
+ *   HENGE_GONE     None of the owners is up.
+ *
+ * Nodes can disagree on which owners are up, even under a managed topology. To find the one member
+ * that may act as a key's primary, use henge_view_primary. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate(const struct henge_view *view, uint64_t hash, size_t replicas,
+                  struct henge_endpoint *endpoint_out);
+
+/* Batch form of henge_view_locate, which overlaps the cache misses of the lookups. It writes one
+ * endpoint for each of the `count` hashes. If a hash has no owner that is up, or the ring is empty,
+ * the endpoint has ID 0 and the slot HENGE_NO_SLOT. Fails only with HENGE_INVALID. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_locate_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
+                       size_t replicas, struct henge_endpoint *endpoints_out);
+
+/* Batch form of henge_view_route, for requests that go to all owners. It writes one route for each
+ * of the `count` hashes, or fails as henge_view_route does and writes none. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_view_route_many(const struct henge_view *view, const uint64_t *hashes, size_t count,
+                      size_t replicas, struct henge_route *routes_out);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,25 @@
+/* ring/route_prefetch.h - prefetches the first three owners of hashes. Any thread. */
+#ifndef RING_ROUTE_PREFETCH_H
+#define RING_ROUTE_PREFETCH_H
+
+#include "ring/ring_internal.h"
+
+/* Always inlined, because gcc removes the calls of a function that only prefetches. */
+__attribute__((always_inline)) static inline void
+ring_route_prefetch(const struct henge_ring *ring, const uint64_t *hashes, size_t count) {
+    if (ring->partitions == 0) {
+        for (size_t i = 0; i < count; i++) {
+            __builtin_prefetch(&ring->cells[hashes[i] >> ring->shift]);
+            __builtin_prefetch(&ring->replicas[hashes[i] >> ring->shift]);
+        }
+        return;
+    }
+    for (size_t rank = 0; rank < ring->partition_width && rank < TABLE_OWNERS; rank++) {
+        const uint16_t *owners = &ring->partition_owners[rank * ring->partitions];
+        for (size_t i = 0; i < count; i++) {
+            __builtin_prefetch(&owners[hashes[i] >> ring->partition_shift]);
+        }
+    }
+}
+
+#endif
