@@ -30,10 +30,14 @@ endfunction()
 henge_bench(ring/lookup LINK runtime)
 target_sources(bench_lookup PRIVATE ring/ketama.c ring/lookup_cold.c ring/lookup_peers.c
     ring/lookup_view.c ring/lookup_ways.c)
+henge_bench(ring/route LINK runtime)
+target_sources(bench_route PRIVATE ring/ketama.c ring/lookup_peers.c ring/route_methods.c ring/route_node.c)
 pkg_check_modules(MEMCACHED IMPORTED_TARGET libmemcached)
 if(MEMCACHED_FOUND) # tools/setup --bench
-    target_compile_definitions(bench_lookup PRIVATE HENGE_BENCH_KETAMA)
-    target_link_libraries(bench_lookup PRIVATE PkgConfig::MEMCACHED)
+    foreach(target bench_lookup bench_route)
+        target_compile_definitions(${target} PRIVATE HENGE_BENCH_KETAMA)
+        target_link_libraries(${target} PRIVATE PkgConfig::MEMCACHED)
+    endforeach()
 endif()
 henge_bench(ring/balance LINK ring)
 target_sources(bench_balance PRIVATE ring/ring_churn.c)
@@ -91,7 +95,7 @@ target_sources(bench_store PRIVATE
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
-        topology failover placement store)
+        topology failover placement route store)
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { KETAMA_MEMBERS_MAX = 500 /* it aborts at 1000 */ };
+enum { KETAMA_MEMBERS_MAX = 100 /* it aborts with more */ };
 
 struct ketama;
 

@@ -1,0 +1,257 @@
+/* bench/ring/route.c - what does it cost to get from a key to the address of a live owner?
+ *
+ * Each round times every method in turn, so that other load disturbs them equally. A round's result
+ * is the median of short samples, which discards those in which the thread was preempted.
+ *
+ * Exit codes: 0 printed, 1 the setup failed or henge's methods disagree, 2 usage. */
+#include "base/clock.h"
+#include "base/random.h"
+#include "bench/common/report.h"
+#include "bench/ring/route_methods.h"
+#include "bench/ring/route_node.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    SAMPLE_KEYS = 1024,
+    SAMPLES = 16,
+    KEYS = SAMPLES * SAMPLE_KEYS,
+    ROUNDS_MAX = 1000,
+    WORKING_SET_BITS = 25,
+    WORK_LINES = 16
+};
+
+enum mode { WARM, DEPENDENT, COLD, MODES_COUNT };
+
+struct options {
+    size_t members, down, batch, rounds;
+    bool json;
+};
+
+static const char help[] =
+    "usage: henge bench route [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
+    "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
+    "compared with the single owner of ketama, Maglev and jump hash.\n\n"
+    "  --json       print one JSON object instead of the table and its legend\n"
+    "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
+    "  --down N     how many of them are suspected (none)\n"
+    "  --batch N    keys per batch, 1..256 (32)\n"
+    "  --rounds N   number of alternating rounds, 1..1000 (15)\n"
+    "  --help       show this help\n";
+
+static const char legend[] =
+    "\n"
+    "Every row hashes the key and copies an address. henge's rows also check liveness, and begin\n"
+    "and end a read-side critical section for each key or batch.\n\n"
+    "  route, endpoint, locate  the henge_view functions of these names\n"
+    "  member        henge_members_by_slot\n"
+    "  maglev, jump  with henge's key hash and a flat array of addresses\n"
+    "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
+    "  warm          independent calls, which the processor overlaps\n"
+    "  dependent     each call waits for the result of the previous one\n"
+    "  cold          between calls, 16 random cache lines of 32 MiB are read for each key\n";
+
+static struct route_key keys[KEYS];
+static struct henge_address addresses[ROUTE_BATCH_MAX];
+static volatile uint8_t working_set[1 << WORKING_SET_BITS];
+
+static size_t keys_per_call(const struct route_tables *tables, const struct route_method *method) {
+    return method->is_batched ? tables->batch : 1;
+}
+
+static double sample_warm(const struct route_tables *tables, const struct route_method *method,
+                          const struct route_key *sample) {
+    const size_t step = keys_per_call(tables, method);
+    const uint64_t start_ns = clock_monotonic_ns();
+    size_t done = 0;
+    for (; done + step <= SAMPLE_KEYS; done += step) {
+        method->resolve(tables, &sample[done], addresses);
+    }
+    return (double)(clock_monotonic_ns() - start_ns) / (double)done;
+}
+
+/* The processor has to wait for the last address to learn that its `zero` is 0. */
+static double sample_dependent(const struct route_tables *tables, const struct route_method *method,
+                               const struct route_key *sample) {
+    const size_t step = keys_per_call(tables, method);
+    const uint64_t start_ns = clock_monotonic_ns();
+    size_t done = 0;
+    for (; done + step <= SAMPLE_KEYS; done += step) {
+        method->resolve(tables, &sample[done + addresses[step - 1].zero], addresses);
+    }
+    return (double)(clock_monotonic_ns() - start_ns) / (double)done;
+}
+
+/* Stands for the application's own work, which evicts the tables from the nearer caches. */
+static void read_working_set(size_t lines) {
+    static uint64_t state = 1;
+    for (size_t i = 0; i < lines; i++) {
+        state = state * UINT64_C(6364136223846793005) + 1;
+        (void)working_set[state >> (64 - WORKING_SET_BITS)];
+    }
+}
+
+/* Reading the clock waits for earlier instructions, and the fence holds back later ones. */
+static uint64_t fenced_now_ns(void) {
+    const uint64_t now_ns = clock_monotonic_ns();
+#ifdef __x86_64__
+    __asm__ volatile("lfence" : : : "memory");
+#endif
+    return now_ns;
+}
+
+/* Times each call, and subtracts the cost of reading the clock. The keys themselves are cached, as
+ * they are after parsing a request. */
+static double sample_cold(const struct route_tables *tables, const struct route_method *method,
+                          const struct route_key *sample) {
+    const size_t step = keys_per_call(tables, method);
+    struct route_key parsed[ROUTE_BATCH_MAX];
+    double total_ns = 0;
+    size_t done = 0;
+    for (; done + step <= SAMPLE_KEYS; done += step) {
+        read_working_set(step * WORK_LINES);
+        memcpy(parsed, &sample[done], step * sizeof(*parsed));
+        const uint64_t start_ns = fenced_now_ns();
+        method->resolve(tables, parsed, addresses);
+        const uint64_t end_ns = fenced_now_ns();
+        const uint64_t clock_ns = fenced_now_ns() - end_ns;
+        total_ns += (double)(end_ns - start_ns) - (double)clock_ns;
+    }
+    return total_ns / (double)done;
+}
+
+static const struct {
+    const char *name;
+    double (*sample)(const struct route_tables *tables, const struct route_method *method,
+                     const struct route_key *sample);
+} modes[MODES_COUNT] = {[WARM] = {"warm", sample_warm},
+                        [DEPENDENT] = {"dependent", sample_dependent},
+                        [COLD] = {"cold", sample_cold}};
+
+/* The first pass over the keys only replaces what the previous method has left in the caches. */
+static double time_round(const struct route_tables *tables, size_t method, size_t mode) {
+    double samples[SAMPLES];
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < SAMPLES; i++) {
+            samples[i] = modes[mode].sample(tables, &route_methods[method], &keys[i * SAMPLE_KEYS]);
+        }
+    }
+    struct report_row row = {0};
+    report_set_samples(&row, samples, SAMPLES);
+    return row.value;
+}
+
+/* Compares single lookups with the full member lookup, and batches with unbatched Maglev. */
+static void add_references(struct report_row *rows) {
+    for (size_t method = METHOD_ENDPOINT; method <= METHOD_LOCATE_MANY; method++) {
+        const size_t reference = route_methods[method].is_batched ? METHOD_MAGLEV : METHOD_MEMBER;
+        rows[method].reference = rows[reference].name;
+        rows[method].reference_value = rows[reference].value;
+        rows[method].ratio = REPORT_TIMES_AS_LONG;
+    }
+}
+
+static void measure(const struct route_tables *tables, const struct options *options) {
+    static double results[METHODS_COUNT][ROUNDS_MAX];
+    static char names[MODES_COUNT * METHODS_COUNT][64];
+    static struct report_row rows[MODES_COUNT * METHODS_COUNT];
+    const size_t methods = tables->ketama != NULL ? METHODS_COUNT : METHOD_KETAMA;
+    size_t count = 0;
+    for (size_t mode = 0; mode < MODES_COUNT; mode++) {
+        for (size_t round = 0; round < options->rounds; round++) {
+            for (size_t method = 0; method < methods; method++) {
+                results[method][round] = time_round(tables, method, mode);
+            }
+        }
+        for (size_t method = 0; method < methods; method++, count++) {
+            const bool is_capped = method == METHOD_KETAMA && options->members > KETAMA_MEMBERS_MAX;
+            snprintf(names[count], sizeof(names[count]), "%s, %s", route_methods[method].name,
+                     modes[mode].name);
+            rows[count] =
+                (struct report_row){.name = names[count],
+                                    .n = is_capped ? KETAMA_MEMBERS_MAX : options->members,
+                                    .unit = "ns"};
+            report_set_samples(&rows[count], results[method], options->rounds);
+        }
+        add_references(&rows[count - methods]);
+    }
+    report_print("route", "members", rows, count, options->json);
+    if (!options->json) {
+        fputs(legend, stdout);
+    }
+}
+
+static bool method_agrees(const struct route_tables *tables, const struct route_method *method) {
+    const size_t step = keys_per_call(tables, method);
+    for (size_t i = 0; i < KEYS - KEYS % step; i++) {
+        struct henge_address expected;
+        route_methods[METHOD_MEMBER].resolve(tables, &keys[i], &expected);
+        if (i % step == 0) {
+            method->resolve(tables, &keys[i], addresses);
+        }
+        if (memcmp(&addresses[i % step], &expected, sizeof(expected)) != 0) {
+            fprintf(stderr, "henge bench route: %s returns a wrong address\n", method->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool prepare(struct route_tables *tables, size_t members) {
+    struct random random = random_of_seed(1);
+    for (size_t i = 0; i < KEYS; i++) {
+        keys[i] = (struct route_key){{i, random_u64(&random)}};
+    }
+    for (size_t i = 0; i < sizeof(working_set); i += 4096) {
+        working_set[i] = 1; /* untouched pages would all map the kernel's zero page */
+    }
+    tables->ketama = ketama_create(members < KETAMA_MEMBERS_MAX ? members : KETAMA_MEMBERS_MAX);
+    tables->addresses = calloc(members, sizeof(*tables->addresses));
+    if (tables->addresses == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < members; i++) {
+        tables->addresses[i] = route_member_address(i);
+    }
+    const struct henge_view *view;
+    henge_reader_begin(tables->reader, &view);
+    bool is_ready = peers_prepare(&tables->peers, henge_view_ring(view, HENGE_RING_CURRENT));
+    henge_reader_end(tables->reader);
+    for (size_t method = METHOD_ENDPOINT; is_ready && method <= METHOD_LOCATE_MANY; method++) {
+        is_ready = method_agrees(tables, &route_methods[method]);
+    }
+    return is_ready;
+}
+
+int main(int argc, char **argv) {
+    struct options options = {.members = 1000, .batch = 32, .rounds = 15};
+    const struct report_number numbers[] = {{"members", &options.members, 10000},
+                                            {"down", &options.down, 10000},
+                                            {"batch", &options.batch, ROUTE_BATCH_MAX},
+                                            {"rounds", &options.rounds, ROUNDS_MAX},
+                                            {0}};
+    const int code = report_options(argc, argv, "route", help, numbers, &options.json);
+    if (code >= 0) {
+        return code;
+    }
+    if (options.down > options.members) {
+        fprintf(stderr, "henge bench route: --down must not exceed --members\n");
+        return 2;
+    }
+    struct route_node router;
+    const bool is_open = route_node_open(&router, options.members, options.down);
+    struct route_tables tables = {.reader = router.reader, .batch = options.batch};
+    const bool is_ready = is_open && prepare(&tables, options.members);
+    if (is_ready) {
+        report_pin();
+        measure(&tables, &options);
+    } else {
+        fprintf(stderr, "henge bench route: cannot prepare %zu members\n", options.members);
+    }
+    peers_release(&tables.peers);
+    ketama_destroy(tables.ketama);
+    free(tables.addresses);
+    route_node_close(&router);
+    return is_ready ? 0 : 1;
+}

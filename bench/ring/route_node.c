@@ -1,0 +1,108 @@
+/* bench/ring/route_node.c - see route_node.h. */
+#include "bench/ring/route_node.h"
+#include "base/hash.h"
+#include "core/node/gossip_node.h"
+#include "core/runtime/runtime_internal.h"
+#include "membership/wire/wire.h"
+#include <stdio.h>
+
+enum { VNODES = 100, ZONES = 3, MESSAGE_BYTES = 1400 };
+
+struct henge_address route_member_address(size_t index) {
+    return (struct henge_address){
+        .bytes = {127, 1, (uint8_t)(index >> 8), (uint8_t)index}, .port = 7946, .family = 4};
+}
+
+static uint8_t *drop_packet(void *context, size_t *capacity_out) {
+    (void)context;
+    *capacity_out = 0;
+    return NULL;
+}
+
+/* Delivers a gossip message in which a member announces itself. */
+static void announce(struct gossip_node *gossip, size_t index, enum henge_member_status status) {
+    char name[32], zone[32];
+    const struct record_fields fields = {
+        .name = name,
+        .name_bytes = (uint8_t)snprintf(name, sizeof(name), "node-%zu", index),
+        .zone = zone,
+        .zone_bytes = (uint8_t)snprintf(zone, sizeof(zone), "zone-%zu", index % ZONES),
+        .role = "",
+        .region = "",
+        .generation = 1,
+        .address = route_member_address(index),
+        .weight = 1,
+        .vnodes = VNODES,
+        .ring_state = HENGE_RING_ACTIVE};
+    uint8_t record[RECORD_ENCODED_BYTES_MAX], message[MESSAGE_BYTES];
+    struct bytes_writer writer = bytes_writer_of(record, sizeof(record));
+    record_encode(&writer, &fields);
+    const struct update update = {.name_hash = hash64_text(name),
+                                  .liveness = {.generation = 1, .status = (uint8_t)status},
+                                  .encoded = record,
+                                  .encoded_bytes = (uint16_t)bytes_written(&writer)};
+    const struct message_header header = {
+        .type = MESSAGE_GOSSIP, .source_name_hash = update.name_hash, .source_generation = 1};
+    writer = bytes_writer_of(message, sizeof(message));
+    message_header_put(&writer, &header);
+    bytes_put_u16(&writer, 1);
+    wire_update_put(&writer, &update);
+
+    struct packet_source source = {.address = fields.address, .received_ns = clock_monotonic_ns()};
+    struct outbox outbox = {.begin = drop_packet};
+    gossip_node_receive(gossip, message, bytes_written(&writer), &source, source.received_ns,
+                        &outbox);
+}
+
+static bool has_members(struct henge_reader *reader, size_t members, size_t down) {
+    const struct henge_view *view;
+    henge_reader_begin(reader, &view);
+    const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    size_t not_up = 0;
+    for (uint32_t slot = 0; slot <= members; slot++) {
+        not_up += !henge_view_is_up(view, slot);
+    }
+    henge_reader_end(reader);
+    return owners == members && not_up == down;
+}
+
+bool route_node_open(struct route_node *router, size_t members, size_t down) {
+    static const char *const settings[][2] = {
+        {"name", "router"}, {"bind", "127.0.0.1:0"}, {"transport", "memory"}, {"threads", "0"},
+        {"weight", "0"},    {"insecure", "yes"},     {"members_max", "16384"}};
+    struct henge_config config;
+    char reason[HENGE_REASON_BYTES] = "cannot start the node";
+    enum henge_status status = HENGE_OK;
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    for (size_t i = 0; status == HENGE_OK && i < sizeof(settings) / sizeof(*settings); i++) {
+        status = henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason));
+    }
+    *router = (struct route_node){0};
+    if (status != HENGE_OK ||
+        henge_runtime_create(&config, NULL, &router->runtime, reason, sizeof(reason)) != HENGE_OK ||
+        henge_runtime_start(router->runtime) != HENGE_OK ||
+        henge_node_create(router->runtime, &config, &router->node, reason, sizeof(reason)) !=
+            HENGE_OK) {
+        fprintf(stderr, "henge bench route: %s\n", reason);
+        return false;
+    }
+    for (size_t i = 0; i < members; i++) {
+        announce(router->node->gossip, i, HENGE_ALIVE);
+    }
+    if (henge_reader_create(router->node, "bench", &router->reader) != HENGE_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < down; i++) {
+        announce(router->node->gossip, i, HENGE_SUSPECT);
+    }
+    return has_members(router->reader, members, down);
+}
+
+void route_node_close(struct route_node *router) {
+    if (router->reader != NULL) {
+        henge_reader_destroy(router->reader);
+    }
+    if (router->runtime != NULL) {
+        henge_runtime_destroy(router->runtime);
+    }
+}

@@ -1,0 +1,23 @@
+/* bench/ring/route_node.h - a real node whose view lists members that do not exist.
+ *
+ * The node has no threads and no sockets. It is not polled once it has the members, so it never
+ * notices that they do not answer. */
+#ifndef BENCH_RING_ROUTE_NODE_H
+#define BENCH_RING_ROUTE_NODE_H
+
+#include "henge/henge.h"
+
+struct route_node {
+    struct henge_runtime *runtime;
+    struct henge_node *node;
+    struct henge_reader *reader;
+};
+
+struct henge_address route_member_address(size_t index);
+
+/* The members have 100 virtual nodes each and are in three zones. The first `down` are suspected.
+ * Returns false on failure. Close the node in either case. */
+bool route_node_open(struct route_node *router, size_t members, size_t down);
+void route_node_close(struct route_node *router);
+
+#endif
