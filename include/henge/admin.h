@@ -70,9 +70,10 @@ struct henge_admin_options {
                                 size_t reason_bytes);
 };
 
-/* Starts serving the node, which was created with `config`. If none of the settings above is given,
- * it opens nothing, and returns HENGE_OK with *admin_out NULL. That is also NULL after a failure,
- * which leaves the node unaffected. `options` and `reason_out` may be NULL.
+/* Starts serving the node, which was created with `config`. If the options and the environment ask
+ * for no socket, port, remote access or event handler, it opens nothing, and returns HENGE_OK with
+ * *admin_out NULL. That is also NULL after a failure, which leaves the node unaffected. `options`
+ * and `reason_out` may be NULL.
  *
  * Uses a reader, a subscription and the messenger service HENGE_SERVICE_DAEMON. With a data_dir, it
  * keeps the lists of known and former members there, as henged does.

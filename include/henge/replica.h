@@ -37,10 +37,9 @@
  *                    directly or through a relay (docs/replication.md), and include its primary.
  *                    A primary that is much slower than its co-owners is replaced too, unless its
  *                    own load is the cause. Replacing one needs the topology store and half
- *                    of all owners. If all owners of some range are faulty, or more than 12 members
- *                    are, a faulty one may have to remain a primary. So may one with a pinned view
- *                    while another owner is down or faulty. The condition keys_unavailable then
- *                    reports it.
+ *                    of all owners. If all owners of some range are faulty, a faulty one may have
+ *                    to remain a primary. So may one with a pinned view while another owner is down
+ *                    or faulty. The condition keys_unavailable then reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its queues to other members and
  *                    threads. A peer that is blocked or slow can hold only a part of that.
  *   Overload         An operation that would exceed its delay_ms_max is rejected before it costs
@@ -160,9 +159,8 @@ struct henge_replica_options {
      * each minute of work, so by default it takes at most 2% of the time. Lower it to find damage
      * sooner. Missed writes do not wait for a pass. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
-    /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower
-     * to read once its tombstone is gone. While an owner is short of disk space, a few seconds are
-     * enough. UINT32_MAX: never collect them. */
+    /* The minimum age of a tombstone that is collected (3600). Any value is safe. While an owner
+     * is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */

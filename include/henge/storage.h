@@ -63,6 +63,7 @@ struct henge_record_version {
     uint64_t high, low;
 };
 
+/* Returns whether `version` is strictly newer than `other`. Any thread. [wait-free] */
 static inline bool henge_record_version_is_newer(struct henge_record_version version,
                                                  struct henge_record_version other) {
     return version.high != other.high ? version.high > other.high : version.low > other.low;
@@ -116,6 +117,7 @@ struct henge_group_range {
     bool needs_values; /* otherwise they may be left empty */
 };
 
+/* Returns whether a key of the range's group lies within its bounds. Any thread. [wait-free] */
 static inline bool henge_group_range_has(const struct henge_group_range *range, const void *key,
                                          size_t key_bytes) {
     return henge_key_compare(key, key_bytes, range->from, range->from_bytes) >= 0 &&
