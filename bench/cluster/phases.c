@@ -68,6 +68,7 @@ bool bootstrap(void) {
         row_goal("bootstrap: all see all", seen_s - usage.begin_s, "s", 10);
         row_goal("bootstrap: rings equal too", usage.seconds, "s", 10);
         row("bootstrap: CPU", usage.cpu_s, "s");
+        row("bootstrap: false deaths", (double)usage.totals.verdicts, "in all");
         row("bootstrap: packets per node", (double)usage.totals.packets_sent / nodes, "packets");
         row("bootstrap: bytes sent per node", (double)usage.totals.bytes_sent / nodes / KIB, "KiB");
         add_ring_versions(rings, nodes, 1);
