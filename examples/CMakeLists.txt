@@ -6,6 +6,9 @@ if(TARGET henge_static)
         henge_example_test(example_${example})
     endforeach()
 
+    add_executable(example_workers workers.c) # tools/demo runs it
+    target_link_libraries(example_workers PRIVATE henge_static)
+
     add_test(NAME example_network_check COMMAND example_network --check)
     henge_register_test(example_network_check example 120)
 

@@ -138,9 +138,11 @@ henge_integration_test(flood SCRIPT flood.sh)
 add_dependencies(integration_tests bench_flood)
 henge_integration_test(link_local SCRIPT link_local.sh)
 henge_integration_test(configuration SCRIPT configuration.py)
-henge_integration_test(demo SCRIPT ${PROJECT_SOURCE_DIR}/tools/demo TIMEOUT 300)
+henge_integration_test(demo SCRIPT demo.sh TIMEOUT 300)
+add_dependencies(integration_tests example_workers)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
-    "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>" "HENGE_DEMO_READING_SECONDS=0")
+    "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>" "HENGE_DEMO_WORKERS=$<TARGET_FILE:example_workers>"
+    "HENGE_DEMO_NODES=200" "HENGE_DEMO_READING_SECONDS=0")
 henge_waits(5 readme find_daemon link_local demo http keys remote top web_page web_page_storage)
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 

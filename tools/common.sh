@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# tools/common.sh: functions that tools/setup, tools/demo and tools/test share.
+
+# require_programs PROGRAM...: exits with 1, naming those that are not on PATH.
+require_programs() {
+    local program missing=
+    for program in "$@"; do
+        command -v "$program" >/dev/null || missing+=" $program"
+    done
+    if [ -n "$missing" ]; then
+        echo "$0: cannot find these programs; install them or add them to PATH:$missing" >&2
+        exit 1
+    fi
+}
+
+# Shows the latest line of its input: in place on a terminal, and otherwise every ten seconds.
+show_progress() {
+    local line shown=$SECONDS
+    while IFS= read -r line; do
+        if [ -t 1 ]; then
+            printf '\r\033[K   %.75s' "$line"
+        elif [ $((SECONDS - shown)) -ge 10 ]; then
+            printf '   %.100s\n' "${line%%$'\r'*}"
+            shown=$SECONDS
+        fi
+    done
+    [ ! -t 1 ] || printf '\r\033[K'
+}
+
+# with_progress LOG COMMAND...: writes the command's output to LOG, and returns its exit code.
+with_progress() {
+    "${@:2}" 2>&1 | tee "$1" | show_progress
+    return "${PIPESTATUS[0]}"
+}
