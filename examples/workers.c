@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { WORKERS = 2, REPLICAS = 3, JOIN_TIMEOUT_MS = 30000, LEAVE_TIMEOUT_MS = 1000 };
+enum { WORKERS = 2, REPLICAS = 3, BATCH = 32, JOIN_TIMEOUT_MS = 30000, LEAVE_TIMEOUT_MS = 1000 };
 
 enum outcome { FIRST_OWNER, OTHER_OWNER, NO_OWNER, OUTCOMES };
 
@@ -24,29 +24,40 @@ struct worker {
     _Atomic bool is_stopping;
 };
 
-/* Finds the first of the key's owners that is up. This never waits for henge's threads. */
-static enum outcome route_key(struct henge_reader *reader, uint64_t key) {
-    const struct henge_view *view;
-    struct henge_route route;
-    enum outcome outcome = NO_OWNER;
-
-    henge_reader_begin(reader, &view);
-    if (henge_view_route(view, henge_ring_hash(&key, sizeof(key)), REPLICAS, &route) == HENGE_OK) {
-        for (uint32_t i = 0; i < route.owners_count && outcome == NO_OWNER; i++) {
-            if ((route.owners[i].flags & HENGE_OWNER_UP) != 0) {
-                outcome = i == 0 ? FIRST_OWNER : OTHER_OWNER;
-            }
+/* Finds the first of a key's owners that is up. A router would send its request there. */
+static enum outcome outcome_of(const struct henge_route *route) {
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        if ((route->owners[i].flags & HENGE_OWNER_UP) != 0) {
+            return i == 0 ? FIRST_OWNER : OTHER_OWNER;
         }
     }
-    henge_reader_end(reader);
-    return outcome;
+    return NO_OWNER;
+}
+
+/* Routes a batch of consecutive keys. This never waits for henge's threads. */
+static void route_batch(struct worker *worker, uint64_t first_key) {
+    uint64_t hashes[BATCH];
+    for (uint64_t i = 0; i < BATCH; i++) {
+        const uint64_t key = first_key + i;
+        hashes[i] = henge_ring_hash(&key, sizeof(key));
+    }
+
+    const struct henge_view *view;
+    struct henge_route routes[BATCH];
+    henge_reader_begin(worker->reader, &view);
+    const enum henge_status status = henge_view_route_many(view, hashes, BATCH, REPLICAS, routes);
+    henge_reader_end(worker->reader);
+
+    for (int i = 0; i < BATCH; i++) {
+        const enum outcome outcome = status == HENGE_OK ? outcome_of(&routes[i]) : NO_OWNER;
+        atomic_fetch_add_explicit(&worker->lookups[outcome], 1, memory_order_relaxed);
+    }
 }
 
 static void *work(void *argument) {
     struct worker *worker = argument;
-    for (uint64_t key = 0; !atomic_load(&worker->is_stopping); key++) {
-        const enum outcome outcome = route_key(worker->reader, key);
-        atomic_fetch_add_explicit(&worker->lookups[outcome], 1, memory_order_relaxed);
+    for (uint64_t key = 0; !atomic_load(&worker->is_stopping); key += BATCH) {
+        route_batch(worker, key);
     }
     return NULL;
 }
