@@ -3,12 +3,16 @@
 # paths in the manual exist.
 . "$(dirname "$0")/common.sh"
 cd "$top"
+readme_block() { awk -v wanted="$1" '/^```c$/ { on = ++count == wanted; next } /^```$/ { on = 0 } on' README.md; }
+[ -z "$(readme_block 3)" ] || fail "the README's third C block is not compiled"
 {
+    echo '#include <henge/henge.h>'
     echo '#include <henge/server.h>'
+    readme_block 1
     echo 'enum henge_status my_open(void *, const char *, struct henge_storage *);'
     echo 'void my_close(void *);'
     echo 'int main(void) {'
-    awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' README.md
+    readme_block 2
     printf 'return !is_durable;\n}\n'
 } >"$scratch/readme.c"
 expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
