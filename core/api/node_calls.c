@@ -1,7 +1,8 @@
 /* core/api/node_calls.c - the remaining functions of henge/node.h: leaving, and operator changes.
- * Each is a control call, which gossip_control.c executes. */
+ * Most are control calls, which gossip_control.c executes. */
 #include "base/clock.h"
 #include "core/runtime/maintenance.h"
+#include "core/runtime/node_hints.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/seed_names.h"
 #include "henge/node.h"
@@ -97,6 +98,12 @@ enum henge_status henge_node_evict(struct henge_node *node, const char *name) {
     }
     struct control control = {.kind = CONTROL_EVICT, .key = name};
     return node_call(node, &control);
+}
+
+void henge_node_hint_failure(struct henge_node *node, const char *name) {
+    if (name != NULL) {
+        node_hint_from_application(node, name);
+    }
 }
 
 const char *henge_node_name(const struct henge_node *node) {

@@ -5,6 +5,7 @@
 #include "core/runtime/node_hints.h"
 
 enum { BATCH = 256 };
+#define APPLICATION_HINTS_INTERVAL_NS (5 * NS_PER_MS)
 
 struct detector_role *detector_role_create(struct henge_runtime *runtime) {
     struct role_queues *queues = &runtime->queues;
@@ -123,12 +124,25 @@ static void drain(struct detector_role *role, uint64_t now_ns) {
     }
 }
 
-static void take_hints(struct role_loop *loop, uint64_t now_ns) {
-    const uint32_t count = runtime_hints_take(loop->runtime) ? loop->runtime->sizes.nodes : 0;
+/* Returns whether there were any. */
+static bool take_hints(struct role_loop *loop, enum hint_source source, uint64_t now_ns) {
+    const uint32_t count =
+        runtime_hints_take(loop->runtime, source) ? loop->runtime->sizes.nodes : 0;
     for (uint32_t id = 0; id < count; id++) {
-        if (loop->nodes[id].node != NULL && node_hints_deliver(loop->nodes[id].node, now_ns)) {
+        if (loop->nodes[id].node != NULL &&
+            node_hints_deliver(loop->nodes[id].node, source, now_ns)) {
             role_loop_touch(loop, id);
         }
+    }
+    return count > 0;
+}
+
+/* The first hint is taken immediately. Further ones are batched, so that an application cannot keep
+ * this thread busy. */
+static void take_application_hints(struct detector_role *role, uint64_t now_ns) {
+    if (now_ns >= role->hints_held_ns) {
+        const bool had_any = take_hints(&role->loop, HINT_FROM_APPLICATION, now_ns);
+        role->hints_held_ns = had_any ? now_ns + APPLICATION_HINTS_INTERVAL_NS : 0;
     }
 }
 
@@ -162,7 +176,8 @@ static void step(void *context, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     measure_load(role, now_ns);
     drain(role, now_ns);
-    take_hints(loop, now_ns);
+    (void)take_hints(loop, HINT_FROM_SERVICE, now_ns);
+    take_application_hints(role, now_ns);
     role_loop_touch_due(loop, now_ns);
     for (uint32_t i = 0; i < loop->touched_count; i++) {
         struct henge_node *node = role_loop_begin(loop, i);
@@ -182,14 +197,18 @@ static void step(void *context, uint64_t now_ns) {
 }
 
 static uint64_t deadline(const void *context) {
-    return heap_deadline(&((const struct detector_role *)context)->loop.timers);
+    const struct detector_role *role = context;
+    const uint64_t timers_ns = heap_deadline(&role->loop.timers);
+    return role->hints_held_ns != 0 ? time_earlier(timers_ns, role->hints_held_ns) : timers_ns;
 }
 
 static bool has_input(const void *context) {
-    const struct role_loop *loop = &((const struct detector_role *)context)->loop;
+    const struct detector_role *role = context;
+    const struct role_loop *loop = &role->loop;
     const struct role_queues *queues = &loop->runtime->queues;
     return queue_count(queues->gossip_to_detector) > 0 || queue_count(queues->io_to_detector) > 0 ||
-           loop->touched_count > 0 || runtime_has_hints(loop->runtime);
+           loop->touched_count > 0 || runtime_has_hints(loop->runtime, HINT_FROM_SERVICE) ||
+           (role->hints_held_ns == 0 && runtime_has_hints(loop->runtime, HINT_FROM_APPLICATION));
 }
 
 struct thread_role detector_role_thread_role(struct detector_role *role) {

@@ -10,6 +10,7 @@ struct detector_role {
     uint32_t inbox_permille; /* queue occupancy at the start of this iteration */
     uint64_t lateness_ns;    /* of this iteration, relative to its earliest deadline */
     uint64_t backlog_ns;     /* how long io has been behind with its input */
+    uint64_t hints_held_ns;  /* the application's hints wait until this time; 0: they do not */
 };
 
 struct detector_role *detector_role_create(struct henge_runtime *runtime);

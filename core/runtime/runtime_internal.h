@@ -48,7 +48,7 @@ enum runtime_phase {
     RUNTIME_STOPPED,
 };
 
-enum { READER_NAME_BYTES = 32, NODE_HINTS_MAX = 4 };
+enum { READER_NAME_BYTES = 32, NODE_HINTS_MAX = 4, APPLICATION_HINTS_MAX = 32 };
 
 /* One registered application reader, aligned so that it shares no cache line. */
 struct henge_reader {
@@ -102,8 +102,8 @@ struct henge_runtime {
     counter steps[ROLE_COUNT];
     counter receive_stalls, streams_refused; /* I/O thread: last copied from the transport */
     counter backlog_since_ns; /* I/O thread: every poll since then was full; 0: the last was not */
-    _Atomic bool has_hints;   /* node_hints.h: a node has some */
-    _Atomic uint32_t placement_requests; /* placement_writer.c; not 0: its thread runs */
+    _Atomic bool has_hints[HINT_SOURCES]; /* node_hints.h: a node has some */
+    _Atomic uint32_t placement_requests;  /* placement_writer.c; not 0: its thread runs */
     struct maintainer maintainer;
 
     /* registry.h, under its lock. */
@@ -237,6 +237,7 @@ struct henge_node {
 
     _Atomic uint64_t hints[NODE_HINTS_MAX]; /* node_hints.h: name hashes; 0: free */
     _Atomic uint64_t silence_hints[NODE_HINTS_MAX];
+    _Atomic uint64_t application_hints[APPLICATION_HINTS_MAX];
 
     struct evidence evidence;         /* any thread */
     struct service_counters services; /* any thread */

@@ -46,7 +46,7 @@ void datagram_path_bypassed(struct detector *detector, uint32_t slot) {
     /* The block may have caused that suspicion, and the next periodic probe could come too late. */
     const struct peer *suspect = peers_at(&detector->peers, path->suspected_slot);
     if (suspect != NULL && peers_known(&detector->peers, suspect)->status == HENGE_SUSPECT) {
-        schedule_hint(detector, suspect);
+        schedule_hint(detector, suspect, HINT_FROM_SERVICE);
     }
     if (path->is_blocked) {
         return;

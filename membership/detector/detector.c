@@ -175,11 +175,12 @@ void detector_refused(struct detector *detector, const struct henge_address *add
     }
 }
 
-void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_ns) {
+void detector_hint(struct detector *detector, uint64_t name_hash, enum hint_source source,
+                   uint64_t now_ns) {
     advance_clock(detector, now_ns);
     const struct peer *peer = peers_find(&detector->peers, name_hash);
     if (peer != NULL && !detector->is_silent && detector->settings.profile->takes_hints) {
-        schedule_hint(detector, peer);
+        schedule_hint(detector, peer, source);
     }
 }
 

@@ -61,9 +61,10 @@ void detector_stream_payload_done(struct detector *detector, uint64_t token);
 void detector_refused(struct detector *detector, const struct henge_address *address,
                       uint64_t now_ns);
 /* Other traffic suggests that this peer has failed, so it is probed immediately. The probe alone
- * decides, and its success does not improve local health. Hints are limited to two per peer and
- * eight in total per period; the others are dropped. */
-void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_ns);
+ * decides, and its success does not improve local health. Each source is limited to two hints
+ * per peer and eight in total per period; the others are dropped. */
+void detector_hint(struct detector *detector, uint64_t name_hash, enum hint_source source,
+                   uint64_t now_ns);
 /* This peer's other traffic has stopped, so it is probed immediately. Such a *silence check* has no
  * effect on membership: it starts no suspicion, and changes neither local health nor round-trip
  * estimates. It ends in REPORT_PEER_SILENT only if this node was healthy and on schedule

@@ -31,7 +31,7 @@ enum {
     INDIRECT_PINGS_MAX = 64,
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
-    HINTED_PEERS_MAX = 4,     /* peers that may be probed on a hint within half a period */
+    HINTED_PEERS_MAX = 4,     /* peers probed on the hints of one source within half a period */
     SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */
     INDIRECT_PROBERS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
     PROBE_RETRIES_MAX = 5     /* pings after the first: one per timeout until the probe ends */
@@ -236,13 +236,13 @@ struct detector {
     uint8_t failed_reported;
     uint8_t outcomes; /* one bit for each of the last 8 periodic probes; 1 = failed */
 
-    struct recent_hint hints[HINTED_PEERS_MAX];
+    struct recent_hint hints[HINT_SOURCES][HINTED_PEERS_MAX];
 };
 
 /* schedule.c */
 void schedule_step(struct detector *detector);
 uint64_t schedule_deadline(const struct detector *detector);
-void schedule_hint(struct detector *detector, const struct peer *peer);
+void schedule_hint(struct detector *detector, const struct peer *peer, enum hint_source source);
 void schedule_silence_check(struct detector *detector, const struct peer *peer);
 bool schedule_is_verification_due(const struct detector *detector);
 /* The timeout of a probe's direct ping. */

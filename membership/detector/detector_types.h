@@ -117,4 +117,7 @@ struct detector_counters {
     uint64_t keeps_pausing;    /* 1: pauses often abandon its probes, so it may miss a failure */
 };
 
+/* Who gave a hint (detector_hint): one of henge's own services, or the application. */
+enum hint_source { HINT_FROM_SERVICE, HINT_FROM_APPLICATION, HINT_SOURCES };
+
 #endif

@@ -221,10 +221,11 @@ void detector_verify(struct detector *detector, uint32_t slot, uint64_t generati
 }
 
 /* Returns NULL if this peer, or too many others, have just been probed on a hint. */
-static struct recent_hint *hint_entry(struct detector *detector, uint64_t name_hash) {
+static struct recent_hint *hint_entry(struct detector *detector, enum hint_source source,
+                                      uint64_t name_hash) {
     struct recent_hint *unused = NULL;
-    for (struct recent_hint *hint = detector->hints; hint < detector->hints + HINTED_PEERS_MAX;
-         hint++) {
+    struct recent_hint *recent = detector->hints[source];
+    for (struct recent_hint *hint = recent; hint < recent + HINTED_PEERS_MAX; hint++) {
         if (hint->until_ns <= detector->now_ns) {
             unused = hint;
         } else if (hint->name_hash == name_hash) {
@@ -234,10 +235,29 @@ static struct recent_hint *hint_entry(struct detector *detector, uint64_t name_h
     return unused;
 }
 
-void schedule_hint(struct detector *detector, const struct peer *peer) {
+static uint32_t verifications_in_use(const struct detector *detector) {
+    uint32_t count = 0;
+    for (uint32_t i = 1; i < detector->probes_count; i++) {
+        count += detector->probes[i].stage != PROBE_IDLE;
+    }
+    return count;
+}
+
+/* An application keeps failing to reach a suspect, which routes already avoid, so those hints must
+ * not use up its rate limit. It also leaves half of the probes to gossip and the services. */
+static bool accepts_hint(const struct detector *detector, const struct peer *peer,
+                         enum hint_source source) {
+    const uint8_t status = peers_known(&detector->peers, peer)->status;
+    if (source == HINT_FROM_APPLICATION) {
+        return status == HENGE_ALIVE && verifications_in_use(detector) < VERIFICATIONS_MAX / 2;
+    }
+    return peers_is_probed(status);
+}
+
+void schedule_hint(struct detector *detector, const struct peer *peer, enum hint_source source) {
     const struct probe_target target = target_of(detector, peer);
-    struct recent_hint *hint = hint_entry(detector, target.name_hash);
-    if (hint == NULL || !peers_is_probed(peers_known(&detector->peers, peer)->status) ||
+    struct recent_hint *hint = hint_entry(detector, source, target.name_hash);
+    if (hint == NULL || !accepts_hint(detector, peer, source) ||
         probing_is_active(detector, target.slot)) {
         return;
     }

@@ -6,7 +6,7 @@
 #define TIMEOUT (50 * NS_PER_MS)
 
 static void hint(uint32_t peer) {
-    detector_hint(world.nodes[0].detector, world_name(peer), world.now_ns);
+    detector_hint(world.nodes[0].detector, world_name(peer), HINT_FROM_SERVICE, world.now_ns);
     world_run(0);
 }
 
@@ -114,6 +114,55 @@ Test(hints, an_unhealthy_node_reports_only_a_closed_port, .fini = world_destroy)
     cr_expect(world.nodes[0].failed[5] == 0 && world.nodes[0].failed[6] == 1);
     cr_expect(world_counters(0).probes_abandoned == 1);
     cr_expect(detector_health(world.nodes[0].detector) == 2, "node 3's answer does not count");
+}
+
+/* --- Hints from the application --- */
+
+static void application_hint(uint32_t peer) {
+    detector_hint(world.nodes[0].detector, world_name(peer), HINT_FROM_APPLICATION, world.now_ns);
+    world_run(0);
+}
+
+Test(hints, an_application_cannot_exhaust_the_rate_limit_of_the_services, .fini = world_destroy) {
+    settle(12);
+    for (uint32_t round = 0; round < 40; round++) {
+        application_hint(1 + round % 11);
+        world_run(5 * NS_PER_MS);
+    }
+    cr_expect(world_counters(0).hinted_sent == 4);
+    world.nodes[2].is_crashed = true;
+    hint(2);
+    refuse(2);
+    world_run(2 * TIMEOUT);
+    cr_expect(world.nodes[0].closed_ports[3] == 1);
+}
+
+Test(hints, an_application_leaves_half_of_the_probes_free, .fini = world_destroy) {
+    settle(12);
+    hint(1);
+    hint(2);
+    for (uint32_t peer = 3; peer < 12; peer++) {
+        application_hint(peer);
+    }
+    cr_expect(world_counters(0).hinted_sent == 4);
+}
+
+Test(hints, repeated_ones_do_not_delay_a_new_one, .fini = world_destroy) {
+    settle(12);
+    for (uint32_t peer = 2; peer < 7; peer++) {
+        world.nodes[peer].is_crashed = true;
+        world_know(0, peer, FIRST_GENERATION + peer, 0, HENGE_SUSPECT);
+    }
+    for (uint32_t round = 0; round < 40; round++) {
+        application_hint(1 + round % 6);
+        world_run(5 * NS_PER_MS);
+    }
+    cr_expect(world_counters(0).hinted_sent == 1);
+    world.nodes[9].is_crashed = true;
+    application_hint(9);
+    refuse(9);
+    world_run(2 * TIMEOUT);
+    cr_expect(world.nodes[0].closed_ports[10] == 1);
 }
 
 /* --- Silence checks --- */
