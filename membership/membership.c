@@ -342,7 +342,8 @@ void membership_ring_changed(struct membership *membership, uint64_t fingerprint
 
 uint64_t membership_shared_settings(const struct membership *membership) {
     uint64_t hash = 0;
-    for (uint32_t i = 0; i < SHARED_SETTINGS; i++) {
+    const uint32_t count = comparison_settings_count(&membership->state);
+    for (uint32_t i = 0; i < count; i++) {
         hash = hash64_pair(hash, membership->state.settings.shared[i]);
     }
     return hash;

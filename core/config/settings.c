@@ -190,6 +190,10 @@ static const struct setting settings[] = {
            "Timeout of an unconfirmed suspicion, as a multiple of the minimum. Raise it so "
            "that one faulty node causes fewer false positives; failures that few members "
            "observe are then declared later."),
+    TIME("suspicion.tolerance_ms", suspicion_tolerance_ms, 1, 0, 600000, CHANGES(ALWAYS(0)),
+         "How long a member may stall without being declared dead; three probe periods are always "
+         "tolerated. Raise it on all nodes if processes pause for longer. A failed host is then "
+         "declared dead later, and a member with heavy packet loss stays in the ring."),
     NUMBER("gossip.fanout", gossip_fanout, 1, 16, CHANGES(PRESET(4, 4, 4)),
            "Number of members that receive each round of gossip. Raise it to spread updates "
            "faster, at the cost of more packets."),

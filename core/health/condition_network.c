@@ -132,7 +132,8 @@ static const char *const setting_names[SHARED_SETTINGS] = {
     [SHARED_MEMBERS_MAX] = "members_max",
     [SHARED_PROFILE] = "profile",
     [SHARED_PROBE_PERIOD_MS] = "probe.period_ms",
-    [SHARED_HEALTH_MEMBERS_PERCENT] = "health.members_percent"};
+    [SHARED_HEALTH_MEMBERS_PERCENT] = "health.members_percent",
+    [SHARED_TOLERANCE_MS] = "suspicion.tolerance_ms"};
 
 enum { VALUE_BYTES = 12 };
 

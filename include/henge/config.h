@@ -303,6 +303,11 @@ struct henge_config {
     /* topology.reuse_names: yes | no (no). On a coordinator: a member that an operator has removed
      * joins again if it starts with an empty data_dir. */
     uint32_t topology_reuse_names;
+    /* suspicion.tolerance_ms: 0..600000 (0). A member that is silent for no longer than this is
+     * suspected, but is not declared dead and keeps its ranges. It does not apply to a process that
+     * is known to have exited. Three probe periods are always tolerated. */
+    uint32_t suspicion_tolerance_ms;
+    uint32_t suspicion_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -23,6 +23,7 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     const struct membership_settings wanted = settings_of(given);
     struct membership_settings *settings = &state->settings;
     settings->suspicion_max_factor = wanted.suspicion_max_factor;
+    settings->tolerance_ns = wanted.tolerance_ns;
     settings->fanout = wanted.fanout;
     settings->gossip_tick_ns = wanted.gossip_tick_ns;
     settings->gossip_window_ns = wanted.gossip_window_ns;
@@ -42,6 +43,9 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     memcpy(settings->shared, wanted.shared, sizeof(settings->shared));
     tombstones_retain(&state->tombstones, wanted.tombstone_ns);
     state->forget_ns = state->now_ns; /* reschedules the removal of dead members */
+    if (state->suspicions.count > 0) {
+        state->suspicions.next_ns = 0; /* the new timeouts also apply to current suspicions */
+    }
 }
 
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,

@@ -27,6 +27,7 @@ enum shared_setting {
     SHARED_PROFILE,
     SHARED_PROBE_PERIOD_MS,
     SHARED_HEALTH_MEMBERS_PERCENT,
+    SHARED_TOLERANCE_MS,
     SHARED_SETTINGS
 };
 
@@ -39,6 +40,7 @@ struct membership_settings {
     uint64_t ring_parameters;
     uint64_t probe_period_ns;
     uint32_t suspicion_max_factor;
+    uint64_t tolerance_ns; /* the longest stall that must not end in a death; may be 0 */
     uint32_t fanout;
     uint64_t gossip_tick_ns;
     uint64_t gossip_window_ns;

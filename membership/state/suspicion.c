@@ -277,12 +277,18 @@ static uint64_t max_of(const struct node_state *state, uint64_t min_ns) {
     return min_ns * (factor == 0 ? 1 : factor);
 }
 
+/* The time for the longest tolerated stall to end, and for the refutation to reach all members. */
+static uint64_t tolerated_of_size(const struct node_state *state, uint32_t size) {
+    const uint64_t tolerance_ns = state->settings.tolerance_ns;
+    return tolerance_ns == 0 ? 0 : tolerance_ns + refutation_time(state, size);
+}
+
 uint64_t suspicion_min_ns(const struct node_state *state) {
     return min_of_size(state, table_size(&state->table));
 }
 
 uint64_t suspicion_max_ns(const struct node_state *state, uint32_t size) {
-    return max_of(state, min_of_size(state, size));
+    return time_later(max_of(state, min_of_size(state, size)), tolerated_of_size(state, size));
 }
 
 static uint32_t eligible_reporters(const struct node_state *state,
@@ -343,8 +349,9 @@ void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) 
 bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot) {
     const struct suspicion *suspicion =
         &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
-    return !suspicion->is_port_closed ||
-           suspicion->started_ns + suspicion_min_ns(state) <= state->now_ns;
+    const uint64_t timeout_ns =
+        time_later(suspicion_min_ns(state), tolerated_of_size(state, table_size(&state->table)));
+    return !suspicion->is_port_closed || suspicion->started_ns + timeout_ns <= state->now_ns;
 }
 
 /* When this suspicion expires, or TIME_NEVER if it has no eligible reporter. Reporters are counted
@@ -403,6 +410,7 @@ bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan
         .min_ns = min_ns,
         .max_ns = max_of(state, min_ns),
         .exited_min_ns = exited_min_of_size(state, table_size(&state->table), min_ns),
+        .tolerated_ns = tolerated_of_size(state, table_size(&state->table)),
         .next_ns = TIME_NEVER};
     return true;
 }
@@ -459,6 +467,10 @@ static enum suspicion_action evaluate(struct node_state *state, struct suspicion
         return SUSPICION_FIRM;
     }
     uint64_t due_ns = expiry_time(state, suspicion, scan);
+    /* Only a closed port rules out a stall. Confirmations do not. */
+    if (scan->tolerated_ns != 0 && !suspicion->is_port_closed) {
+        due_ns = time_later(due_ns, suspicion->started_ns + scan->tolerated_ns);
+    }
     if (due_ns > state->now_ns) {
         bool is_due = false;
         uint64_t recheck_ns =

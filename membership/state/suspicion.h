@@ -25,6 +25,10 @@
  * host reports a closed port. The minimum timeout is then shorter, provided that all possible
  * reporters agree.
  *
+ * An application may tolerate longer stalls (settings.tolerance_ns). Unless the port is closed,
+ * that is a lower bound on all of these timeouts. suspicion_min_ns excludes it, and so remains the
+ * earliest time at which a member with another setting may declare a stalled one dead.
+ *
  * A suspicion becomes *firm* well before it expires: when this node's own probe has found the port
  * closed, or when two reporters have upheld it for most of a period. This has no effect on the
  * protocol, but a managed topology, where a mistake is safe and cheap, marks the member down at
@@ -85,6 +89,7 @@ struct suspicion_scan {
     uint64_t watermark_ns;
     uint64_t min_ns, max_ns; /* the bounds of the timeout */
     uint64_t exited_min_ns;  /* the minimum timeout for a process that has exited */
+    uint64_t tolerated_ns;   /* the minimum that the application demands for any other, or 0 */
     uint64_t next_ns;        /* when the next pass is due */
     uint32_t id;             /* the next suspicion to evaluate */
     bool is_watermark_wanted;

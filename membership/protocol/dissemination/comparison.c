@@ -76,24 +76,35 @@ void comparison_mismatch(struct comparison *comparison, const struct node_state 
     }
 }
 
+uint8_t comparison_settings_count(const struct node_state *state) {
+    uint8_t count = SHARED_SETTINGS;
+    while (count > SETTINGS_ALWAYS_SENT && state->settings.shared[count - 1] == 0) {
+        count--;
+    }
+    return count;
+}
+
 static void put(struct bytes_writer *writer, const struct comparison *comparison,
                 const struct node_state *state, uint8_t flags) {
     bytes_put_u8(writer, flags);
     bytes_put_u64(writer, comparison->ring);
-    bytes_put_u8(writer, SHARED_SETTINGS);
-    for (uint32_t i = 0; i < SHARED_SETTINGS; i++) {
+    const uint8_t count = comparison_settings_count(state);
+    bytes_put_u8(writer, count);
+    for (uint32_t i = 0; i < count; i++) {
         bytes_put_u32(writer, state->settings.shared[i]);
     }
 }
 
-/* Decodes a comparison and returns its flags. A setting that only one side knows counts as
- * equal. */
+/* Decodes a comparison and returns its flags. An optional setting that is absent is 0, and
+ * any other that only one side knows counts as equal. */
 static uint8_t get(struct bytes_reader *reader, const struct node_state *state,
                    struct difference *other) {
     const uint8_t flags = bytes_get_u8(reader);
     other->ring = bytes_get_u64(reader);
     const uint32_t count = bytes_get_u8(reader);
-    memcpy(other->settings, state->settings.shared, sizeof(other->settings));
+    memset(other->settings, 0, sizeof(other->settings));
+    memcpy(other->settings, state->settings.shared,
+           SETTINGS_ALWAYS_SENT * sizeof(*other->settings));
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t value = bytes_get_u32(reader);
         if (i < SHARED_SETTINGS) {

@@ -24,6 +24,11 @@ enum {
     DIFFERENCE_TRACKED_PERIODS = 60
 };
 
+/* Settings after the first SETTINGS_ALWAYS_SENT are optional: trailing zeros are neither sent nor
+ * hashed, so a node that does not use them agrees with releases that lack them. */
+enum { SETTINGS_ALWAYS_SENT = SHARED_TOLERANCE_MS };
+uint8_t comparison_settings_count(const struct node_state *state);
+
 struct difference {
     uint64_t name_hash, generation;
     uint64_t ring;     /* the member's ring fingerprint */

@@ -113,7 +113,8 @@ static bool is_countable(const struct quarantine *quarantine, const struct node_
  * unhealthy. */
 static bool is_unhealthy(struct quarantine *quarantine, const struct node_state *state,
                          const struct update *update, const struct henge_address *sender) {
-    if (!is_countable(quarantine, state, update)) {
+    /* Refuted suspicions are expected if the application tolerates stalls. */
+    if (state->settings.tolerance_ns != 0 || !is_countable(quarantine, state, update)) {
         return false;
     }
     quarantine->version = update->liveness.version + 1;

@@ -25,6 +25,7 @@
  *   address cannot trigger a quarantine under several names.
  * - That rate is QUARANTINE_OUTLIER times the average member's, so that no node leaves the ring
  *   when all members are losing packets.
+ * - settings.tolerance_ns is 0, because repeated stalls cause the same suspicions.
  *
  * At most one suspicion per period counts, and only from an ALIVE reporter.
  *

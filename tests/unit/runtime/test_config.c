@@ -27,6 +27,7 @@ static const struct number_key {
     {"probe.indirect", 0, 8, 3},
     {"probe.skipped_periods", 0, 3, 0},
     {"suspicion.max_factor", 1, 20, 6},
+    {"suspicion.tolerance_ms", 0, 600000, 0},
     {"gossip.fanout", 1, 16, 4},
     {"gossip.tick_ms", 10, 60000, 200},
     {"gossip.window_ms", 0, 1000, 5},
