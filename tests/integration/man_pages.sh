@@ -20,5 +20,5 @@ for page in man1/henge.1 man5/henged.conf.5 man8/henged.8 man8/henge-kv.8; do
         sed -e 's/^\.EX/```sh/; s/^\.EE/```/' -e 's/\\-/-/g' -e "s/\\\\(aq/'/g" -e 's/\\e/\\/g' \
             >"$work/$name.md"
     grep -q '^henge' "$work/$name.md"
-    "$here/page.py" "$(realpath --relative-to="$here/../.." "$work/$name.md")"
+    "$here/page.py" "$work/$name.md"
 done

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """page.py PAGE: does what a page of the manual says, as it is typed, and compares what is printed.
 
-Blocks of `sh` run one after the other in one shell, `c` and `ini` are saved under the name before them, and `text`
-is what the commands before it print. Numbers, and names that end in one, stand for any others; a line
-"..." stands for any lines. A block that builds henge has been run by whoever runs this. A command that
-fails, fails the test. Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
-Other kinds of block, such as `mermaid` and `console`, and code without a file name, are ignored.
+walkthrough.py defines the steps. Commands run one after the other in one shell, and one that fails, fails the test.
+In their output, numbers, and names that end in one, stand for any others; a line "..." stands for any lines.
+Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
+
+The commands see only the installation whose bin directory is HENGE_INSTALLED_BIN, because the checkout and its
+builds are hidden. A first block that builds henge is skipped, and the installation appears as ~/henge instead.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
 """
@@ -15,9 +16,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
+
+import walkthrough
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "../.."))
-BUILD = os.path.dirname(os.environ["HENGE_BIN"])
+PREFIX = os.path.realpath(os.environ["HENGE_INSTALLED_BIN"] + "/..")
 PAGE = sys.argv[1]
 FAILED = "@a command has failed@"
 END = "@end of the block@"
@@ -34,31 +38,46 @@ def compare(wanted, got):
     return re.fullmatch(pattern, "".join(line + "\n" for line in shape(got))) is not None
 
 
+def hide_checkout():
+    """Covers the checkout in this mount namespace, except for the installation, which may be inside it."""
+    if not os.path.exists(ROOT + "/include/henge/henge.h"):
+        return  # this script has been copied out of it
+    prefix = os.open(PREFIX, os.O_RDONLY)
+    os.chdir("/")
+    subprocess.run(["mount", "-n", "-t", "tmpfs", "empty", ROOT], check=True)
+    for directory in (PREFIX, os.environ.get("TMPDIR") or "/tmp"):
+        os.makedirs(directory, exist_ok=True)
+    subprocess.run(["mount", "-n", "--no-canonicalize", "--bind", f"/proc/self/fd/{prefix}", PREFIX],
+                   pass_fds=[prefix], check=True)
+
+
 def main():
     if "inside" not in sys.argv:
         own = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"] + ([] if os.getuid() == 0 else ["--user", "--map-root-user"])
         if subprocess.run(own + ["true"], check=False).returncode != 0:
+            print("skipped: needs namespaces", file=sys.stderr)
             sys.exit(77)
         os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), PAGE, "inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    with open(ROOT + "/" + PAGE) as page:
-        text = page.read()
-    blocks = re.findall(r"(?:as\s`([\w.]+)`:\s+)?^```(sh|text|c|ini)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-    builds = "cmake --build" in blocks[0][2]
-    blocks = blocks[builds:]
-    path = os.environ["PATH"] if builds else os.environ.get("HENGE_INSTALLED_BIN", os.environ["HENGE_BIN"]) + ":" + os.environ["PATH"]
+    steps = walkthrough.steps(Path(ROOT, PAGE).read_text())
+    builds = "cmake --build" in steps[0].content
+    hide_checkout()
     home = tempfile.mkdtemp(prefix="henge-page.")
-    os.makedirs(home + "/build")
-    os.symlink(BUILD, home + "/build/release")
-    os.symlink(ROOT + "/examples", home + "/examples")
+    os.symlink(PREFIX, home + "/henge")
+    path = os.environ["PATH"]
+    if not builds:  # otherwise the page sets these
+        path = f"{PREFIX}/bin:{path}"
+        packages = next(Path(PREFIX).glob("lib*/**/henge.pc")).parent
+        os.environ.update(PKG_CONFIG_PATH=str(packages), LD_LIBRARY_PATH=str(packages.parent))
     shell = subprocess.Popen(["bash"], cwd=home, env=os.environ | {"HOME": home, "PATH": path}, text=True,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     try:
         shell.stdin.write(f"trap 'echo {FAILED}' ERR\n")
-        for name, kind, content in blocks:
-            if kind in ("c", "ini"):
-                if name:
-                    shell.stdin.write(f"cat >{name} <<'{END}'\n{content}{END}\n")
+        for step in steps[builds:]:
+            kind, content = step.kind, step.content
+            if step.file:
+                file = Path(f"/proc/{shell.pid}/cwd", step.file)
+                file.write_text(walkthrough.edit(file.read_text() if file.exists() else "", step))
             elif kind == "text":
                 if not compare(content, printed):
                     sys.exit(f"{PAGE}: this is printed:\n{printed}\nand not this:\n{content}")
