@@ -74,7 +74,8 @@ enum henge_status henge_view_locate(const struct henge_view *view, uint64_t hash
     if (!is_valid_replicas(replicas)) {
         return HENGE_INVALID;
     }
-    const uint32_t slot = henge_ring_owner_hash(view->ring->ring, hash);
+    const struct henge_ring *ring = view->ring->ring;
+    const uint32_t slot = ring->kernel->owner(ring, hash);
     if (__builtin_expect(!is_up(view, slot), 0)) {
         return locate_among_owners(view, hash, replicas, endpoint_out);
     }
@@ -88,7 +89,13 @@ static void locate_group(const struct henge_view *view, const uint64_t *hashes, 
     const struct record *records[GROUP_HASHES];
     henge_ring_owner_many(view->ring->ring, hashes, count, slots);
     for (size_t i = 0; i < count; i++) {
-        records[i] = is_up(view, slots[i]) ? record_of(view, slots[i]) : NULL;
+        if (__builtin_expect(is_up(view, slots[i]), 1)) {
+            records[i] = record_of(view, slots[i]);
+            __builtin_prefetch(&records[i]->address);
+        } else {
+            records[i] = NULL;
+            ring_route_prefetch(view->ring->ring, &hashes[i], 1);
+        }
     }
     for (size_t i = 0; i < count; i++) {
         if (__builtin_expect(records[i] != NULL, 1)) {
