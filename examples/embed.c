@@ -10,18 +10,20 @@ static const char *const settings[][2] = {
     {"name", "embedded"}, {"bind", "127.0.0.1:0"}, {"zone", "here"}, {"insecure", "yes"}};
 static const char *const keys[] = {"user:17", "user:4711", "cart:9"};
 
-/* Prints the owner of each key. All lookups in one read-side critical section see the same ring. */
+/* Prints the first of each key's three owners that is up. All lookups in one read-side critical
+ * section see the same ring. */
 static int lookup(struct henge_reader *reader) {
     const struct henge_view *view;
-    struct henge_route route;
-    struct henge_member owner;
+    struct henge_endpoint owner;
+    char address[HENGE_ADDRESS_TEXT_BYTES];
     int owned = 0;
     henge_reader_begin(reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     for (int i = 0; i < 3; i++) {
         const uint64_t hash = henge_ring_hash(keys[i], strlen(keys[i]));
-        if (henge_view_route(view, hash, 1, &route) == HENGE_OK &&
-            henge_members_by_slot(view, route.owners[0].slot, &owner) == HENGE_OK) {
-            printf("%-10s is owned by %s in zone %s\n", keys[i], owner.name, owner.zone);
+        if (henge_view_locate(view, hash, 3, &owner) == HENGE_OK) {
+            printf("%-10s is owned by %s at %s\n", keys[i], henge_ring_name(ring, owner.slot),
+                   henge_address_format(&owner.address, address));
             owned++;
         }
     }

@@ -1,4 +1,4 @@
-/* embed.cpp - embeds a henge node and looks up a key's owner, using the C++ wrappers.
+/* embed.cpp - embeds a henge node and looks up the owners of keys, using the C++ wrappers.
  * Build: c++ -std=c++17 embed.cpp $(pkg-config --cflags --libs henge) */
 #include <henge/henge.hpp>
 
@@ -11,11 +11,15 @@ int main() {
         henge::node node(config, 0);
         henge::reader reader(node, "main");
         henge::section now(reader);
-        const auto owner = now.owner("cart:9");
-        if (!owner || !now.is_up(owner->slot)) {
-            return 1;
+        const char *const keys[] = {"cart:9", "user:17"};
+        henge_endpoint owners[std::size(keys)];
+        henge::require(now.locate_many(keys, 3, owners), "locate_many");
+        for (std::size_t i = 0; i < std::size(keys); i++) {
+            if (owners[i].slot == HENGE_NO_SLOT) {
+                return 1; /* none of its three owners is up */
+            }
+            std::printf("%s belongs to %s\n", keys[i], henge_ring_name(now.ring(), owners[i].slot));
         }
-        std::printf("cart:9 belongs to %s\n", owner->name);
     } catch (const henge::error &error) {
         std::fprintf(stderr, "%s\n", error.what());
         return 1;

@@ -7,3 +7,4 @@ with henge.Node(name="a", bind="127.0.0.1:0", insecure=True, preset="local", joi
         for member in second.members():
             print(f"{member.name} {member.status} {member.zone} {member.metadata}")
         print("cart:9 belongs to", [owner.name for owner in second.owners("cart:9", 3)])
+        print("send cart:9 and user:17 to", second.locate_many(["cart:9", "user:17"], 3))

@@ -6,6 +6,7 @@
                     weight=0) as node:
         owner = node.owner("cart:9")        # Member(name="store-2", address="10.0.0.2:7946", ...)
         copies = node.owners("cart:9", 3)
+        server = node.locate("cart:9", 3)   # the first of them that is up; faster than owner()
 
 Node's arguments are henge's settings (`henged --help-all`). A node of weight 0 owns no keys. Any
 number of threads may share a node. Lookups read this process's copy of the cluster state and never wait
@@ -23,7 +24,7 @@ import time
 import typing
 from ctypes import POINTER, byref, c_bool, c_char_p, c_size_t, c_uint8, c_uint16, c_uint32, c_uint64, c_void_p
 
-__all__ = ["Error", "Event", "Events", "Member", "Node"]
+__all__ = ["Endpoint", "Error", "Event", "Events", "Member", "Node", "Owner"]
 
 OK, EMPTY, TIMEOUT = 0, 5, 6
 CONFIG_BYTES = 64 * 1024  # more than any version of struct henge_config has
@@ -32,6 +33,8 @@ ADDRESS_TEXT_BYTES = 56
 PRESETS = {"lan": 0, "wan": 1, "local": 2}
 STATUSES = ("ALIVE", "SUSPECT", "DEAD", "LEFT")
 RING_STATES = ("joining", "active", "draining")
+OWNERS_MAX = 8
+OWNER_UP = 1
 ALL_EVENTS = 0xFFFFFFFF
 CLOSE_CHECK_S = 0.5  # how soon a thread that waits for events notices Events.close()
 
@@ -50,6 +53,23 @@ class Member(typing.NamedTuple):
     weight: int
     generation: int
     metadata: dict
+
+
+class Endpoint(typing.NamedTuple):
+    """One generation of a member at one address. Keep it with a connection, and reconnect if it differs."""
+
+    name: str
+    address: str
+    generation: int
+
+
+class Owner(typing.NamedTuple):
+    endpoint: typing.Optional[Endpoint]  # None if the ring names a member that this node does not know
+    is_up: bool
+    is_pending: bool  # it owns the key only once all joins and drains have completed
+
+
+_Key = typing.Union[str, bytes]
 
 
 class Event(typing.NamedTuple):
@@ -78,6 +98,25 @@ class _Member(ctypes.Structure):
         ("choices_bytes", c_uint32), ("choices", c_void_p), ("slot", c_uint32), ("role", c_char_p),
         ("region", c_char_p), ("zone", c_char_p), ("metadata_count", c_uint32), ("rtt_us", c_uint32),
         ("last_seen_ms", c_uint64), ("is_self", c_bool), ("record", c_void_p)]
+
+
+class _Endpoint(ctypes.Structure):
+    _fields_ = [("id", c_uint64), ("address", _Address), ("slot", c_uint32)]
+
+
+class _RouteOwner(ctypes.Structure):
+    _fields_ = [("slot", c_uint16), ("flags", c_uint16)]
+
+
+class _RoutePending(ctypes.Structure):
+    _fields_ = [("slot", c_uint16), ("flags", c_uint16), ("replaces", c_uint16)]
+
+
+class _Route(ctypes.Structure):
+    _fields_ = [
+        ("ring_fingerprint", c_uint64), ("ring_version", c_uint64), ("hash", c_uint64),
+        ("owners_count", c_uint32), ("zones_count", c_uint32), ("pending_count", c_uint32),
+        ("owners", _RouteOwner * OWNERS_MAX), ("pending", _RoutePending * OWNERS_MAX)]
 
 
 class _Event(ctypes.Structure):
@@ -126,6 +165,9 @@ def _load():
         "henge_reader_begin": (None, c_void_p, POINTER(c_void_p)),
         "henge_reader_end": (None, c_void_p),
         "henge_view_ring": (c_void_p, c_void_p, c_uint32),
+        "henge_view_endpoint": (c_uint32, c_void_p, c_uint32, POINTER(_Endpoint)),
+        "henge_view_locate_many": (c_uint32, c_void_p, POINTER(c_uint64), c_size_t, c_size_t, POINTER(_Endpoint)),
+        "henge_view_route_many": (c_uint32, c_void_p, POINTER(c_uint64), c_size_t, c_size_t, POINTER(_Route)),
         "henge_ring_hash": (c_uint64, c_char_p, c_size_t),
         "henge_ring_walk": (c_size_t, c_void_p, c_uint64, c_size_t, POINTER(c_uint16)),
         "henge_members_at": (c_uint32, c_void_p, c_size_t, POINTER(_Member)),
@@ -192,6 +234,18 @@ def _member(found):
             metadata[_text(key.value)] = _text(value.value)
     return Member(_text(found.name), _address(found.address), STATUSES[found.status], _text(found.role),
                   _text(found.region), _text(found.zone), found.weight, found.generation, metadata)
+
+
+def _hashes(keys: typing.Iterable[_Key]) -> "ctypes.Array[c_uint64]":
+    if isinstance(keys, (str, bytes)):
+        raise TypeError("expected a list of keys, not a single key")
+    encoded = [key.encode() if isinstance(key, str) else key for key in keys]
+    return (c_uint64 * len(encoded))(*[_henge.henge_ring_hash(key, len(key)) for key in encoded])
+
+
+def _check_replicas(replicas: int) -> None:
+    if not 1 <= replicas <= OWNERS_MAX:
+        raise Error(f"replicas must be 1 to {OWNERS_MAX}, not {replicas}")
 
 
 def _config(preset, settings):
@@ -296,6 +350,7 @@ class Node:
         self._reader_lock = threading.RLock()  # all threads share one reader, as they share the GIL
         self._reader = c_void_p()
         self._view = c_void_p()  # set during a read-side critical section
+        self._endpoints: typing.Dict[int, typing.Tuple[int, Endpoint]] = {}  # by slot, each with its ID
         status = _henge.henge_open(config, None, int(join_timeout * 1000), byref(self._node), reason, REASON_BYTES)
         if status != TIMEOUT:  # else the node goes on asking its seeds
             _require(status, _text(reason.value))
@@ -369,6 +424,54 @@ class Node:
     def owner(self, key):
         """The owner of a key, or None if no member owns keys."""
         return next(iter(self.owners(key, 1)), None)
+
+    def _endpoint(self, view: c_void_p, raw: _Endpoint) -> typing.Optional[Endpoint]:
+        """Caches the result, because converting strings costs much more than a lookup."""
+        if raw.id == 0:
+            return None
+        cached_id, endpoint = self._endpoints.get(raw.slot, (0, None))
+        if cached_id != raw.id:
+            found = _Member()
+            _require(_henge.henge_members_by_slot(view, raw.slot, byref(found)))
+            endpoint = Endpoint(_text(found.name), _address(found.address), found.generation)
+            self._endpoints[raw.slot] = raw.id, endpoint
+        return endpoint
+
+    def locate(self, key: _Key, replicas: int) -> typing.Optional[Endpoint]:
+        """The first of a key's `replicas` owners that is up, or None."""
+        return self.locate_many([key], replicas)[0]
+
+    def locate_many(self, keys: typing.Iterable[_Key], replicas: int) -> typing.List[typing.Optional[Endpoint]]:
+        """Like locate() for each key, but faster, and all from the same view."""
+        _check_replicas(replicas)
+        hashes = _hashes(keys)
+        found = (_Endpoint * len(hashes))()
+
+        def look_up(view: c_void_p) -> typing.List[typing.Optional[Endpoint]]:
+            _require(_henge.henge_view_locate_many(view, hashes, len(hashes), replicas, found))
+            return [self._endpoint(view, raw) for raw in found]
+        return self._call(self._read, look_up)
+
+    def route_many(self, keys: typing.Iterable[_Key], replicas: int) -> typing.List[typing.List[Owner]]:
+        """For each key, its owners in preference order and then its pending owners. Send writes to all."""
+        _check_replicas(replicas)
+        hashes = _hashes(keys)
+        routes = (_Route * len(hashes))()
+
+        def owner(view: c_void_p, entry: ctypes.Structure) -> Owner:
+            raw = _Endpoint()
+            is_listed = _henge.henge_view_endpoint(view, entry.slot, byref(raw)) == OK
+            return Owner(self._endpoint(view, raw) if is_listed else None,
+                         is_listed and bool(entry.flags & OWNER_UP), isinstance(entry, _RoutePending))
+
+        def look_up(view: c_void_p) -> typing.List[typing.List[Owner]]:
+            status = _henge.henge_view_route_many(view, hashes, len(hashes), replicas, routes)
+            if status != EMPTY:
+                _require(status)
+            return [[owner(view, entry)
+                     for entry in route.owners[:route.owners_count] + route.pending[:route.pending_count]]
+                    for route in routes]
+        return self._call(self._read, look_up)
 
     def members(self):
         """All members, ordered by name. Those that have died or left are listed for a while."""

@@ -6,7 +6,7 @@
  *     henge::reader reader(node, "worker"); // one per thread
  *     {
  *         henge::section now(reader); // wait-free until the end of the scope
- *         std::optional<henge_member> owner = now.owner("cart:9");
+ *         std::optional<henge_endpoint> owner = now.locate("cart:9", 3);
  *     }
  *
  * Setup failures throw henge::error. Lookups never throw or allocate. For everything else, pass
@@ -230,7 +230,52 @@ class section {
     }
     bool is_up(uint32_t slot) const noexcept { return henge_view_is_up(seen, slot); }
 
+    /* The fast path for routers: see henge/routing.h. */
+    std::optional<henge_endpoint> endpoint(uint32_t slot) const noexcept {
+        henge_endpoint found;
+        return henge_view_endpoint(seen, slot, &found) == HENGE_OK ? std::optional(found)
+                                                                   : std::nullopt;
+    }
+    /* Returns the first of the key's `replicas` owners that is up, or nothing if there is none or
+     * `replicas` is out of range. */
+    std::optional<henge_endpoint> locate(std::string_view key,
+                                         std::size_t replicas) const noexcept {
+        henge_endpoint found;
+        const uint64_t hash = henge_ring_hash(key.data(), key.size());
+        return henge_view_locate(seen, hash, replicas, &found) == HENGE_OK ? std::optional(found)
+                                                                           : std::nullopt;
+    }
+    /* henge_view_locate_many and henge_view_route_many, for an array or vector of strings. The
+     * output must have one element for each key. */
+    template <typename Keys>
+    [[nodiscard]] henge_status locate_many(const Keys &keys, std::size_t replicas,
+                                           henge_endpoint *endpoints_out) const noexcept {
+        return in_batches(henge_view_locate_many, keys, replicas, endpoints_out);
+    }
+    template <typename Keys>
+    [[nodiscard]] henge_status route_many(const Keys &keys, std::size_t replicas,
+                                          henge_route *routes_out) const noexcept {
+        return in_batches(henge_view_route_many, keys, replicas, routes_out);
+    }
+
   private:
+    template <typename Lookup, typename Keys, typename Result>
+    henge_status in_batches(Lookup look_up, const Keys &keys, std::size_t replicas,
+                            Result *results_out) const noexcept {
+        constexpr std::size_t batch_keys = 32;
+        henge_status status = HENGE_OK;
+        for (std::size_t at = 0; at < std::size(keys) && status == HENGE_OK; at += batch_keys) {
+            const std::size_t count = (std::min)(batch_keys, std::size(keys) - at);
+            uint64_t hashes[batch_keys] = {};
+            for (std::size_t i = 0; i < count; i++) {
+                const std::string_view key = keys[at + i];
+                hashes[i] = henge_ring_hash(key.data(), key.size());
+            }
+            status = look_up(seen, hashes, count, replicas, results_out + at);
+        }
+        return status;
+    }
+
     henge_reader *reading;
     const henge_view *seen = nullptr;
 };

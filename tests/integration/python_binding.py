@@ -58,6 +58,36 @@ class Binding(unittest.TestCase):
                 errors.append(str(error))
         return start_threads(count, look_up), errors
 
+    def until(self, condition):
+        deadline = time.monotonic() + PATIENCE_S
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
+
+    def test_batches_follow_a_restart_and_a_drain(self):
+        keys = [f"key{i}" for i in range(100)]
+
+        def endpoint(member):
+            return henge.Endpoint(member.name, member.address, member.generation)
+
+        for _ in range(2):
+            with open_node("b", self.node) as other:
+                a, b = map(endpoint, other.members())
+                owners = [endpoint(other.owner(key)) for key in keys]
+                self.assertEqual(set(owners), {a, b})
+                self.until(lambda: self.node.locate_many(keys, 2) == owners)
+                other.drain()
+                routes = {a: [(a, True, False)], b: [(b, True, False), (a, True, True)]}
+                self.until(lambda: self.node.route_many(keys, 1) == [routes[o] for o in owners])
+
+    def test_batches_without_owners_or_with_bad_arguments(self):
+        with open_node("router", weight=0) as router:
+            self.assertIsNone(router.locate(b"k", 3))
+            self.assertEqual(router.route_many(["k"], 3), [[]])
+        self.assertEqual(self.node.locate_many([], 3), [])
+        self.assertRaisesRegex(henge.Error, "1 to 8", self.node.locate, "k", 9)
+        self.assertRaises(TypeError, self.node.locate_many, "key", 3)
+
     def test_more_threads_than_readers(self):
         owners = []
         all_done = threading.Barrier(200, timeout=PATIENCE_S)

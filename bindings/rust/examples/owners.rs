@@ -16,5 +16,9 @@ fn main() -> Result<(), Error> {
     let owners: Vec<_> = view.owners(b"cart:9", 3).map(|owner| owner.name()).collect();
     println!("cart:9 belongs to {owners:?}");
     assert_eq!(owners.first().copied(), view.owner(b"cart:9").map(|owner| owner.name()));
+    let keys = ["cart:9", "user:17"];
+    for (key, owner) in keys.iter().zip(view.locate_many(&keys, 3)) {
+        println!("send {key} to {:?}", owner.map(|owner| owner.address()));
+    }
     Ok(())
 }

@@ -6,8 +6,8 @@
 //! let node = henge::Node::open(&config, 5000)?;
 //! let mut reader = node.reader()?; // one for each thread
 //! let view = reader.section(); // wait-free until it is dropped
-//! if let Some(owner) = view.owner(b"cart:9") {
-//!     println!("{} at {}", owner.name(), owner.address());
+//! if let Some(owner) = view.locate(b"cart:9", 3) {
+//!     println!("the first live owner of three is at {}", owner.address());
 //! }
 //! # Ok::<(), henge::Error>(())
 //! ```
@@ -32,6 +32,7 @@ mod control;
 mod events;
 #[cfg(feature = "replica")]
 pub mod replica;
+mod routing;
 /// The raw bindings of `include/henge/*.h`, which document them. The `static inline` functions and
 /// the function-like macros are absent, so call `henge_config_init_sized`, not `henge_config_init`.
 ///
@@ -43,6 +44,7 @@ pub mod sys;
 
 pub use control::RingState;
 pub use events::{Event, EventKind, Events};
+pub use routing::{Endpoint, Owner, Route};
 
 const OK: u32 = HENGE_OK;
 const TIMEOUT: u32 = HENGE_TIMEOUT;

@@ -46,6 +46,28 @@ fn a_reader_recovers_from_a_leaked_section() -> Result<(), Error> {
 }
 
 #[test]
+fn batches_agree_with_single_lookups() -> Result<(), Error> {
+    let a = open("a", None)?;
+    let b = open("b", Some(&a))?;
+    let keys: Vec<_> = (0..100).map(|i| format!("key{i}")).collect();
+    let mut reader = b.reader()?;
+    let view = reader.section();
+    let batches: Vec<_> = view.locate_many(&keys, 3).zip(view.route_many(&keys, 3)).collect();
+    assert_eq!(batches.len(), keys.len());
+    for (key, (located, route)) in keys.iter().zip(batches) {
+        let names = route.owners().map(|owner| view.member(owner.slot).unwrap().name());
+        assert!(names.eq(view.owners(key.as_bytes(), 3).map(|owner| owner.name())));
+        assert_eq!(route.pending().count(), 0);
+        let slot = route.owners().find(|owner| owner.is_up).unwrap().slot;
+        for found in [located.unwrap(), view.locate(key.as_bytes(), 3).unwrap()] {
+            assert_eq!((found.slot(), found.id()), (slot, view.endpoint(slot).unwrap().id()));
+            assert_eq!(found.address(), view.member(slot).unwrap().address());
+        }
+    }
+    Ok(())
+}
+
+#[test]
 fn changes_reach_another_member() -> Result<(), Error> {
     let a = open("a", None)?;
     let mut events = a.events(1024)?;

@@ -1,0 +1,145 @@
+//! From a key to a connection: endpoints, the first live owner, and batches. Nothing here allocates.
+
+use crate::sys::*;
+use crate::{Member, Section, OK, OWNERS_MAX};
+use std::net::SocketAddr;
+
+/// The number of keys that are passed to the library in one call.
+const BATCH_KEYS: usize = 32;
+
+/// One generation of a member at one address. It may be kept after the section.
+#[derive(Clone, Copy, Debug)]
+pub struct Endpoint(henge_endpoint);
+
+impl Endpoint {
+    /// Changes when the member restarts or moves, or its slot is reused. Store it with a connection, and reconnect if
+    /// it differs.
+    pub fn id(&self) -> u64 {
+        self.0.id
+    }
+
+    /// A small number by which to index connections.
+    pub fn slot(&self) -> u16 {
+        self.0.slot as u16
+    }
+
+    /// The member's address, with henge's port.
+    pub fn address(&self) -> SocketAddr {
+        self.0.address.to_socket_address()
+    }
+}
+
+/// An owner in a [`Route`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Owner {
+    /// For [`Section::endpoint`] and [`Section::member`].
+    pub slot: u16,
+    /// Whether the member was alive when the route was computed.
+    pub is_up: bool,
+}
+
+impl Owner {
+    fn new(slot: u16, flags: u16) -> Self {
+        Owner { slot, is_up: u32::from(flags) & HENGE_OWNER_UP != 0 }
+    }
+}
+
+/// All owners of one key.
+#[derive(Clone, Copy, Debug)]
+pub struct Route(henge_route);
+
+impl Route {
+    /// The current owners, in preference order.
+    pub fn owners(&self) -> impl Iterator<Item = Owner> + '_ {
+        self.0.owners[..self.0.owners_count as usize]
+            .iter()
+            .map(|owner| Owner::new(owner.slot, owner.flags))
+    }
+
+    /// The members that become owners once all joins and drains have completed. Send writes to them too.
+    pub fn pending(&self) -> impl Iterator<Item = Owner> + '_ {
+        self.0.pending[..self.0.pending_count as usize]
+            .iter()
+            .map(|owner| Owner::new(owner.slot, owner.flags))
+    }
+}
+
+type BatchLookup<T> =
+    unsafe extern "C" fn(*const henge_view, *const u64, usize, usize, *mut T) -> henge_status;
+
+fn hash(key: &[u8]) -> u64 {
+    // SAFETY: the pointer and the length are those of a slice.
+    unsafe { henge_ring_hash(key.as_ptr().cast(), key.len()) }
+}
+
+fn check_replicas(replicas: usize) {
+    assert!(
+        (1..=OWNERS_MAX).contains(&replicas),
+        "replicas must be 1 to {OWNERS_MAX}, not {replicas}"
+    );
+}
+
+impl Section<'_> {
+    /// The endpoint of the member in a slot, whatever its status.
+    pub fn endpoint(&self, slot: u16) -> Option<Endpoint> {
+        let mut found = henge_endpoint::default();
+        // SAFETY: the section is open, and an unused slot is an ordinary result.
+        (unsafe { henge_view_endpoint(self.view, slot.into(), &mut found) } == OK)
+            .then_some(Endpoint(found))
+    }
+
+    /// The member in a slot, with its name and metadata. This is slower than [`Section::endpoint`].
+    pub fn member(&self, slot: u16) -> Option<Member<'_>> {
+        // SAFETY: the section is open, and an unused slot is an ordinary result.
+        self.found(|member| unsafe { henge_members_by_slot(self.view, slot.into(), member) })
+    }
+
+    /// The first of a key's `replicas` owners that is up. Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
+    pub fn locate(&self, key: &[u8], replicas: usize) -> Option<Endpoint> {
+        check_replicas(replicas);
+        let mut found = henge_endpoint::default();
+        // SAFETY: the section is open.
+        (unsafe { henge_view_locate(self.view, hash(key), replicas, &mut found) } == OK)
+            .then_some(Endpoint(found))
+    }
+
+    /// Like [`Section::locate`] for each key, but faster, because the cache misses overlap.
+    pub fn locate_many<'a, K: AsRef<[u8]>>(
+        &'a self,
+        keys: &'a [K],
+        replicas: usize,
+    ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
+        self.in_batches(keys, replicas, henge_view_locate_many)
+            .map(|found| (found.id != 0).then_some(Endpoint(found)))
+    }
+
+    /// The route of each key, which has no owners if the ring is empty. Panics as [`Section::locate`] does.
+    pub fn route_many<'a, K: AsRef<[u8]>>(
+        &'a self,
+        keys: &'a [K],
+        replicas: usize,
+    ) -> impl Iterator<Item = Route> + 'a {
+        self.in_batches(keys, replicas, henge_view_route_many).map(Route)
+    }
+
+    fn in_batches<'a, K: AsRef<[u8]>, T: Copy + Default + 'a>(
+        &'a self,
+        keys: &'a [K],
+        replicas: usize,
+        look_up: BatchLookup<T>,
+    ) -> impl Iterator<Item = T> + 'a {
+        check_replicas(replicas);
+        let view = self.view;
+        keys.chunks(BATCH_KEYS).flat_map(move |batch| {
+            let mut hashes = [0; BATCH_KEYS];
+            let mut results = [T::default(); BATCH_KEYS];
+            for (hashed, key) in hashes.iter_mut().zip(batch) {
+                *hashed = hash(key.as_ref());
+            }
+            // SAFETY: the iterator borrows the section, and both arrays hold a batch. The call fails only for an empty
+            // ring, and then leaves the results zeroed.
+            unsafe { look_up(view, hashes.as_ptr(), batch.len(), replicas, results.as_mut_ptr()) };
+            results.into_iter().take(batch.len())
+        })
+    }
+}
