@@ -22,7 +22,6 @@ if(TARGET henge_static)
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_admin_shared PkgConfig::LMDB)
-        target_compile_options(example_replica PRIVATE -Wno-unused-parameter)
     endif()
 endif()
 

@@ -37,7 +37,7 @@ static int print_events(struct henge_events *events) {
 }
 
 /* The event loop. A real application would add its own sockets to the same epoll set. */
-static int loop(struct henge_runtime *runtime, struct henge_events *events, int is_endless) {
+static int loop(struct henge_runtime *runtime, struct henge_events *events, bool is_endless) {
     struct epoll_event ready[8];
     struct epoll_event watch = {.events = EPOLLIN};
     const int epoll = epoll_create1(EPOLL_CLOEXEC);
@@ -55,7 +55,7 @@ static int loop(struct henge_runtime *runtime, struct henge_events *events, int 
 }
 
 /* Starts an asynchronous join. The join-ended event reports the result. */
-static int join(struct henge_node *node, const char *seed) {
+static bool join(struct henge_node *node, const char *seed) {
     const enum henge_status status = henge_node_join(node, &seed, 1, 0);
     return status == HENGE_OK || status == HENGE_TIMEOUT;
 }
@@ -70,6 +70,7 @@ static int run(struct henge_runtime *runtime, struct henge_config *config, const
         fprintf(stderr, "loop: cannot create the node: %s\n", reason);
         return 1;
     }
+    const bool is_endless = seed != NULL;
     if (seed == NULL) {
         const struct henge_address address = henge_node_address(node);
         seed = henge_address_format(&address, first);
@@ -79,7 +80,7 @@ static int run(struct henge_runtime *runtime, struct henge_config *config, const
             return 1;
         }
     }
-    const int code = join(node, seed) ? loop(runtime, events, seed != first) : 1;
+    const int code = join(node, seed) ? loop(runtime, events, is_endless) : 1;
     henge_events_unsubscribe(events);
     return code;
 }
@@ -92,7 +93,7 @@ int main(int argc, char **argv) {
     char reason[HENGE_REASON_BYTES] = "";
     henge_config_init(&config, HENGE_PRESET_LOCAL);
     enum henge_status status = HENGE_OK;
-    for (int i = 0; i < 4 && status == HENGE_OK; i++) {
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && status == HENGE_OK; i++) {
         status = henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason));
     }
     if (status == HENGE_OK) {

@@ -33,10 +33,10 @@ static struct henge_node *node_start(struct henge_runtime *runtime, struct henge
 
 /* Serves incoming requests. Prints the reply to this node's own request, and returns true once it
  * has arrived. */
-static int events_take(struct henge_messenger *messenger, const char *name) {
+static bool events_take(struct henge_messenger *messenger, const char *name) {
     struct henge_message_event event;
     char answer[64];
-    int is_over = 0;
+    bool has_reply = false;
     henge_messenger_wait(messenger, 1);
     while (henge_messenger_next(messenger, &event) == HENGE_OK) {
         if (event.type == HENGE_REQUEST_RECEIVED) {
@@ -46,10 +46,10 @@ static int events_take(struct henge_messenger *messenger, const char *name) {
         } else if (event.type == HENGE_REQUEST_ENDED) {
             require(event.status, "request");
             printf("%.*s\n", (int)event.payload_bytes, (const char *)event.payload);
-            is_over = 1;
+            has_reply = true;
         }
     }
-    return is_over;
+    return has_reply;
 }
 
 int main(void) {
@@ -61,7 +61,7 @@ int main(void) {
     struct henge_messenger *messengers[2];
     char reason[HENGE_REASON_BYTES];
     henge_config_init(&config, HENGE_PRESET_LOCAL);
-    for (int i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         require(henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason)),
                 settings[i][0]);
     }

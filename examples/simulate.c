@@ -98,7 +98,7 @@ static bool send_record(const struct replica *replica, struct record record, uin
 /* All clients write through the first replica, which never fails. */
 static void write_something(void) {
     struct write *write = &sim.writes[sim.writes_count++];
-    write->record = (struct record){draw(KEYS), sim.writes_count};
+    write->record = (struct record){.key = draw(KEYS), .version = sim.writes_count};
     for (uint32_t owner = 0; owner < COPIES; owner++) {
         write->open += send_record(&sim.replicas[0], write->record, owner, write);
     }
@@ -108,7 +108,7 @@ static void write_something(void) {
 static void share(const struct replica *replica) {
     for (uint32_t key = 0; key < KEYS; key++) {
         for (uint32_t owner = 0; owner < COPIES && replica->versions[key] > 0; owner++) {
-            const struct record record = {key, replica->versions[key]};
+            const struct record record = {.key = key, .version = replica->versions[key]};
             (void)send_record(replica, record, owner, NULL); /* on failure, retried in a second */
         }
     }
@@ -280,5 +280,8 @@ int main(int argc, char **argv) {
     for (int i = 1; i < argc; i++) {
         is_right &= simulate(strtoull(argv[i], NULL, 10));
     }
-    return is_right && (argc > 1 || simulate(1)) ? 0 : 1;
+    if (argc == 1) {
+        is_right = simulate(1);
+    }
+    return is_right ? 0 : 1;
 }

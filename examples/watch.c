@@ -28,7 +28,7 @@ static int print_events(struct henge_events *events) {
     return status == HENGE_STOPPED ? -1 : count;
 }
 
-static int watch(struct henge_node *node, int is_alone) {
+static int watch(struct henge_node *node, bool is_alone) {
     struct henge_events *events;
     if (henge_events_subscribe(node, HENGE_EVENTS_ALL, 1024, &events) != HENGE_OK) {
         return 1;
@@ -53,7 +53,7 @@ int main(int argc, char **argv) {
     char reason[HENGE_REASON_BYTES] = "";
     henge_config_init(&config, HENGE_PRESET_LAN);
     enum henge_status status = HENGE_OK;
-    for (int i = 0; i < 4 && status == HENGE_OK; i++) {
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && status == HENGE_OK; i++) {
         status = henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason));
     }
     if (status == HENGE_OK && argc > 1) {

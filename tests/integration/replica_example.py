@@ -59,6 +59,9 @@ def main(root, members):
         assert ask(members["a"], f"put {key} x") == "ok"
         assert ask(members["b"], f"append {key} y") == "ok xy"
     assert ask_once(members["a"], "put key " + "v" * 5000).startswith("not executed: invalid")
+    # The end of a line that exceeds the buffer is not a command of its own.
+    assert ask_once(members["a"], "put key " + "v" * 9000).startswith("not executed: invalid")
+    assert ask_once(members["a"], "get key") == "ok"
     assert ask_once(members["a"], "nonsense").startswith("not executed: invalid")
 
     members["a"].kill()

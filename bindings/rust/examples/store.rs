@@ -1,148 +1,309 @@
 //! `store PORT` is a durable, replicated store that takes Redis commands, one per line.
-use henge::replica::*;
+//!
+//! It has three parts: a storage engine that knows nothing about the cluster, an update function,
+//! and a TCP front end. The cluster's settings come from the `HENGE_*` environment variables.
+
+use henge::replica::{
+    key_hash, Cause, Client, Completion, Failure, OperationError, Record, Server, Sink, State,
+    Storage, Update, Version,
+};
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
-use std::{collections::BTreeMap, error::Error, fs, net, ops::RangeInclusive, path::Path, thread};
+use std::net::{TcpListener, TcpStream};
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+
+/// Encodes an entry of the log. Its numbers are little-endian:
+///
+/// | Bytes | Field                                         |
+/// |-------|-----------------------------------------------|
+/// | 8     | Checksum of the rest                          |
+/// | 8     | Hash of the key                               |
+/// | 16    | Version                                       |
+/// | 8     | Length of the key                             |
+/// | 8     | Length of the value plus 1, or 0 for no value |
+/// |       | The key, and then the value                   |
+fn encode_entry(record: Record, output: &mut Vec<u8>) {
+    let key_length = record.key.len() as u64;
+    let value_field = record.value.map_or(0, |value| value.len() as u64 + 1);
+
+    let mut body = Vec::new();
+    body.extend(record.hash.to_le_bytes());
+    body.extend(record.version.0.to_le_bytes());
+    body.extend(key_length.to_le_bytes());
+    body.extend(value_field.to_le_bytes());
+    body.extend(record.key);
+    body.extend(record.value.unwrap_or_default());
+
+    output.extend(key_hash(&body).to_le_bytes());
+    output.extend(body);
+}
+
+/// Takes the next entry from `input`. Returns `None` at the end, or if the entry is torn.
+fn decode_entry<'a>(input: &mut &'a [u8]) -> Option<Record<'a>> {
+    let checksum = take_u64(input)?;
+    let start = *input;
+    let hash = take_u64(input)?;
+    let version = u128::from_le_bytes(take_bytes(input, 16)?.try_into().ok()?);
+    let key_length = take_u64(input)?;
+    let value_field = take_u64(input)?;
+    let key = take_bytes(input, key_length)?;
+    let value = match value_field {
+        0 => None,
+        _ => Some(take_bytes(input, value_field - 1)?),
+    };
+
+    let body = &start[..start.len() - input.len()];
+    if key_hash(body) != checksum {
+        return None;
+    }
+    Some(Record::new(hash, key, Version(version), value))
+}
+
+fn take_bytes<'a>(input: &mut &'a [u8], length: u64) -> Option<&'a [u8]> {
+    let length = usize::try_from(length).ok()?;
+    let bytes = input.get(..length)?;
+    *input = &input[length..];
+    Some(bytes)
+}
+
+fn take_u64(input: &mut &[u8]) -> Option<u64> {
+    let bytes = take_bytes(input, 8)?.try_into().ok()?;
+    Some(u64::from_le_bytes(bytes))
+}
 
 /// Keeps all records in memory, and appends each change to a log. A production engine would also
 /// compact its log, and tell damage in the middle of it from a torn end.
 pub struct Log {
-    records: BTreeMap<(u64, Vec<u8>), Stored>,
+    /// Indexed by hash and key, which is the order that `scan` needs.
+    rows: BTreeMap<(u64, Vec<u8>), Row>,
     state: Option<State>,
+    /// The entries that the next sync will write to `file`.
     unsynced: Vec<u8>,
-    file: fs::File,
+    file: File,
 }
-type Stored = (Version, Option<Vec<u8>>);
 
-/// An entry has a checksum, the hash, the version, two sizes, the key and the value.
-fn decode<'a>(log: &mut &'a [u8]) -> Option<Record<'a>> {
-    let number = |at: usize| Some(u64::from_le_bytes(log.get(at..at + 8)?.try_into().ok()?));
-    let (checksum, hash, key_bytes, size) = (number(0)?, number(8)?, number(32)?, number(40)?);
-    let end = key_bytes.checked_add(size.saturating_sub(1))?.checked_add(48)? as usize;
-    let entry = log.get(8..end).filter(|entry| key_hash(entry) == checksum)?;
-    let version = Version(u128::from_le_bytes(entry[8..24].try_into().ok()?));
-    let (key, value) = entry[40..].split_at(key_bytes as usize);
-    *log = &log[end..];
-    Some(Record::new(hash, key, version, (size > 0).then_some(value)))
+struct Row {
+    version: Version,
+    /// `None` for a tombstone.
+    value: Option<Vec<u8>>,
 }
 
 impl Log {
-    /// Writes the log again, so that the sync also covers what the last process had not synced.
+    /// Replays the log into a new file, which then replaces it. That drops a torn last entry, and
+    /// makes durable whatever a killed process had not synced.
     pub fn open(directory: &Path) -> io::Result<Log> {
-        let (path, next) = (directory.join("log"), directory.join("log.next"));
-        let old = if path.try_exists()? { fs::read(&path)? } else { Vec::new() };
-        let (file, mut rest) = (fs::File::create(&next)?, &old[..]);
-        let mut log = Log { records: BTreeMap::new(), state: None, unsynced: Vec::new(), file };
-        std::iter::from_fn(|| decode(&mut rest)).for_each(|record| log.write(record));
-        log.flush().and_then(|()| fs::rename(next, path))?;
-        fs::File::open(directory)?.sync_all().map(|()| log)
+        let path = directory.join("log");
+        let next_path = directory.join("log.next");
+        let contents = if path.try_exists()? {
+            fs::read(&path)?
+        } else {
+            Vec::new()
+        };
+
+        let mut log = Log {
+            rows: BTreeMap::new(),
+            state: None,
+            unsynced: Vec::new(),
+            file: File::create(&next_path)?,
+        };
+        let mut input = contents.as_slice();
+        while let Some(record) = decode_entry(&mut input) {
+            log.append(record);
+        }
+        log.flush()?;
+
+        // A rename is durable only once its directory is synced.
+        fs::rename(next_path, path)?;
+        File::open(directory)?.sync_all()?;
+        Ok(log)
     }
-    /// No record has the version `ABSENT`, so it marks the entries of `save` and `remove`.
-    fn write(&mut self, Record { hash, key, version, value, .. }: Record) {
-        let sizes = [key.len(), value.map_or(0, |value| value.len() + 1)];
-        let sizes = sizes.map(|size| (size as u64).to_le_bytes()).concat();
-        let header = [&hash.to_le_bytes()[..], &version.0.to_le_bytes(), &sizes].concat();
-        let entry = [&header, key, value.unwrap_or_default()].concat();
-        self.unsynced.extend([&key_hash(&entry).to_le_bytes()[..], &entry].concat());
-        match (version, value) {
-            (Version::ABSENT, Some(state)) => self.state = state.try_into().ok(),
-            (Version::ABSENT, None) => drop(self.records.remove(&(hash, key.into()))),
-            _ => drop(self.records.insert((hash, key.into()), (version, value.map(Vec::from)))),
+
+    /// Logs a change, and applies it in memory. No record has the version `ABSENT`, so it marks the
+    /// entries of `save`, which have a value, and those of `remove`, which do not.
+    fn append(&mut self, record: Record) {
+        encode_entry(record, &mut self.unsynced);
+        let id = (record.hash, record.key.to_vec());
+        match (record.version, record.value) {
+            (Version::ABSENT, Some(state)) => {
+                self.state = state.try_into().ok();
+            }
+            (Version::ABSENT, None) => {
+                self.rows.remove(&id);
+            }
+            (version, value) => {
+                let value = value.map(Vec::from);
+                self.rows.insert(id, Row { version, value });
+            }
         }
     }
+
     fn flush(&mut self) -> io::Result<()> {
-        self.file.write_all(&std::mem::take(&mut self.unsynced))?;
+        let entries = std::mem::take(&mut self.unsynced);
+        self.file.write_all(&entries)?;
         self.file.sync_data()
     }
-    fn find<'a>(&'a self, hash: u64, key: &'a [u8]) -> Option<Record<'a>> {
-        let (version, value) = self.records.get(&(hash, key.into()))?;
-        Some(Record::new(hash, key, *version, value.as_deref()))
+
+    /// `ABSENT` is older than any other version.
+    fn stored_version(&self, record: &Record) -> Version {
+        match self.rows.get(&(record.hash, record.key.to_vec())) {
+            Some(row) => row.version,
+            None => Version::ABSENT,
+        }
     }
 }
 
 impl Storage for Log {
+    /// The engine does not interpret values, so henge may append an expiry time to them.
     const ALLOWS_EXPIRY: bool = true;
+
     fn state(&self) -> Option<State> {
         self.state
     }
+
     fn get(&mut self, hash: u64, key: &[u8], sink: &mut Sink) -> Result<(), Failure> {
-        self.find(hash, key).map(sink);
+        if let Some(row) = self.rows.get(&(hash, key.to_vec())) {
+            sink(Record::new(hash, key, row.version, row.value.as_deref()));
+        }
         Ok(())
     }
+
     fn scan(&mut self, hashes: RangeInclusive<u64>, sink: &mut Sink) -> Result<(), Failure> {
-        self.records.range((*hashes.start(), Vec::new())..).all(|((hash, key), stored)| {
-            hashes.contains(hash) && sink(Record::new(*hash, key, stored.0, stored.1.as_deref()))
-        });
+        let first = (*hashes.start(), Vec::new());
+        for ((hash, key), row) in self.rows.range(first..) {
+            let record = Record::new(*hash, key, row.version, row.value.as_deref());
+            // The sink returns false once henge has enough.
+            if !hashes.contains(hash) || !sink(record) {
+                break;
+            }
+        }
         Ok(())
     }
+
+    /// Records can arrive twice or out of order, so only a newer version replaces the stored one.
     fn merge(&mut self, records: &[Record]) -> Result<(), Failure> {
-        for new in records {
-            if self.find(new.hash, new.key).map(|old| old.version) < Some(new.version) {
-                self.write(*new);
+        for record in records {
+            if record.version > self.stored_version(record) {
+                self.append(*record);
             }
         }
         Ok(())
     }
+
+    /// Erases old tombstones and keys that have moved away, unless they have been written since.
     fn remove(&mut self, records: &[Record]) -> Result<(), Failure> {
-        for given in records {
-            if self.find(given.hash, given.key).map(|old| old.version) <= Some(given.version) {
-                self.write(Record::new(given.hash, given.key, Version::ABSENT, None));
+        for record in records {
+            if record.version >= self.stored_version(record) {
+                self.append(Record::new(record.hash, record.key, Version::ABSENT, None));
             }
         }
         Ok(())
     }
+
     fn save(&mut self, state: &State) -> Result<(), Failure> {
-        self.write(Record::new(0, b"", Version::ABSENT, Some(state)));
+        self.append(Record::new(0, b"", Version::ABSENT, Some(state)));
         Ok(())
     }
+
     fn sync(&mut self, done: Completion) {
-        done.complete(self.flush())
+        done.complete(self.flush());
     }
 }
 
 /// Runs on the key's primary, atomically with respect to all other operations on the key.
 pub fn increment(update: &mut Update) {
-    let old = String::from_utf8_lossy(update.value.unwrap_or(b"0")).parse::<i64>();
-    match old.ok().and_then(|old| old.checked_add(1)) {
-        Some(new) => update.set(new.to_string()).reply(new.to_string()),
-        None => update.reject(),
-    };
+    let text = String::from_utf8_lossy(update.value.unwrap_or(b"0"));
+    let old = text.parse::<i64>().ok();
+    if let Some(new) = old.and_then(|old| old.checked_add(1)) {
+        update.set(new.to_string());
+        update.reply(new.to_string());
+    } else {
+        update.reject();
+    }
 }
 
-fn execute(client: &Client, line: &str) -> Result<String, Box<dyn Error>> {
-    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    let bulk = |text: String| format!("${}\r\n{text}", text.len());
+const OK_REPLY: &str = "+OK";
+const NULL_REPLY: &str = "$-1";
+
+fn string_reply(value: &[u8]) -> String {
+    let text = String::from_utf8_lossy(value);
+    format!("${}\r\n{text}", text.len())
+}
+
+/// Executes a command on the key's primary, and returns the reply in the Redis protocol.
+fn execute(client: &Client, line: &str) -> Result<String, OperationError> {
     let mut words = line.split_whitespace();
-    Ok(match (&*words.next().unwrap_or("").to_lowercase(), &words.collect::<Vec<_>>()[..]) {
-        ("get", [key]) => client.get(key).wait()?.map(text).map_or("$-1".into(), bulk),
-        ("set", [key, value]) => client.put(key, value).wait().map(|()| "+OK".into())?,
-        ("set", [k, v, "nx" | "NX"]) => match client.put(k, v).if_version(Version::ABSENT).wait() {
-            Err(OperationError::NotExecuted(Cause::Stale(_))) => "$-1".into(),
-            result => result.map(|()| "+OK".into())?,
+    let command = words.next().unwrap_or("").to_lowercase();
+    let arguments: Vec<&str> = words.collect();
+
+    let reply = match (command.as_str(), arguments.as_slice()) {
+        ("get", [key]) => match client.get(key).wait()? {
+            Some(value) => string_reply(&value),
+            None => NULL_REPLY.to_string(),
         },
-        ("del", [key]) => format!(":{}", u8::from(client.delete(key).wait()?)),
-        ("incr", [key]) => format!(":{}", text(client.update(key, 0, "").wait()?.reply)),
-        _ => "-ERR unknown command; nothing was changed".into(),
-    })
+        ("set", [key, value]) => {
+            client.put(key, value).wait()?;
+            OK_REPLY.to_string()
+        }
+        ("set", [key, value, "nx" | "NX"]) => {
+            match client.put(key, value).if_version(Version::ABSENT).wait() {
+                Ok(()) => OK_REPLY.to_string(),
+                // The key exists already.
+                Err(OperationError::NotExecuted(Cause::Stale(_))) => NULL_REPLY.to_string(),
+                Err(error) => return Err(error),
+            }
+        }
+        ("del", [key]) => {
+            let existed = client.delete(key).wait()?;
+            format!(":{}", u8::from(existed))
+        }
+        ("incr", [key]) => {
+            // `increment` needs neither a command number nor an argument.
+            let updated = client.update(key, 0, "").wait()?;
+            format!(":{}", String::from_utf8_lossy(&updated.reply))
+        }
+        _ => "-ERR unknown command; nothing was changed".to_string(),
+    };
+    Ok(reply)
 }
 
-fn serve(client: &Client, mut stream: &net::TcpStream) -> io::Result<()> {
-    BufReader::new(stream).lines().try_for_each(|line| {
-        let reply = execute(client, &line?).unwrap_or_else(|error| format!("-ERR {error}"));
-        stream.write_all((reply + "\r\n").as_bytes())
-    })
+fn serve_connection(client: &Client, mut stream: &TcpStream) -> io::Result<()> {
+    for line in BufReader::new(stream).lines() {
+        let reply = match execute(client, &line?) {
+            Ok(reply) => format!("{reply}\r\n"),
+            Err(error) => format!("-ERR {error}\r\n"),
+        };
+        stream.write_all(reply.as_bytes())?;
+    }
+    Ok(())
+}
+
+/// Gives each connection a thread, which may block while its operation is in flight.
+fn accept_connections(listener: &TcpListener, client: &Client) {
+    for stream in listener.incoming().flatten() {
+        let client = client.clone();
+        thread::spawn(move || serve_connection(&client, &stream));
+    }
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let config = henge::Config::from_env()?;
-    let port = std::env::args().nth(1).ok_or("usage: store PORT")?.parse()?;
-    let listener = net::TcpListener::bind(config.address(port)?)?;
-    let builder = Server::builder(&config).timeout(std::time::Duration::from_secs(1));
-    let server = builder.update(increment).handle_signals().open(Log::open)?;
+    let port = std::env::args().nth(1).ok_or("usage: store PORT")?;
+    let listener = TcpListener::bind(config.address(port.parse()?)?)?;
+
+    let server = Server::builder(&config)
+        .timeout(Duration::from_secs(1))
+        .update(increment)
+        .handle_signals()
+        .open(Log::open)?;
     let client = server.client();
-    thread::spawn(move || {
-        for (stream, client) in listener.incoming().flatten().zip(std::iter::repeat(client)) {
-            thread::spawn(move || serve(&client, &stream));
-        }
-    });
-    Ok(server.wait()?)
+    thread::spawn(move || accept_connections(&listener, &client));
+
+    // Returns after SIGINT or SIGTERM, or once the member has left or is drained.
+    server.wait()?;
+    Ok(())
 }

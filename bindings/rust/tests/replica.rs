@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 #[allow(dead_code)]
+#[rustfmt::skip] // formatted with the examples, which have their own rustfmt.toml
 #[path = "../examples/store.rs"]
 mod store;
 mod support;

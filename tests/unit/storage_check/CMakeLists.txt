@@ -6,8 +6,7 @@ if(TARGET PkgConfig::LMDB)
     configure_file(${PROJECT_SOURCE_DIR}/examples/replica.c replica.inc COPYONLY)
     add_executable(example_replica_check example.c)
     target_link_libraries(example_replica_check PRIVATE henge_admin_shared PkgConfig::LMDB)
-    target_compile_options(example_replica_check PRIVATE -Wno-unused-parameter
-        -Wno-missing-prototypes -Dmain=example_main
+    target_compile_options(example_replica_check PRIVATE -Wno-missing-prototypes -Dmain=example_main
         "SHELL:-include ${CMAKE_CURRENT_BINARY_DIR}/replica.inc")
     add_dependencies(unit_tests example_replica_check)
     add_test(NAME example_replica_check COMMAND example_replica_check)
