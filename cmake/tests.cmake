@@ -9,7 +9,7 @@
 #   henge_check_test(name SCRIPT file [ARGUMENTS ...]) the checks of the house; label check
 #   henge_example_test(name)                           an example that runs to its end; label example
 #
-# Exit 0 = passed, 77 = this machine cannot (said on stderr), anything else = failed. SERIAL: nothing
+# Exit 0 = passed, 77 = skipped (see tools/dev/test-summary), anything else = failed. SERIAL: nothing
 # else runs beside it, for tests that measure CPU or need both cores. Integration tests find the
 # programs under $HENGE_BIN. TIMEOUT only ends what hangs; it is no assertion.
 enable_testing()
@@ -17,6 +17,7 @@ enable_testing()
 set(HENGE_RESULTS ${PROJECT_BINARY_DIR}/results)
 file(MAKE_DIRECTORY ${HENGE_RESULTS})
 set(HENGE_OWN_NETWORK ${PROJECT_SOURCE_DIR}/cmake/with-own-network)
+execute_process(COMMAND ${HENGE_OWN_NETWORK} --probe RESULT_VARIABLE HENGE_TESTS_SHARE_NETWORK)
 
 if(TARGET PkgConfig::CRITERION)
     add_library(criterion_startup STATIC ${CMAKE_CURRENT_LIST_DIR}/criterion_startup.c
@@ -49,6 +50,9 @@ function(henge_register_test name label timeout)
     endif()
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")
+    if(HENGE_TESTS_SHARE_NETWORK AND NOT label MATCHES "^(sim|check)$")
+        set_tests_properties(${name} PROPERTIES RESOURCE_LOCK loopback)
+    endif()
     # In sixths of a processor, as tools/test counts them. Two programs that calculate leave room for
     # four that wait (henge_waits). Threads that must truly run side by side have two whole processors.
     if(label STREQUAL "stress")

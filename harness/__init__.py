@@ -1,6 +1,7 @@
 """Starts real processes for the tests and the benchmarks, which import nothing from each other.
 
     waiting          polling with a deadline
+    skipping         skips a test that cannot run on this machine
     process          one child process, on loopback or in a network namespace
     ports            ports for servers that restart
     namespaces       a private network with a bridge, and firewall rules between its hosts

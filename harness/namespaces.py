@@ -1,11 +1,10 @@
 """A private network for one test: hosts in network namespaces, connected by a bridge."""
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterable
 
-from harness import SKIPPED
+from harness.skipping import require_programs, skip
 
 BRIDGE_PROBE = ("ip link add switch type bridge && ip link add left type veth && "
                 "nft add table bridge probe")
@@ -16,11 +15,11 @@ def shell(command: str) -> None:
 
 
 def require_namespaces(probe: str = BRIDGE_PROBE) -> None:
-    """Exits with SKIPPED unless the shell command `probe` succeeds in new namespaces."""
+    """Skips the test unless the shell command `probe` succeeds in new namespaces."""
     os.environ["PATH"] += ":/usr/sbin"
-    if not shutil.which("unshare") or subprocess.run(isolated("sh", "-c", probe)).returncode != 0:
-        print("skipped: network namespaces or nftables are not available", file=sys.stderr)
-        sys.exit(SKIPPED)
+    require_programs("unshare", "ip")
+    if subprocess.run(isolated("sh", "-c", probe)).returncode != 0:
+        skip("root and namespaces" if probe == "true" else "root, namespaces, nftables and bridges")
 
 
 def isolated(*command: str) -> list[str]:

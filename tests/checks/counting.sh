@@ -2,10 +2,12 @@
 # tools/test on a small project with passing, failing, crashing and skipped tests: the counts, the
 # last line and the exit codes must be right.
 . "$(dirname "$0")/common.sh"
-mkdir -p "$scratch/tree/tools"
+mkdir -p "$scratch/tree/tools/dev"
 cp -r "$top/cmake" "$top/CMakePresets.json" "$scratch/tree/"
 cp "$top/tools/test" "$top/tools/setup" "$scratch/tree/tools/"
+cp "$top/tools/dev/test-summary" "$scratch/tree/tools/dev/"
 cd "$scratch/tree"
+unset CI
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.25)
 project(planted VERSION 0.1.0 LANGUAGES C)
@@ -55,14 +57,14 @@ last_line() { # TEXT: of the last command
 }
 # 2 of good, 1 of crash, 1 of leak, 2 of parameters, stress_0, script; against 2 of crash, the empty
 # program, stress_3.
-expect 1 "skipped here: stress_77" tools/test --no-setup
+expect 1 "skipped, gives no reason: stress_77" tools/test --no-setup
 last_line "8 passed, 4 failed"
 expect 1 "the last lines of test_crash:" tools/test --no-setup --label unit
 last_line "6 passed, 3 failed"
 expect 0 "test_good" tools/test --no-setup --filter test_good
 last_line "2 passed, 0 failed"
 printf '%s\n' 'test_crash a/[cd]' 'test_good a/b' >skipped
-expect 0 "test_crash (2 of its cases)" env SKIPPED_TEST_CASES="$PWD/skipped" tools/test --no-setup --filter test_crash
+expect 0 "test_crash (2 of its cases)" env CI=true SKIPPED_TEST_CASES="$PWD/skipped" tools/test --no-setup --filter test_crash
 last_line "1 passed, 0 failed"
 expect 0 "integration_script" tools/test --no-setup --label integration
 last_line "1 passed, 0 failed"
@@ -73,16 +75,20 @@ expect 1 "a sanitizer complained" tools/test --no-setup --preset asan --label un
 last_line "1 passed, 1 failed"
 expect 0 "test_parameters" tools/test --no-setup --preset asan --label unit --filter test_parameters
 last_line "2 passed, 0 failed"
-# The kernel's answer is faked: python3 exits with 0 if it has io_uring.
+# A fake unshare decides whether the machine has namespaces. It never gives a test its own network.
 mkdir "$scratch/bin"
-printf '#!/bin/sh\necho 6.1.0\n' >"$scratch/bin/uname"
-printf '#!/bin/sh\nexit "$URING_MISSING"\n' >"$scratch/bin/python3"
-chmod +x "$scratch/bin/"*
-printf '%s\n' 'Test(a, d) { cr_skip_test("there is no io_uring"); }' >>good.c
-skipping() { env PATH="$scratch/bin:$PATH" "$@" tools/test --no-setup --filter test_good; }
-expect 1 "supports io_uring, but" skipping CI=true URING_MISSING=0
-expect 0 "skipped here: test_good" skipping CI=true URING_MISSING=1
-expect 0 "skipped here: test_good" skipping CI= URING_MISSING=0
+printf '#!/bin/sh\ncase $* in *true) exit "$FORBIDDEN" ;; *) exit 1 ;; esac\n' >"$scratch/bin/unshare"
+chmod +x "$scratch/bin/unshare"
+printf '%s\n' 'Test(a, d) { cr_skip_test("needs namespaces"); }' >>good.c
+printf '#!/bin/sh\necho "$SAYS"\nexit "${CODE:-0}"\n' >script.sh
+skipping() { env PATH="$scratch/bin:$PATH" CI=true "$@" tools/test --no-setup --filter 'test_good|script'; }
+expect 1 "CI allows a skip only" skipping FORBIDDEN=0 SAYS="skipped: needs the program sh" CODE=77
+last_line "2 passed, 2 failed"
+expect 0 "skipped, needs namespaces: integration_script (mounts), test_good (1 of its cases)" \
+    skipping FORBIDDEN=1 SAYS="skipped mounts: needs namespaces"
+expect 1 "skipped, needs luck: integration_script" skipping FORBIDDEN=1 SAYS="skipped: needs luck" CODE=77
+expect 0 "skipped, needs namespaces: test_good" skipping CI= FORBIDDEN=0
+expect 0 RESOURCE_LOCK ctest --test-dir build/release --show-only=json-v1 -R integration_script
 printf 'int main(void) {\n    return;\n}\n' >exit.c
 expect 1 "the build failed" tools/test --no-setup
 finish

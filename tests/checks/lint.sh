@@ -4,7 +4,7 @@
 . "$(dirname "$0")/common.sh"
 for program in shellcheck flake8 mypy cargo-clippy go node; do
     if ! command -v $program >/dev/null; then
-        echo "$program is missing (tools/setup --checks)" >&2
+        echo "skipped: needs the program $program" >&2
         exit 77
     fi
 done

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Plants a bug for clang-tidy and one for cppcheck in a copy of the tree: each must be found.
 . "$(dirname "$0")/common.sh"
-if ! command -v clang-tidy >/dev/null || ! command -v cppcheck >/dev/null ||
-    ! command -v clang >/dev/null; then
-    echo "clang, clang-tidy or cppcheck is missing (tools/setup --checks)" >&2
-    exit 77
-fi
+for program in clang clang-tidy cppcheck; do
+    if ! command -v $program >/dev/null; then
+        echo "skipped: needs the program $program" >&2
+        exit 77
+    fi
+done
 copy_tree "$scratch/tree"
 cd "$scratch/tree"
 

@@ -2,7 +2,7 @@
 # Plants what tools/dev/checks/style must refuse in a small copy of the tree, and what it must let pass.
 . "$(dirname "$0")/common.sh"
 if ! command -v clang-format >/dev/null; then
-    echo "clang-format is missing (tools/setup --checks)" >&2
+    echo "skipped: needs the program clang-format" >&2
     exit 77
 fi
 for folder in include/henge base core services ring membership io admin tools examples bench tests; do

@@ -6,7 +6,7 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 library=$(dirname "${HENGE_BIN:?HENGE_BIN names the directory of henge and henged}")
 for program in g++ python3 rustc; do
-    command -v $program >/dev/null || { echo "bindings: $program is missing" >&2; exit 77; }
+    command -v $program >/dev/null || { echo "skipped: needs the program $program" >&2; exit 77; }
 done
 work=$(mktemp -d /tmp/henge-bindings.XXXXXX)
 trap 'rm -rf "$work"' EXIT

@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness import TOOLS  # noqa: E402
+from harness.skipping import skip  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
 BIN = Path(TOOLS)
@@ -374,5 +375,5 @@ if __name__ == "__main__":
         unittest.main(argv=sys.argv[:1] + sys.argv[2:])
     unshare = ["unshare", "--net", "--mount"]
     if subprocess.run([*unshare, "true"]).returncode != 0:
-        sys.exit(77)
+        skip("root and namespaces")
     os.execvp("unshare", [*unshare, sys.executable, __file__, "--inside", *sys.argv[1:]])

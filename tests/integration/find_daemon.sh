@@ -16,7 +16,7 @@ own=(unshare --mount --uts --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || own+=(--user --map-root-user)
 if [ "${1:-}" != inside ]; then
     if ! "${own[@]}" true; then
-        echo "find_daemon: this test needs process and user namespaces" >&2
+        echo "skipped: needs namespaces" >&2
         exit 77
     fi
     exec "${own[@]}" "$0" inside
@@ -76,4 +76,6 @@ if [ "$(cat /proc/self/uid_map | awk '{ print $3 }')" -gt 1 ]; then
     expect 1 "sudo -u root" "${other[@]}" henge members
     chmod 700 "$work"
     expect 1 "belongs to user root" "${other[@]}" henge -s "$work/n2.sock" members
+else
+    echo "skipped other users: needs root" >&2
 fi

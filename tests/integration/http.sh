@@ -4,7 +4,7 @@
 # Exit codes: 0 passed, 1 failed, 77 henge-http was not built.
 set -euo pipefail
 bin=${HENGE_BIN:?HENGE_BIN names the directory of henge and henged}
-[ -x "$bin/henge-http" ] || exit 77
+[ -x "$bin/henge-http" ] || { echo "skipped: needs the program henge-http" >&2; exit 77; }
 prometheus=$(cd "$(dirname "$0")/../../packaging/prometheus" && pwd)
 export PATH=$bin:$PATH
 work=$(mktemp -d /tmp/henge-http.XXXXXX)

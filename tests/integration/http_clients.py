@@ -90,5 +90,6 @@ class HttpClients(DaemonTest):
 
 if __name__ == "__main__":
     if not os.access(TOOLS + "/henge-http", os.X_OK):
+        print("skipped: needs the program henge-http", file=sys.stderr)
         sys.exit(77)
     unittest.main()

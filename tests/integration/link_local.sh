@@ -30,7 +30,8 @@ trap clean_up EXIT
 
 if ! ip netns add "$one" 2>"$scratch/why" || ! ip netns add "$other" 2>"$scratch/why" ||
     ! ip -n "$one" link add left type veth peer name right netns "$other" 2>"$scratch/why"; then
-    echo "link_local: no network namespaces here: $(cat "$scratch/why")" >&2
+    cat "$scratch/why" >&2
+    echo "skipped: needs root and namespaces" >&2
     exit 77
 fi
 ip -n "$one" address add fe80::1/64 dev left nodad
@@ -75,7 +76,7 @@ check_pair() {
     rm -f "$scratch"/*.sock
 }
 
-for transport in io_uring epoll; do
+for transport in auto epoll; do
     echo "link_local: $transport, bound to the address"
     start "$one" a --transport $transport --bind '[fe80::1%left]:7946'
     start "$other" b --transport $transport --bind '[fe80::2%right]:7946' --join '[fe80::1]:7946'

@@ -13,11 +13,11 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-from harness import SKIPPED  # noqa: E402
 from harness.bridged import CLIENT_PORT, engine  # noqa: E402
 from harness.namespaces import enter_namespaces, shell  # noqa: E402
 from harness.process import Process, henge_variables  # noqa: E402
 from harness.resp import Client, Error  # noqa: E402
+from harness.skipping import skip  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
 FS_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
@@ -153,8 +153,7 @@ def main():
         truncate -s 128M pool/image && mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 pool/image &&
         fallocate -l 128M pool/image && {MOUNT} && fstrim disk && mkdir disk/data"""
     if subprocess.run(setup, shell=True).returncode != 0:
-        print("skipped: ext4 on a loop device is not available", file=sys.stderr)
-        sys.exit(SKIPPED)
+        skip("loop devices")
     member.start()
     for scenario in (cut, kill_then_cut, failed_sync_then_cut, failed_sync_then_restart_then_cut):
         print(scenario.__name__, flush=True)

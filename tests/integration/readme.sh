@@ -18,7 +18,7 @@ own=(unshare --net --uts --mount)
 [ "$(id -u)" -eq 0 ] || own+=(--user --map-root-user)
 if [ "${1:-}" != inside ]; then
     if ! "${own[@]}" unshare --pid --fork --mount-proc true; then
-        echo "readme: this test needs network, process and user namespaces" >&2
+        echo "skipped: needs namespaces" >&2
         exit 77
     fi
     exec "${own[@]}" "$0" inside

@@ -3,7 +3,7 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 library=$(dirname "${HENGE_BIN:?HENGE_BIN names the directory of henge and henged}")
-command -v g++ >/dev/null || exit 77
+command -v g++ >/dev/null || { echo "skipped: needs the program g++" >&2; exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export LD_LIBRARY_PATH=$library:$HENGE_BIN

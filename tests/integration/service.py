@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness import ROOT, TOOLS  # noqa: E402
+from harness.skipping import skip  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 
 PACKAGING = ROOT / "packaging"
@@ -174,7 +175,7 @@ def main():
         unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
         unshare += [] if os.getuid() == 0 else ["--user", "--map-root-user"]
         if subprocess.run([*unshare, "true"]).returncode != 0:
-            sys.exit(77)
+            skip("namespaces")
         os.execvp("unshare", [*unshare, sys.executable, *sys.argv])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     unittest.main()

@@ -177,7 +177,7 @@ static void need_mounts(void) {
     waitpid(child, &status, 0);
     if (status != 0) {
         end();
-        cr_skip_test("no right to mount");
+        cr_skip_test("needs root and namespaces");
     }
 }
 

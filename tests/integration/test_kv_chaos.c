@@ -222,7 +222,7 @@ static void disturb(int index, enum fault fault, unsigned ms) {
         sleep_ms(ms);
         reconnect();
     } else {
-        fprintf(stderr, "kv_chaos: no nft here, or no right to use it: nobody is cut off\n");
+        fprintf(stderr, "skipped partitions: needs root and nftables\n");
     }
 }
 

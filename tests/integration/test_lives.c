@@ -231,7 +231,7 @@ Test(lives, members_stay_alive_if_only_datagrams_are_lost, .fini = datagrams_res
     cr_assert(daemons_cluster(daemons, THREE, directory, lan));
     if (!datagrams_cut(&daemons[2])) {
         end();
-        cr_skip_test("no nft here, or no right to use it");
+        cr_skip_test("needs root and nftables");
     }
     cr_assert(daemon_wait_least(&daemons[0], "probes_streamed", 3));
     cr_assert(daemon_wait_least(&daemons[2], "probes_streamed", 1));

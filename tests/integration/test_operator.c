@@ -289,7 +289,7 @@ static int code_after_two_signals(const struct daemon *seed) {
 Test(operator, ends_process_1_with_a_second_signal) {
     int code = 0;
     if (daemon_run("unshare --pid --fork true 2>/dev/null", NULL, 0) != 0) {
-        cr_skip_test("no right to make a process namespace");
+        cr_skip_test("needs root and namespaces");
     }
     cr_assert(daemon_start(&daemons[0], directory, "a", NULL));
     for (int tries = 0; tries < 5 && code == 0; tries++) {

@@ -116,7 +116,7 @@ Test(reach, a_member_with_a_wrong_address_owns_no_keys_and_all_log_why) {
 Test(reach, a_member_that_answers_from_another_address_has_a_round_trip_time) {
     if (unshare(CLONE_NEWNET) != 0) {
         daemons_end(directory);
-        cr_skip_test("no right to make a network namespace");
+        cr_skip_test("needs root and namespaces");
     }
     cr_assert_eq(daemon_run("PATH=$PATH:/usr/sbin ip link set lo up", NULL, 0), 0);
     cr_assert(daemons_cluster(daemons, THREE, directory, NULL));

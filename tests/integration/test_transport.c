@@ -33,7 +33,7 @@ static bool kernel_has_io_uring(void) {
     long result = syscall(SYS_io_uring_setup, 0, NULL);
     bool has = result >= 0 || (errno != EPERM && errno != ENOSYS && errno != EACCES);
     if (!has) {
-        fprintf(stderr, "io_uring is refused here: %s\n", strerror(errno));
+        fprintf(stderr, "skipped one transport: needs io_uring\n");
     }
     return has;
 }

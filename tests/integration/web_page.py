@@ -26,6 +26,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import many_members
 from harness import browser as webdriver
 from harness.kv import KvCluster
+from harness.skipping import require_programs
 from harness.waiting import wait_for
 
 BIN = os.environ["HENGE_BIN"]
@@ -247,9 +248,7 @@ def large_up(cluster, cleanup):
 
 
 def main():
-    if shutil.which("chromedriver") is None:
-        print("web_page: there is no chromedriver (package chromium-driver)")
-        sys.exit(77)
+    require_programs("chromedriver")
     cluster = tempfile.mkdtemp(prefix="henge-web.")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, cluster, ignore_errors=True)

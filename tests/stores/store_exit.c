@@ -32,7 +32,7 @@ int main(void) {
     void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_NOLOAD);
     void *symbol = library != NULL ? dlsym(library, "OPENSSL_init_crypto") : NULL;
     if (symbol == NULL) {
-        (void)fputs("skipped: libcurl does not use OpenSSL\n", stderr);
+        (void)fputs("skipped: needs libcurl with OpenSSL\n", stderr);
         return SKIPPED;
     }
     memcpy(&init_crypto, &symbol, sizeof(symbol));

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.etcd import Certificates  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
 from conformance import SECRET, Driver, expect, write_file  # noqa: E402
 from stub_server import StubServer  # noqa: E402
 
@@ -131,9 +132,7 @@ def reset_before_the_request(tls, other):
         expect(result, "REFUSED", "cert_file")
 
 
-if not shutil.which("openssl"):
-    print("skipped: openssl is missing; run tools/setup --tests", file=sys.stderr)
-    sys.exit(77)
+require_programs("openssl")
 sys.argv[1:] = map(os.path.abspath, sys.argv[1:])
 with tempfile.TemporaryDirectory() as scratch:
     os.chdir(scratch)

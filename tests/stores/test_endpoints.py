@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """test_endpoints.py DRIVER: endpoints that ask for a pause, or whose names do not resolve."""
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -10,6 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.etcd import Certificates  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 from conformance import Driver, expect, write_file  # noqa: E402
 from stub_server import StubServer  # noqa: E402
@@ -67,9 +67,7 @@ def silent_name_server(driver, tls, files):
         expect(store.read(), "NOT_FOUND")
 
 
-if not shutil.which("openssl"):
-    print("skipped: openssl is missing; run tools/setup --tests", file=sys.stderr)
-    sys.exit(77)
+require_programs("openssl")
 is_isolated = sys.argv[2:] == ["isolated"]
 if not is_isolated and subprocess.run([*NAMESPACES, "true"]).returncode == 0:
     os.execvp("unshare", [*NAMESPACES, sys.executable, *sys.argv, "isolated"])
@@ -82,5 +80,5 @@ with tempfile.TemporaryDirectory() as scratch:
         if is_isolated:
             silent_name_server(store_driver, certificates, paths)
         else:
-            print("skipped the name lookups: namespaces are not available", file=sys.stderr)
+            print("skipped the name lookups: needs user namespaces", file=sys.stderr)
         back_off(store_driver, certificates, paths)

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """test_etcd.py DRIVER: the etcd store against real clusters."""
-import shutil
 import sys
 import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 from conformance import (  # noqa: E402
     SECRET, Driver, check_conformance, check_corruption, expect, race, replace, write_file)
@@ -109,9 +109,7 @@ def secure(driver, directory):
         replace(store, b"with a renewed token")
 
 
-if not all(map(shutil.which, ("etcd", "etcdctl", "openssl"))):
-    print("skipped: etcd, etcdctl or openssl is missing; run tools/setup --tests", file=sys.stderr)
-    sys.exit(77)
+require_programs("etcd", "etcdctl", "openssl")
 for scenario in (single, plain, secure):
     with tempfile.TemporaryDirectory() as scratch, Driver() as store_driver:
         print(scenario.__name__, flush=True)

@@ -2,7 +2,6 @@
 """test_etcd_faults.py DRIVER: a restored, full or misconfigured etcd, and what henged says."""
 import contextlib
 import os
-import shutil
 import sys
 import tempfile
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.daemons import Daemon  # noqa: E402
 from harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 from conformance import SECRET, Driver, expect, replace, write_file  # noqa: E402
 from proxy import Proxy  # noqa: E402
@@ -110,9 +110,7 @@ def gateway(driver, directory):
             assert "key_file does not match" in henge("topology", "show")
 
 
-if not all(map(shutil.which, ("etcd", "etcdctl", "openssl"))):
-    print("skipped: etcd, etcdctl or openssl is missing; run tools/setup --tests", file=sys.stderr)
-    sys.exit(77)
+require_programs("etcd", "etcdctl", "openssl")
 for scenario in (restore, quota, gateway):
     with tempfile.TemporaryDirectory() as scratch, Driver() as store_driver:
         print(scenario.__name__, flush=True)

@@ -18,6 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness import ROOT  # noqa: E402
 from harness.etcd import Certificates, EtcdCluster  # noqa: E402
 from harness.ports import free_port  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 from conformance import (  # noqa: E402
     SECRET, Driver, check_conformance, check_corruption, expect, replace, write_file)
@@ -127,7 +128,7 @@ def in_a_pod(api, directory, url, token):
     wrapper = ["unshare", "--map-root-user", "--mount", "sh", "-c",
                'mount --bind "$0" /var/run && exec "$1"', f"{directory}/run"]
     if subprocess.run([*wrapper, "true"]).returncode != 0:
-        print("skipped the pod defaults: mount namespaces are not available", file=sys.stderr)
+        print("skipped the pod defaults: needs user namespaces", file=sys.stderr)
         return
     environment = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(api.port)}
     with Driver(environment=environment, wrapper=wrapper) as driver:
@@ -197,9 +198,7 @@ def check_store(api, driver, directory):
     expect(store.read(timeout_ms=300), "TIMEOUT")
 
 
-if not all(map(shutil.which, ("kube-apiserver", "etcd", "etcdctl", "openssl"))):
-    print("skipped: kube-apiserver, etcd, etcdctl or openssl is not on PATH", file=sys.stderr)
-    sys.exit(77)
+require_programs("kube-apiserver", "etcd", "etcdctl", "openssl")
 with tempfile.TemporaryDirectory() as scratch, EtcdCluster(scratch, size=1) as backing:
     server = ApiServer(scratch, backing)
     try:

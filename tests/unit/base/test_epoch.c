@@ -231,7 +231,7 @@ Test(epoch, nothing_is_released_while_the_kernel_has_no_memory_for_the_barrier) 
     int released = 0;
     if (syscall(SYS_membarrier, 0, 0, 0) <= 0 || !system_call_refuse(SYS_membarrier, ENOMEM)) {
         epoch_domain_destroy(domain);
-        cr_skip_test("no membarrier, or no seccomp");
+        cr_skip_test("needs membarrier and seccomp");
     }
     retire(domain, &object, &released);
     cr_assert_eq(poll_often(domain), 1);

@@ -156,7 +156,7 @@ SOCKET_CASE(forged_icmp_errors_do_not_stop_receiving) {
     static const uint8_t codes[] = {ICMP_HOST_ISOLATED, ICMP_FRAG_NEEDED, ICMP_SR_FAILED};
     const int raw = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMP);
     if (raw < 0) {
-        cr_skip_test("no right to a raw socket");
+        cr_skip_test("needs CAP_NET_RAW");
     }
     struct transport_settings settings = world_settings(kind);
     struct world *world = world_create(&settings);
@@ -190,7 +190,7 @@ SOCKET_CASE(datagrams_dropped_by_the_kernel_are_counted) {
     socklen_t bytes = sizeof(datagram);
     if (getsockopt(outside, SOL_SOCKET, SO_MEMINFO, datagram, &bytes) != 0 ||
         bytes <= sizeof(int)) {
-        cr_skip_test("qemu-user does not pass SO_MEMINFO on");
+        cr_skip_test("needs SO_MEMINFO"); /* which qemu-user lacks */
     }
     for (int i = 0; i < 100000 && endpoint_drops(world->transport, a) < 10; i++) {
         (void)!send(outside, datagram, sizeof(datagram), MSG_DONTWAIT);

@@ -66,11 +66,7 @@ int io_uring_submit(struct io_uring *ring) {
 }
 
 static struct world *world_of_uring(void) {
-    char reason[256];
-    struct kernel_features features;
-    if (!kernel_probe_io_uring(&features, reason, sizeof(reason))) {
-        cr_skip_test("io_uring is unusable: %s", reason);
-    }
+    needs_io_uring();
     struct transport_settings settings = world_settings(HENGE_TRANSPORT_IO_URING);
     losses = random_of_seed(42);
     return world_create(&settings);

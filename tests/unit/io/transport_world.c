@@ -1,11 +1,11 @@
 /* tests/unit/io/transport_world.c - see transport_world.h. */
 #include "tests/unit/io/transport_world.h"
+#include "io/uring/kernel_probe.h"
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 static void fail(void *context, const char *problem) {
@@ -36,7 +36,9 @@ int foreign_socket(const struct henge_address *to) {
 }
 
 void needs_io_uring(void) {
-    if (syscall(SYS_io_uring_setup, 0, NULL) < 0 && errno == ENOSYS) {
-        cr_skip_test("there is no io_uring");
+    char reason[256];
+    struct kernel_features features;
+    if (!kernel_probe_io_uring(&features, reason, sizeof(reason))) {
+        cr_skip_test("needs io_uring");
     }
 }

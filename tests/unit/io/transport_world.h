@@ -14,7 +14,7 @@ struct world *world_create(const struct transport_settings *settings);
 const char *world_loopback(void);
 /* A UDP socket of somebody else's, connected to the (IPv4) endpoint. */
 int foreign_socket(const struct henge_address *to);
-/* Skips the test where the system call does not exist, as under qemu-user. */
+/* Skips the test where io_uring is missing, too old or forbidden. */
 void needs_io_uring(void);
 
 #endif

@@ -219,7 +219,7 @@ static void drop_connection(void) {
         const int descriptor =
             proactor_stream_find(messenger->transport, connection->stream)->descriptor;
         if (setsockopt(descriptor, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) != 0) {
-            cr_skip_test("this system allows no socket filters");
+            cr_skip_test("needs CAP_NET_ADMIN"); /* on some kernels */
         }
     }
 }

@@ -286,7 +286,7 @@ Test(affinity, processes_with_one_id_in_containers_take_different_cpus) {
     cr_assert_eq(sched_getaffinity(0, sizeof(allowed), &allowed), 0);
     const int first = cpu_in_container();
     if (first < 0 || CPU_COUNT(&allowed) == 1) {
-        cr_skip_test("needs a pid namespace and two CPUs");
+        cr_skip_test("needs namespaces and two CPUs");
     }
     bool is_spread = false;
     for (int tries = 0; tries < 100 && !is_spread; tries++) {

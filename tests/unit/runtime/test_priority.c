@@ -29,7 +29,7 @@ Test(priority, threads_of_a_runtime_have_short_ones, .timeout = 120) {
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_node *node = NULL;
     if (own_ns == 0) {
-        cr_skip_test("this kernel does not tell time slices");
+        cr_skip_test("needs Linux 6.12"); /* which reports time slices */
     }
     cr_assert_eq(henge_open(&config, &options, NODES_WAIT_MS, &node, reason, sizeof(reason)),
                  HENGE_OK, "%s", reason);
