@@ -4,7 +4,7 @@
 . "$(dirname "$0")/common.sh"
 mkdir -p "$scratch/tree/tools/dev"
 cp -r "$top/cmake" "$top/CMakePresets.json" "$scratch/tree/"
-cp "$top/tools/test" "$top/tools/setup" "$scratch/tree/tools/"
+cp "$top"/tools/{test,setup,common.sh} "$scratch/tree/tools/"
 cp "$top/tools/dev/test-summary" "$scratch/tree/tools/dev/"
 cd "$scratch/tree"
 unset CI

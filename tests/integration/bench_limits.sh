@@ -9,7 +9,7 @@ own=(unshare --mount)
 [ "$(id -u)" -eq 0 ] || own+=(--user --map-root-user)
 if [ "${1:-}" != inside ]; then
     if ! "${own[@]}" true; then
-        echo "bench_limits: this test needs mount and user namespaces" >&2
+        echo "skipped: needs namespaces" >&2
         exit 77
     fi
     exec "${own[@]}" "$0" inside
