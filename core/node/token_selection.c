@@ -1,14 +1,19 @@
 /* core/node/token_selection.c - chooses a joining node's tokens before it becomes ACTIVE.
  *
  * A choice is only good for the ring that it was made for (ring/token_choice.c), and members that
- * choose concurrently aim at the same gaps. Members that join together therefore choose one at a
- * time, in the order of their name hashes. After joining, a node waits until it and all others
- * should know of each other, and then chooses as soon as no member is ahead of it. That takes one
- * round of gossip per member.
+ * choose concurrently aim at the same gaps. Members that join together therefore queue in the order
+ * of their name hashes. After joining, a node waits until it and all others should know of each
+ * other, and then chooses as soon as few enough members are ahead of it:
  *
- * The wait is bounded. If too many members join together, or if the wait ends while the number that
- * have not chosen exceeds a quarter of the owners, the node keeps the first candidate of each
- * virtual node: many concurrent choices are worse than none.
+ * - few compared with the members that have tokens, so that their choices seldom collide;
+ * - and few compared with those still in the queue, whose choices correct the collisions.
+ *
+ * The first and the last members thus choose one at a time, and the number of rounds of gossip
+ * grows with the logarithm of the queue's length: about 70 for 1,000 members.
+ *
+ * The wait is bounded, because a member ahead may be stuck. If it ends while the queue exceeds a
+ * quarter of the members with tokens, the node keeps the first candidate of each virtual node: many
+ * concurrent choices are worse than none.
  *
  * Choices persist in data_dir, and a seed returns them to a member that restarts within
  * dead_shown_s. They balance primaries, but balance replicas only when the number of zones equals
@@ -18,18 +23,25 @@
 #include "core/node/ring_policy.h"
 
 enum {
-    AHEAD_MAX = 64,         /* the most members that are worth waiting for */
-    CONCURRENT_DIVISOR = 4, /* up to owners / this may choose concurrently */
-    WAIT_BOUNDS = 8,        /* the longest wait, in gossip dissemination times */
-    RETRY_MS = 100          /* after running out of memory */
+    WINDOW_DIVISOR = 8,     /* "few" is at most one in this many */
+    CONCURRENT_DIVISOR = 4, /* after a timeout, up to owners / this may choose concurrently */
+    WAIT_BOUNDS = 8,        /* the longest wait at the front, in gossip dissemination times */
+    AHEAD_PER_BOUND = 4,    /* this many members ahead add one more */
+    RECOUNT_NS_PER_MEMBER = 20000, /* counting the queue is too slow for every packet */
+    RETRY_MS = 100                 /* after running out of memory */
 };
 
 /* The members that are joining and have not chosen their tokens. */
 struct joiners {
-    uint32_t owners;
+    uint32_t owners; /* the other members, which have tokens */
     uint32_t others;
     uint32_t ahead; /* those of `others` that precede this node */
 };
+
+/* A member that has chosen stays JOINING while it fetches its data. */
+static bool has_tokens(const struct record *record) {
+    return record->ring_state != HENGE_RING_JOINING || record->choices_bytes != 0;
+}
 
 static struct joiners count_joiners(const struct gossip_node *node) {
     const struct membership *membership = node->membership;
@@ -41,9 +53,9 @@ static struct joiners count_joiners(const struct gossip_node *node) {
         if (member->record == NULL || !ring_policy_is_live(member->status)) {
             continue;
         }
-        if (member->record->ring_state != HENGE_RING_JOINING) {
+        if (has_tokens(member->record)) {
             joiners.owners++;
-        } else if (member->record->choices_bytes == 0) {
+        } else {
             joiners.others++;
             joiners.ahead += member->record->name_hash < own_hash;
         }
@@ -74,13 +86,27 @@ static enum henge_status make_active(struct gossip_node *node, const uint8_t *ch
     return set_payload(node, &fields, choices, choices_bytes, now_ns);
 }
 
+/* Lists the members of the next ring, except those that have yet to choose. */
+static size_t gather_owners(const struct gossip_node *node, uint64_t now_ns,
+                            struct ring_member *members) {
+    const size_t all = gossip_node_ring_gather(node, HENGE_RING_NEXT, now_ns, members);
+    size_t count = 0;
+    for (size_t i = 0; i < all; i++) {
+        if (has_tokens(membership_member(node->membership, members[i].slot)->record)) {
+            members[count++] = members[i];
+        }
+    }
+    return count;
+}
+
 /* Chooses in the ring of the currently known members, which may not be published yet. `members` is
  * sized for all of them. */
 static enum henge_status choose_among(const struct gossip_node *node, struct ring_member *members,
                                       const struct ring_member *self, uint32_t kept,
                                       uint64_t now_ns, uint8_t *choices_out) {
-    const struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
-    const size_t count = gossip_node_ring_gather(node, HENGE_RING_CURRENT, now_ns, members);
+    struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
+    parameters.is_compact = true; /* only the points are read */
+    const size_t count = gather_owners(node, now_ns, members);
     uint64_t points = 0;
     for (size_t i = 0; i < count; i++) {
         points += (uint64_t)members[i].vnodes * members[i].weight;
@@ -169,18 +195,29 @@ bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_
 /* Chooses if that is due, and otherwise sets tokens_due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
-    bool is_over = now_ns >= node->tokens_until_ns || state == JOIN_REFUSED;
-    if (!is_over && (now_ns < node->tokens_from_ns || state != JOIN_DONE)) {
-        node->tokens_due_ns =
-            now_ns < node->tokens_from_ns ? node->tokens_from_ns : node->tokens_until_ns;
+    if (state == JOIN_REFUSED) {
+        return make_active(node, NULL, 0, now_ns);
+    }
+    if (now_ns < node->tokens_from_ns) {
+        node->tokens_due_ns = node->tokens_from_ns;
         return HENGE_OK;
     }
     const struct joiners joiners = count_joiners(node);
-    if (!is_over && joiners.ahead > 0 && joiners.ahead <= AHEAD_MAX) {
+    if (state == JOIN_DONE && joiners.ahead <= joiners.owners / WINDOW_DIVISOR &&
+        joiners.ahead <= joiners.others / WINDOW_DIVISOR) {
+        return choose_and_be_active(node, now_ns);
+    }
+    /* The deadline never recedes, so members that keep arriving cannot starve this one. */
+    const uint64_t until_ns = now_ns + (WAIT_BOUNDS + joiners.ahead / AHEAD_PER_BOUND) *
+                                           membership_dissemination_bound_ns(node->membership);
+    node->tokens_until_ns = until_ns < node->tokens_until_ns ? until_ns : node->tokens_until_ns;
+    if (now_ns < node->tokens_until_ns) {
+        node->tokens_from_ns =
+            now_ns + (uint64_t)(joiners.owners + joiners.others) * RECOUNT_NS_PER_MEMBER;
         node->tokens_due_ns = node->tokens_until_ns;
         return HENGE_OK;
     }
-    bool is_join_burst = joiners.ahead > 0 && joiners.others > joiners.owners / CONCURRENT_DIVISOR;
+    const bool is_join_burst = joiners.others > joiners.owners / CONCURRENT_DIVISOR;
     return is_join_burst || state != JOIN_DONE ? make_active(node, NULL, 0, now_ns)
                                                : choose_and_be_active(node, now_ns);
 }
@@ -194,13 +231,11 @@ void gossip_node_token_selection(struct gossip_node *node, uint64_t now_ns) {
         return;
     }
     bool is_alone = gossip_node_membership(node).alive <= 1;
-    if (node->tokens_until_ns == TIME_NEVER) {
+    if (node->tokens_from_ns == 0) {
         if (state == JOIN_IN_PROGRESS && is_alone) {
             return; /* JOINING or not, it owns everything */
         }
-        const uint64_t bound_ns = membership_dissemination_bound_ns(membership);
-        node->tokens_from_ns = now_ns + bound_ns;
-        node->tokens_until_ns = node->tokens_from_ns + WAIT_BOUNDS * bound_ns;
+        node->tokens_from_ns = now_ns + membership_dissemination_bound_ns(membership);
     }
     if (select_tokens(node, state, now_ns) != HENGE_OK) {
         node->tokens_due_ns = now_ns + RETRY_MS * NS_PER_MS;

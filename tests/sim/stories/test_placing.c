@@ -2,15 +2,21 @@
  * restart. */
 #include "tests/sim/stage.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static struct stage stage;
 
-static void form(uint32_t hosts, uint64_t seed) {
+static void configure(uint32_t hosts, uint64_t seed) {
     stage_init(&stage, hosts, seed);
     stage.settings.config.ring_token_choices = 16;
     stage.settings.config.vnodes = 100;
     stage.settings.zones = 3;
+}
+
+static void form(uint32_t hosts, uint64_t seed) {
+    configure(hosts, seed);
     cr_assert(stage_form(&stage)); /* all others start at one moment */
 }
 
@@ -62,12 +68,47 @@ Test(placing, nodes_that_join_together_choose_tokens_in_turn) {
     }
 }
 
-/* Two hundred would take too long: those far back in the row stay at their first places. */
-Test(placing, many_joiners_do_not_wait_for_long) {
-    form(200, 1);
-    cr_assert(stage_run_until(&stage, 6 * STAGE_SECOND, are_all_active));
-    cr_assert_gt(count_chosen(), 40);
-    cr_assert_lt(count_chosen(), 100);
+static uint32_t number_from(const char *variable, uint32_t fallback) {
+    const char *text = getenv(variable);
+    return text != NULL ? (uint32_t)strtoul(text, NULL, 10) : fallback;
+}
+
+/* The hosts of a burst publish no views, which would take most of the time. */
+static double peak_of_records(void) {
+    const uint32_t hosts = stage.settings.hosts;
+    const struct gossip_node *node = sim_gossip(stage.sim, 0);
+    const struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
+    struct ring_member *members = calloc(hosts, sizeof(*members));
+    for (uint32_t host = 0; host < hosts; host++) {
+        members[host] = gossip_node_ring_member(record_at(&stage, 0, host), host);
+    }
+    struct henge_ring *ring;
+    cr_assert(ring_build(node->memory, &parameters, members, hosts, &ring) == HENGE_OK);
+    const double peak = peak_of(ring, hosts);
+    ring_destroy(node->memory, ring);
+    free(members);
+    return peak;
+}
+
+/* BURST_MEMBERS start within BURST_SPREAD_MS of each other. */
+Test(placing, a_join_burst_is_balanced) {
+    const uint32_t hosts = number_from("BURST_MEMBERS", 200);
+    const uint64_t spread_ns = number_from("BURST_SPREAD_MS", 0) * STAGE_MS;
+    configure(hosts, number_from("BURST_SEED", 1));
+    stage.settings.builds_views = false;
+    stage_open(&stage);
+    const uint64_t start_ns = sim_now_ns(stage.sim);
+    stage_act(&stage, SIM_START, 0, 1, 0, -1);
+    for (uint32_t host = 1; host < hosts; host++) {
+        stage_act(&stage, SIM_START, host, 1, 0, 0);
+        stage_run(&stage, spread_ns / hosts);
+    }
+    stage_run(&stage, 100 * STAGE_MS);
+    cr_assert(stage_run_until(&stage, 60 * STAGE_SECOND, are_all_active));
+    const double peak = peak_of_records();
+    printf("%u members: %u have chosen after %.1f s; the busiest has %.3f times its share\n", hosts,
+           count_chosen(), (double)(sim_now_ns(stage.sim) - start_ns) / STAGE_SECOND, peak);
+    cr_assert_leq(peak, 1.06);
     cr_assert_eq(stage_end(&stage), 0);
 }
 
