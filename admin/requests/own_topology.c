@@ -220,7 +220,7 @@ static bool kind_parse(const char *text, enum henge_change_kind *kind_out) {
         [HENGE_CHANGE_ABORT] = "abort",     [HENGE_CHANGE_HOLD] = "hold",
         [HENGE_CHANGE_RELEASE] = "release", [HENGE_CHANGE_RECOVER] = "recover",
         [HENGE_CHANGE_LOST] = "lost",       [HENGE_CHANGE_PARTITION] = "partition",
-        [HENGE_CHANGE_PAUSE] = "pause"};
+        [HENGE_CHANGE_PAUSE] = "pause",     [HENGE_CHANGE_REBALANCE] = "rebalance"};
     for (size_t kind = 0; kind < sizeof(kinds) / sizeof(kinds[0]); kind++) {
         if (strcmp(kinds[kind], text) == 0) {
             *kind_out = (enum henge_change_kind)kind;

@@ -238,7 +238,10 @@ enum henge_change_kind {
     HENGE_CHANGE_PARTITION,
     /* Like HOLD, but also keeps a change of partitions that is in progress from taking further
      * steps, as a backup requires. That lasts until RELEASE, ABORT or RECOVER. */
-    HENGE_CHANGE_PAUSE
+    HENGE_CHANGE_PAUSE,
+    /* Even out the partitions over the zones and members. It starts once every owner is up and no
+     * hold is set. It is refused without partitions, and while a change is in progress. */
+    HENGE_CHANGE_REBALANCE
 };
 
 /* As the `name` of HENGE_CHANGE_LOST: every member that is_empty. */

@@ -17,6 +17,7 @@ bool change_moves_data(unsigned kind) {
     case HENGE_CHANGE_ABORT:
     case HENGE_CHANGE_HOLD:
     case HENGE_CHANGE_PAUSE:
+    case HENGE_CHANGE_REBALANCE:
     case HENGE_CHANGE_RELEASE:
     case HENGE_CHANGE_RECOVER:
     case HENGE_CHANGE_LOST:
@@ -258,10 +259,11 @@ static enum henge_status apply_one(struct draft *draft, const struct topology_qu
         return replace(draft, member, change->new_name);
     case HENGE_CHANGE_PARTITION:
         return assignment_convert(draft);
-    case HENGE_CHANGE_INIT: /* these move no data */
+    case HENGE_CHANGE_INIT: /* these do not edit the next ring */
     case HENGE_CHANGE_ABORT:
     case HENGE_CHANGE_HOLD:
     case HENGE_CHANGE_PAUSE:
+    case HENGE_CHANGE_REBALANCE:
     case HENGE_CHANGE_RELEASE:
     case HENGE_CHANGE_RECOVER:
     case HENGE_CHANGE_LOST:

@@ -321,7 +321,7 @@ static bool is_rebalancing_due(const struct topology_record *record) {
     return is_due;
 }
 
-/* Starts the moves that an earlier change has postponed. */
+/* Starts the moves that an earlier change has postponed, or that an operator has requested. */
 static enum henge_status rebalance(struct draft *draft) {
     struct step_choice choice;
     struct draft trial;

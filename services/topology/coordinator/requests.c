@@ -23,11 +23,14 @@ static bool names_a_member(unsigned kind) {
 }
 
 static const char *change_problem(const struct henge_change *change, size_t count) {
-    if ((unsigned)change->kind > HENGE_CHANGE_PAUSE) {
+    if ((unsigned)change->kind > HENGE_CHANGE_REBALANCE) {
         return "its kind is unknown";
     }
     if (change->kind == HENGE_CHANGE_INIT && count > 1) {
         return "INIT cannot be combined with other changes";
+    }
+    if (change->kind == HENGE_CHANGE_REBALANCE && count > 1) {
+        return "REBALANCE cannot be combined with other changes";
     }
     const bool names_empty = change->kind == HENGE_CHANGE_LOST && change->name != NULL &&
                              strcmp(change->name, HENGE_EMPTY_MEMBERS) == 0;
@@ -214,12 +217,12 @@ static bool resolve_goal(const struct draft *draft, struct topology_record *reco
                 : assignment_resolve(draft, record_out)) == HENGE_OK;
 }
 
-static enum henge_status measure(const struct draft *before, const struct draft *after,
+static enum henge_status measure(const struct draft *before, const struct topology_record *to,
                                  struct henge_topology_plan *plan) {
     struct ring_pair pair;
-    struct topology_record from, to;
-    if (!resolve_goal(before, &from) || !resolve_goal(after, &to) ||
-        !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, &to)) {
+    struct topology_record from;
+    if (!resolve_goal(before, &from) ||
+        !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, to)) {
         return HENGE_NO_MEMORY;
     }
     uint8_t is_receiver[(HENGE_NO_SLOT + 1) / 8] = {0};
@@ -282,7 +285,9 @@ static enum henge_status dry_run(const struct draft *draft, struct batch batch, 
     if ((!must_wait || fast_forward(&before) == HENGE_OK) && draft_fork(&before, &after)) {
         status = apply_checked(&after, batch, !must_wait);
         if (status == HENGE_OK && plan_out != NULL) {
-            status = measure(&before, &after, plan_out);
+            struct topology_record goal;
+            status =
+                resolve_goal(&after, &goal) ? measure(&before, &goal, plan_out) : HENGE_NO_MEMORY;
         }
         draft_release(&after);
     }
@@ -308,7 +313,35 @@ static void recover(struct draft *draft) {
     draft_note(draft, "recover", NULL);
 }
 
-static enum henge_status apply_control(struct draft *draft, const struct topology_queued *change) {
+/* Only records the request. policy.c starts the moves when every owner can take part. */
+static enum henge_status request_rebalance(struct draft *draft,
+                                           struct henge_topology_plan *plan_out) {
+    struct topology_record *record = &draft->record;
+    const char *problem = NULL;
+    if (!record->is_partitioned) {
+        problem =
+            "only partitions can be rebalanced; convert the ring with `henge topology partition`";
+    } else if (record->change_epoch != 0 || record->queue_count > 0) {
+        problem = "a change is in progress or queued; try again when it has ended";
+    } else if (record->tables[HENGE_RING_CURRENT].width < record->replicas) {
+        problem = "there is nothing to rebalance, because every member owns all keys";
+    }
+    if (problem != NULL) {
+        return draft_refuse(draft, HENGE_REFUSED, "%s", problem);
+    }
+    enum henge_status status = HENGE_OK;
+    if (plan_out != NULL) {
+        struct topology_record goal = *record;
+        status = assignment_target(draft, &goal.tables[HENGE_RING_NEXT]);
+        status = status == HENGE_OK ? measure(draft, &goal, plan_out) : status;
+    }
+    record->steps.is_uneven = true;
+    draft_note(draft, "rebalance requested", NULL);
+    return status;
+}
+
+static enum henge_status apply_control(struct draft *draft, const struct topology_queued *change,
+                                       struct henge_topology_plan *plan_out) {
     switch ((enum henge_change_kind)change->kind) {
     case HENGE_CHANGE_ABORT:
         return stages_abort(draft);
@@ -320,6 +353,8 @@ static enum henge_status apply_control(struct draft *draft, const struct topolog
     case HENGE_CHANGE_PAUSE:
         stages_pause(draft);
         return HENGE_OK;
+    case HENGE_CHANGE_REBALANCE:
+        return request_rebalance(draft, plan_out);
     case HENGE_CHANGE_HOLD:
     case HENGE_CHANGE_RELEASE:
         draft->record.is_held = change->kind == HENGE_CHANGE_HOLD;
@@ -348,7 +383,8 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     }
     for (uint32_t i = 0; i < batch.count; i++) {
         const bool moves = change_moves_data(batch.all[i].kind);
-        const enum henge_status status = moves ? HENGE_OK : apply_control(draft, &batch.all[i]);
+        const enum henge_status status =
+            moves ? HENGE_OK : apply_control(draft, &batch.all[i], plan_out);
         if (status != HENGE_OK) {
             return status;
         }

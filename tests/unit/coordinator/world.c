@@ -317,9 +317,9 @@ struct parsed {
 };
 
 static void parse(const char *text, struct parsed *parsed) {
-    static const char *const kinds[] = {"init",    "join",      "drain", "weight",  "out",
-                                        "replace", "abort",     "hold",  "release", "recover",
-                                        "lost",    "partition", "pause"};
+    static const char *const kinds[] = {"init",    "join",      "drain", "weight",   "out",
+                                        "replace", "abort",     "hold",  "release",  "recover",
+                                        "lost",    "partition", "pause", "rebalance"};
     *parsed = (struct parsed){.changes.all = parsed->all};
     snprintf(parsed->text, sizeof(parsed->text), "%s", text);
     char *rest = parsed->text;
@@ -327,7 +327,7 @@ static void parse(const char *text, struct parsed *parsed) {
         char *word = strsep(&rest, " ");
         const char *kind = strsep(&word, ":");
         struct henge_change *change = &parsed->all[parsed->changes.count++];
-        while (change->kind <= HENGE_CHANGE_PAUSE && strcmp(kinds[change->kind], kind) != 0) {
+        while (change->kind <= HENGE_CHANGE_REBALANCE && strcmp(kinds[change->kind], kind) != 0) {
             change->kind++;
         }
         change->name = strsep(&word, ":");

@@ -93,6 +93,10 @@ static const struct change {
      "Converts the placement from a ring to partitions, while the cluster keeps serving. Most of "
      "the data moves, and members store both their old and their new ranges meanwhile; --dry-run shows how "
      "much. Every member must run a release with partitions. The change can be aborted, but not undone once it has completed."},
+    {"rebalance", NOTHING,
+     "Evens out the partitions over the zones and members, while the cluster keeps serving. Use it "
+     "when 'henge status' recommends it. The moves start once every owner is up and no hold is "
+     "set; --dry-run shows how much data moves."},
     {"hold", NOTHING,
      "Stops members that are down from being taken out automatically, until 'henge topology "
      "release'. Use it for maintenance longer than topology.out_after_s. Failover continues."},
@@ -324,6 +328,7 @@ static const struct verb verbs[] = {
      verb_topology_ok_to_stop},
     {"init", "", "convert the cluster to a managed topology", topology_change},
     {"partition", "", "convert the placement from a ring to partitions", topology_change},
+    {"rebalance", "", "even out the partitions over the zones and members", topology_change},
     {"hold", "", "stop taking down members out automatically", topology_change},
     {"pause", "", "hold, and pause a change of partitions for a backup", topology_change},
     {"release", "", "end a hold or a pause", topology_change},
