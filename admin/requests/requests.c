@@ -430,7 +430,8 @@ static json_t *read_plan(struct henge_admin *admin, const struct henge_view *vie
                          const json_t *request) {
     struct reason reason = {""};
     const struct henge_config *config = &admin->options->config;
-    struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters)};
+    struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
+                                               .even_zones = config->ring_even_zones};
     memcpy(parameters.salt, config->ring_salt, sizeof(parameters.salt));
     struct henge_ring_member *members = calloc(henge_members_count(view) + 1, sizeof(*members));
     if (members == NULL) {

@@ -238,6 +238,10 @@ static const struct setting settings[] = {
            "Candidate positions that a joining member evaluates for each virtual node. Raise "
            "it for a more even key distribution with fewer vnodes; joining then takes "
            "longer."),
+    SETTING("ring.even_zones", ring_even_zones, yes_no, "yes | no", ALWAYS(0),
+            "Spreads the owners of a key evenly over the zones of a token ring. Enable it in a new "
+            "cluster with more replicas than zones. Nodes whose values differ cannot join each "
+            "other, and it is fixed once a managed topology exists."),
     SETTING("ring.await_data", ring_await_data, yes_no, "yes | no", ALWAYS(0),
             "The node owns no keys until the application has fetched their data or the node "
             "is activated. Enable it for applications that store data."),

@@ -54,3 +54,10 @@ void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
     CONDITION_REMEDY(out,
                      "give the zones equal total weight; 'henge ring' shows each member's load");
 }
+
+void zone_risk_describe(double share, uint32_t replicas, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "%.3g%% of the keys depend on a single zone for a majority of their %u "
+                    "replicas, although an even spread would survive the loss of any zone",
+                    share * 100, replicas);
+}

@@ -33,5 +33,7 @@ uint32_t zone_balance_load_percent(const struct zone_balance *balance);
 /* Writes the cause and the remedy of ring_unbalanced. */
 void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
                            struct henge_condition_state *out);
+/* Writes its other cause, given a nonzero result of ring_zone_risk. */
+void zone_risk_describe(double share, uint32_t replicas, struct henge_condition_state *out);
 
 #endif

@@ -29,7 +29,8 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
         .membership =
             {
                 .profile = profile_of(config->profile),
-                .ring_parameters = ring_rules_hash(config->ring_salt, RING_ALGORITHM),
+                .ring_parameters = ring_rules_hash(config->ring_salt,
+                                                   ring_algorithm(config->ring_even_zones != 0)),
                 .probe_period_ns = config->probe_period_ms * NS_PER_MS,
                 .suspicion_max_factor = config->suspicion_max_factor,
                 .tolerance_ns = config->suspicion_tolerance_ms * NS_PER_MS,

@@ -3,8 +3,8 @@
  * Integers are little-endian, and a text ends with a zero byte. An `epoch` takes the fewest bytes
  * that hold the record's epoch, but at least 3.
  *
- *     header    "HTOP", u32 format (1, or 2 with partitions; plus 256 with expiry),
- *               u64 cluster_id, u64 epoch,
+ *     header    "HTOP", u32 format (1, or 2 with partitions; plus 256 with expiry, and 512 with
+ *               even zones), u64 cluster_id, u64 epoch,
  *               u64 checksum: XXH3 of all that follows, seeded with XXH3 of all that precedes,
  *               epoch rings_epoch, epoch change_epoch, u8 replicas, u8 is_held,
  *               u16 counts of members, places, fences, queue and history
@@ -45,7 +45,9 @@ static const uint8_t MAGIC[] = {'H', 'T', 'O', 'P'};
 enum {
     FORMAT_RING = 1,
     FORMAT_TABLES = 2,
-    FORMAT_FLAG_EXPIRY = 1 << 8, /* to an older release, this is a later format */
+    FORMAT_FLAG_EXPIRY = 1 << 8,     /* to an older release, this is a later format */
+    FORMAT_FLAG_EVEN_ZONES = 1 << 9, /* likewise */
+    FORMAT_FLAGS = FORMAT_FLAG_EXPIRY | FORMAT_FLAG_EVEN_ZONES,
     CHECKSUM_AT = 24,
     BODY_AT = 32,
     EPOCH_BYTES_MIN = 3,
@@ -213,8 +215,10 @@ static const char *summary_of(const struct topology_history *entry,
 
 static void put_header(struct encoder *encoder, const struct topology_record *record) {
     put(encoder, MAGIC, sizeof(MAGIC));
-    put_integer(encoder, topology_tables_are_needed(record) ? FORMAT_TABLES : FORMAT_RING, 1);
-    put_integer(encoder, record->has_expiry, 3);
+    uint32_t format = topology_tables_are_needed(record) ? FORMAT_TABLES : FORMAT_RING;
+    format |= record->has_expiry ? FORMAT_FLAG_EXPIRY : 0u;
+    format |= record->has_even_zones ? FORMAT_FLAG_EVEN_ZONES : 0u;
+    put_integer(encoder, format, 4);
     put_integer(encoder, record->cluster_id, 8);
     put_integer(encoder, record->epoch, 8);
     put_integer(encoder, 0, 8); /* topology_record_seal writes the checksum */
@@ -482,7 +486,7 @@ enum henge_status topology_record_peek(const void *bytes, size_t size, uint64_t 
                                        uint64_t *epoch_out) {
     struct bytes_reader reader = bytes_reader_of(bytes, size);
     const uint8_t *magic = bytes_get(&reader, sizeof(MAGIC));
-    const uint32_t format = bytes_get_u32(&reader) & ~(uint32_t)FORMAT_FLAG_EXPIRY;
+    const uint32_t format = bytes_get_u32(&reader) & ~(uint32_t)FORMAT_FLAGS;
     const uint64_t cluster_id = bytes_get_u64(&reader);
     const uint64_t epoch = bytes_get_u64(&reader);
     const uint64_t checksum = bytes_get_u64(&reader);
@@ -518,7 +522,9 @@ enum henge_status topology_record_decode(struct memory *memory, const void *byte
     struct decoder decoder = {.reader =
                                   bytes_reader_of((const uint8_t *)bytes + BODY_AT, size - BODY_AT),
                               .epoch_bytes = epoch_bytes_for(record.epoch)};
-    record.has_expiry = ((const uint8_t *)bytes)[sizeof(MAGIC) + 1] != 0;
+    const uint32_t flags = (uint32_t)((const uint8_t *)bytes)[sizeof(MAGIC) + 1] << 8;
+    record.has_expiry = (flags & FORMAT_FLAG_EXPIRY) != 0;
+    record.has_even_zones = (flags & FORMAT_FLAG_EVEN_ZONES) != 0;
     get_counts(&decoder, &record);
     if (decoder.reader.failed) {
         return HENGE_CORRUPT;

@@ -54,7 +54,7 @@ struct topology_steps {
     uint32_t remaining;       /* after the current step, in copy units */
     bool has_joined;          /* some member's join has ended during this change */
     bool is_paused;           /* the current step is empty, and does not end */
-    bool is_uneven; /* an earlier change has ended without its moves to a member that was down */
+    bool is_uneven; /* a rebalance is due: it was requested, or a change has postponed moves */
 };
 
 struct topology_record {
@@ -63,7 +63,8 @@ struct topology_record {
     uint64_t change_epoch; /* when the next ring was published; 0 if it equals the current ring */
     uint8_t replicas;
     bool is_held;
-    bool has_expiry; /* replicas may store expiry times; it is never cleared */
+    bool has_expiry;     /* replicas may store expiry times; it is never cleared */
+    bool has_even_zones; /* ring.even_zones at initialization; it never changes */
     uint32_t members_count, fences_count, queue_count, history_count;
     struct topology_member *members;  /* in name order */
     struct topology_fence *fences;    /* ascending */

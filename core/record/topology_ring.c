@@ -104,7 +104,8 @@ struct henge_ring *topology_record_ring(struct memory *memory, const struct topo
         members[count].slot = (uint16_t)i;
         count += members[count].weight > 0;
     }
-    struct ring_parameters parameters = {.version = record->rings_epoch};
+    struct ring_parameters parameters = {.version = record->rings_epoch,
+                                         .has_even_zones = record->has_even_zones};
     memcpy(parameters.salt, salt, sizeof(parameters.salt));
     struct henge_ring *ring = NULL;
     struct ring_partitions partitions;

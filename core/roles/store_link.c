@@ -7,6 +7,7 @@
 #include "core/roles/role_loop.h"
 #include "core/runtime/subscriptions.h"
 #include "membership/wire/message.h"
+#include "ring/zone_risk.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -75,6 +76,18 @@ static void tally_rings(const struct henge_node *node, const struct store_link *
     }
 }
 
+/* In gossip mode, only the stores know how many replicas a key has. */
+static void report_zone_risk(struct henge_node *node) {
+    struct condition_inputs *inputs = &node->conditions.inputs;
+    inputs->zone_risk = 0;
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        if (link->zone_risk > inputs->zone_risk) {
+            inputs->zone_risk = link->zone_risk;
+            inputs->zone_risk_replicas = link->replicas;
+        }
+    }
+}
+
 static void record_rings(struct henge_node *node, struct store_link *link) {
     const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
     struct shared_ring *rings[2] = {view->ring, view->ring_next};
@@ -98,6 +111,8 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
         link->rings[link->rings_count++].follows_gap = is_full;
         tally_rings(node, link);
         wake(link);
+        link->zone_risk = ring_zone_risk(rings[HENGE_RING_CURRENT]->ring, link->replicas);
+        report_zone_risk(node);
     }
     /* Release: pairs with progress_is_up_to_date (services/transfers), which then sees
      * has_input. */
@@ -331,6 +346,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     }
     link->instance = ++node->store_instances;
     link->index = index;
+    link->replicas = call->replicas;
     link->tally = -1;
     link->events = call->events;
     link->awaits_data = call->awaits_data;
@@ -459,6 +475,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         }
         detach(node, call->link);
         report_stall(node);
+        report_zone_risk(node);
         if (node->store_links != NULL) {
             await_data(node);
         }

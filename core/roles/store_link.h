@@ -67,6 +67,7 @@ struct store_unlisted {
 struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node */
+    uint32_t replicas;
     uint32_t role_id;
     uint32_t name_id;    /* differs between the stores of one role, even if their names do not */
     bool has_name_clash; /* another store had the same role and name */
@@ -92,6 +93,7 @@ struct store_link {
     char marker[STORE_MARKER_BYTES]; /* empty: there is none */
     uint64_t arrived;
     bool awaits_data;
+    double zone_risk;                   /* ring_zone_risk of the last current ring */
     struct henge_condition_state stall; /* see STORE_STALLED */
 };
 
@@ -112,6 +114,7 @@ struct store_call {
 
     /* ATTACH */
     const char *role, *name;
+    uint32_t replicas;
     struct henge_events *events;
 
     /* TAKE fills these. The rings stay valid until GIVE releases them, and TAKE repeats them. */

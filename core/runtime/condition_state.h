@@ -35,6 +35,8 @@ struct condition_inputs {
     uint32_t zone_load_percent; /* see zone_balance.h */
     bool is_zone_load_stale;
     uint64_t zone_load_due_ns;
+    double zone_risk; /* the highest among the stores of gossip mode: see ring/zone_risk.h */
+    uint32_t zone_risk_replicas;                /* of that store */
     uint64_t epoch;                             /* of the newest record */
     uint64_t unsynced_epoch, unsynced_since_ns; /* the epoch that the topology service owes */
 };

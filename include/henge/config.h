@@ -193,7 +193,7 @@ struct henge_config {
      * henge_view_ring_of_role. */
     char ring_roles[HENGE_RING_ROLES_BYTES];
     /* ring.token_choices: 1..16 (1). Candidate tokens that a new member evaluates per virtual node.
-     * More of them distribute keys more evenly, but add up to a few seconds to a join. */
+     * More of them distribute keys more evenly, but add seconds to a join: docs/ring.md. */
     uint32_t ring_token_choices;
     /* publish.window_ms: 0..60000 (250). The first membership change after an idle period builds a
      * new ring immediately. Later changes are batched until none has arrived for this long.
@@ -307,7 +307,9 @@ struct henge_config {
      * suspected, but is not declared dead and keeps its ranges. It does not apply to a process that
      * is known to have exited. Three probe periods are always tolerated. */
     uint32_t suspicion_tolerance_ms;
-    uint32_t suspicion_reserved; /* 0 */
+    /* ring.even_zones: yes | no (no). A token ring spreads the owners of a key evenly over the
+     * zones, such as 2-2-1 instead of 3-1-1. It must be the same on all nodes: docs/ring.md. */
+    uint32_t ring_even_zones;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -77,6 +77,7 @@ static bool has_rings(const struct henge_transfers *transfers) {
 
 static enum henge_status attach(struct henge_transfers *transfers, const char *name) {
     struct store_call call = {.operation = STORE_ATTACH,
+                              .replicas = transfers->replicas,
                               .role = transfers->role,
                               .name = name,
                               .events = transfers->events,

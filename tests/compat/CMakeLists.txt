@@ -20,7 +20,8 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
         henge_integration_test(compat_partitions SCRIPT partitions.py
             ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
         henge_integration_test(compat_expiry SCRIPT expiry.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-        henge_waits(10 compat_expiry compat_topology compat_partitions compat_kv_upgrade compat_replica_upgrade)
+        henge_integration_test(compat_zones SCRIPT zones.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
+        henge_waits(10 compat_zones compat_expiry compat_topology compat_partitions compat_kv_upgrade compat_replica_upgrade)
     endif()
 
     add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c

@@ -134,7 +134,7 @@ static void answer_report(const struct seeds *seeds, enum seed_outcome outcome,
     case SEED_REFUSED_RING:
         snprintf(text, capacity,
                  "%s rejected this node: its ring layout is different; give every node the same "
-                 "key_file (or ring_salt) and version of henge",
+                 "key_file (or ring_salt), ring.even_zones and version of henge",
                  seed_text);
         break;
     case SEED_REFUSED_FULL:

@@ -8,6 +8,7 @@
  * only while one of the first owners has not restarted. In an application that converts from gossip
  * mode, a joiner's old records count as outdated copies, and are dropped. */
 #include "ring/member_list.h"
+#include "ring/ring_internal.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/coordinator/transitions.h"
@@ -247,6 +248,7 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
     draft->record.cluster_id = salt_tag_apply(cluster_id, cluster->salt);
     draft->record.epoch = cluster->installed_version + 1;
     draft->record.replicas = (uint8_t)replicas;
+    draft->record.has_even_zones = cluster->ring->has_even_zones;
     enum henge_status status = check_peers(draft);
     status = status == HENGE_OK ? add_owners(draft, cluster->ring) : status;
     if (status == HENGE_OK && cluster->installed != NULL) {

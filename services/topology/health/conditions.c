@@ -255,12 +255,27 @@ static void zone_mismatch_describe(const struct henge_topology *topology,
 }
 
 static bool ring_unbalanced_holds(const struct henge_topology *topology) {
-    return topology->health.zone_load_percent > ZONE_BALANCE_PERCENT_MAX;
+    return topology->health.zone_risk > 0 ||
+           topology->health.zone_load_percent > ZONE_BALANCE_PERCENT_MAX;
 }
 
 static void ring_unbalanced_describe(const struct henge_topology *topology,
                                      struct henge_condition_state *out) {
-    zone_balance_describe(topology->health.zone_load_percent, topology->record->replicas, out);
+    const struct topology_record *record = topology->record;
+    if (topology->health.zone_risk <= 0) {
+        zone_balance_describe(topology->health.zone_load_percent, record->replicas, out);
+        return;
+    }
+    zone_risk_describe(topology->health.zone_risk, record->replicas, out);
+    if (record->steps.is_uneven) {
+        CONDITION_REMEDY(out, "a rebalance starts once every owner is up%s",
+                         record->is_held ? " and you have run 'henge topology release'" : "");
+    } else {
+        CONDITION_REMEDY(
+            out,
+            "once every member is upgraded, run 'henge topology %s'; --dry-run shows how much data moves",
+            record->is_partitioned ? "rebalance" : "partition");
+    }
 }
 
 /* --- Changes --- */

@@ -3,6 +3,7 @@
  * assignment can balance. None of that changes what the member does. */
 #include "base/hash.h"
 #include "ring/partitions.h"
+#include "ring/zone_risk.h"
 #include "core/record/topology_record.h"
 #include "services/topology/member/topology_internal.h"
 
@@ -103,8 +104,22 @@ static void layout_check(struct henge_topology *topology) {
     topology->health.zone_load_percent = limits.zones_permille / 10;
 }
 
+/* A change of partitions passes through uneven tables, and evens them out by itself. */
+static void zone_risk_sample(struct henge_topology *topology) {
+    struct topology_health *health = &topology->health;
+    const struct henge_ring *ring = henge_view_ring(topology->view, HENGE_RING_CURRENT);
+    if (topology->record->is_partitioned && topology->record->change_epoch != 0) {
+        health->zone_risk = 0;
+        health->zone_risk_fingerprint = 0;
+    } else if (health->zone_risk_fingerprint != henge_ring_fingerprint(ring)) {
+        health->zone_risk = ring_zone_risk(ring, topology->record->replicas);
+        health->zone_risk_fingerprint = henge_ring_fingerprint(ring);
+    }
+}
+
 void partition_health_sample(struct henge_topology *topology) {
     outdated_sample(topology);
     setting_check(topology);
     layout_check(topology);
+    zone_risk_sample(topology);
 }

@@ -31,6 +31,8 @@ struct topology_health {
     struct name_list low_on_space;                        /* only while lacks_space is set */
     struct name_list outdated;  /* members that cannot follow partitions */
     uint32_t zone_load_percent; /* the replica load that the layout of the partitions forces */
+    double zone_risk;           /* ring_zone_risk of the current ring; 0 while partitions move */
+    uint64_t zone_risk_fingerprint; /* of that ring */
 };
 
 /* Both need an entered view, and are NULL for the conditions of others. */

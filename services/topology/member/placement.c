@@ -211,6 +211,21 @@ static enum henge_status saved_digest_read(struct henge_topology *topology) {
     return status;
 }
 
+static void even_zones_explain(const struct topology_record *record,
+                               char reason[HENGE_REASON_BYTES]) {
+    if (record->has_even_zones) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "the topology was initialized with ring.even_zones = yes, which cannot be "
+                       "changed. Restore that setting");
+    } else {
+        (void)snprintf(
+            reason, HENGE_REASON_BYTES,
+            "ring.even_zones cannot be enabled in an existing topology. Remove the "
+            "setting, and run 'henge topology %s' to spread the replicas with their data",
+            record->is_partitioned ? "rebalance" : "partition");
+    }
+}
+
 enum henge_status placement_open(struct henge_topology *topology,
                                  const struct topology_record *saved,
                                  char reason[HENGE_REASON_BYTES]) {
@@ -220,6 +235,11 @@ enum henge_status placement_open(struct henge_topology *topology,
     }
     if (hash_contradicts(topology, saved)) {
         hash_explain(&topology->placement, reason);
+        return HENGE_CONFLICT;
+    }
+    /* The record would prevail, but the other members would reject this one's join. */
+    if (saved->has_even_zones != (config->ring_even_zones != 0)) {
+        even_zones_explain(saved, reason);
         return HENGE_CONFLICT;
     }
     if (MUTANT(SALT_UNCHECKED)) {

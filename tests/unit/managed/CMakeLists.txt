@@ -2,7 +2,7 @@ henge_unit_test(test_managed
     SOURCES fleet.c test_advice.c test_calls.c test_changes.c test_conditions.c test_disks.c test_failures.c test_following.c
         test_other_threads.c test_outages.c test_placement.c test_progress.c
         outage.c test_restores.c test_advice_walks.c test_stop_check.c test_watchdog.c
-        test_partitions.c
+        test_partitions.c test_zones.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK simulation topology stores sessions messenger)
 henge_unit_test(test_agreement

@@ -452,12 +452,13 @@ struct fleet_counts fleet_take_counts(struct fleet *fleet) {
 
 static void expect_keys(const struct fleet_member *member) {
     const struct fleet *fleet = member->fleet;
+    const uint32_t replicas = fleet->options.replicas != 0 ? fleet->options.replicas : REPLICAS;
     const struct henge_view *view;
     henge_reader_begin(member->reader, &view);
     for (uint32_t key = 0; key < FLEET_KEYS; key++) {
         struct henge_route route;
         uint64_t token;
-        cr_assert_eq(henge_view_route(view, fleet->hashes[key], REPLICAS, &route), HENGE_OK);
+        cr_assert_eq(henge_view_route(view, fleet->hashes[key], replicas, &route), HENGE_OK);
         const bool is_owner = henge_route_has(&route, henge_view_self(view));
         const bool is_primary =
             henge_view_primary(view, fleet->hashes[key], &token) == henge_view_self(view);

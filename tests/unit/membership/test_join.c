@@ -166,9 +166,10 @@ Test(join, different_ring_parameters_are_refused_with_a_reason) {
     cr_assert_eq(membership_join_state(stranger), JOIN_REFUSED);
     char report[256];
     cr_assert(membership_join_report(stranger, 0, report, sizeof(report)));
-    cr_assert_str_eq(report, "127.1.0.0:7000 rejected this node: its ring layout is different; "
-                             "give every node the same key_file (or ring_salt) and version of "
-                             "henge");
+    cr_assert_str_eq(
+        report, "127.1.0.0:7000 rejected this node: its ring layout is different; "
+                "give every node the same key_file (or ring_salt), ring.even_zones and version of "
+                "henge");
     cr_assert_null(cluster_look(cluster, 0, 5), "it must not be admitted either");
     cluster_destroy(cluster);
 }
