@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The C++ header, the Python module and the Rust crate: each runs its example.
+# The router of the embedding guide runs too, because it is also compiled against the shared library.
 #
 # Exit codes: 0 passed, 1 failed, 77 a compiler is missing.
 set -euo pipefail
@@ -29,6 +30,7 @@ says 'did you mean' python3 -c 'import henge
 try: henge.Node(bnid="x")
 except henge.Error as error: print(error)'
 says OK python3 "$root/tests/integration/python_binding.py"
+says OK python3 "$root/tests/integration/guide_router.py"
 [ ! -x "$HENGE_BIN/henge-http" ] || says OK python3 "$root/tests/integration/python_admin.py"
 
 # Threads that end while their node is closed.
