@@ -7,6 +7,7 @@ Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
 
 The commands see only the installation whose bin directory is HENGE_INSTALLED_BIN, because the checkout and its
 builds are hidden. A first block that builds henge is skipped, and the installation appears as ~/henge instead.
+With `inside` after PAGE, the caller provides the private network and process tree.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
 """
@@ -57,8 +58,8 @@ def main():
         if subprocess.run(own + ["true"], check=False).returncode != 0:
             print("skipped: needs namespaces", file=sys.stderr)
             sys.exit(77)
+        own += ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
         os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), PAGE, "inside"])
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     steps = walkthrough.steps(Path(ROOT, PAGE).read_text())
     builds = "cmake --build" in steps[0].content
     hide_checkout()
