@@ -200,6 +200,7 @@ struct detector {
     uint32_t sequence;
     struct rtt rtt_of_all; /* across all peers; used for a peer that has not been measured */
     uint64_t backlog_ns;   /* as capped by detector_backlog */
+    uint32_t contact_slot; /* the peer whose message arrived last; 0 before the first */
 
     /* Schedule. */
     uint64_t next_period_ns;  /* TIME_NEVER if there is no peer to probe */
@@ -307,6 +308,10 @@ void receive_message(struct detector *detector, const struct probe_message *mess
 /* probers.c */
 /* Picks up to settings.indirect indirect probers for the peer in this slot. Returns how many. */
 uint32_t probers_choose(struct detector *detector, uint32_t target, uint32_t *slots_out);
+/* Adds a peer that is likely to be alive to these `count` probers, if a recent probe has failed.
+ * `slots` has INDIRECT_PROBERS_MAX entries. Returns the new count. */
+uint32_t probers_add_contact(const struct detector *detector, uint32_t target, uint32_t *slots,
+                             uint32_t count);
 
 /* indirect.c */
 void indirect_ping_req(struct detector *detector, const struct incoming *incoming);

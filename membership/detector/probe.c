@@ -116,7 +116,10 @@ static void send_ping_reqs(struct detector *detector, struct probe *probe,
                            const struct held *held) {
     const struct peers *peers = &detector->peers;
     uint32_t slots[INDIRECT_PROBERS_MAX];
-    const uint32_t count = probers_choose(detector, probe->target.slot, slots);
+    uint32_t count = probers_choose(detector, probe->target.slot, slots);
+    if (!probe->is_silence_check) { /* its probers vote, so they must be a random sample */
+        count = probers_add_contact(detector, probe->target.slot, slots, count);
+    }
     struct probe_message request = ping_req_of(detector, probe, send_next_sequence(detector), held);
     for (uint32_t i = 0; i < count; i++) {
         const struct detector_peer *prober = peers_known(peers, peers_at(peers, slots[i]));
@@ -223,35 +226,33 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
     return true;
 }
 
-/* The local health penalty for a failed probe (Lifeguard, section IV B). If all NACKs arrived, this
- * node's network works and only the target is silent. If one is missing, or no indirect prober was
- * asked, this node may be at fault. */
+/* The local health penalty for a failed probe. Lifeguard (section IV B) counts missing NACKs. */
 static uint32_t cost_of_failure(const struct detector *detector, const struct probe *probe) {
-    const struct profile *profile = detector->settings.profile;
-    if (probe->probers_asked == 0 || !profile->has_nacks) {
+    if (probe->probers_asked == 0 || !detector->settings.profile->is_nack_costly) {
         return 1;
     }
-    const uint32_t missing = probe->probers_asked - (uint32_t)__builtin_popcount(probe->nacked);
-    return profile->is_nack_costly || missing == 0 ? missing : 1;
+    return probe->probers_asked - (uint32_t)__builtin_popcount(probe->nacked);
 }
 
-/* Adjusts local health after a failure. This node may be at fault, unless the peer has been
- * unresponsive for a while. In that case the next period starts at a random time: if the peer
- * always refuted at the same point in the period, it could never be declared dead before its
- * refutation. */
+/* Adjusts local health after a failure. This node may be at fault, with two exceptions. A single
+ * NACK is a timely round trip, just like an ACK, whereas the other probers may have failed. And a
+ * peer that has been unresponsive for a while is expected to fail. In that case the next period
+ * starts at a random time: if the peer always refuted at the same point in the period, it could
+ * never be declared dead before its refutation. */
 static void adjust_health(struct detector *detector, const struct probe *probe) {
     /* The refusal shows that this node's network works, and the NACKs may not be due yet. */
     if (is_corroborated(detector, probe)) {
         return;
     }
-    if (unanswered_is_expected(&detector->unanswered_peers, probe->target.slot)) {
-        if (!probe->is_hinted) {
-            local_health_improve(&detector->health);
-        }
-        detector->is_unscheduled |= is_periodic(detector, probe);
-    } else {
+    const bool has_round_trip = probe->nacked != 0 && !detector->settings.profile->is_nack_costly;
+    const bool is_expected =
+        unanswered_is_expected(&detector->unanswered_peers, probe->target.slot);
+    if (!has_round_trip && !is_expected) {
         local_health_worsen(&detector->health, cost_of_failure(detector, probe));
+    } else if (!probe->is_hinted) {
+        local_health_improve(&detector->health);
     }
+    detector->is_unscheduled |= is_expected && is_periodic(detector, probe);
 }
 
 /* Each NACK shows both that this node's network works, and that another member cannot reach the

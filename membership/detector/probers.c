@@ -1,6 +1,8 @@
 /* membership/detector/probers.c - chooses the members that probe a peer on this node's behalf. */
 #include "membership/detector/detector_internal.h"
 
+#include "henge/members.h"
+
 /* A sample of this size all but certainly includes each of three or four zones. */
 enum { PROBER_CANDIDATES = 24 };
 
@@ -40,4 +42,28 @@ uint32_t probers_choose(struct detector *detector, uint32_t target, uint32_t *sl
         candidates[best] = candidates[--left];
     }
     return count;
+}
+
+/* Missing NACKs are evidence against this node only if a prober was alive. Random probers may have
+ * failed together with the target, so the peer that was in contact last is asked as well. */
+uint32_t probers_add_contact(const struct detector *detector, uint32_t target, uint32_t *slots,
+                             uint32_t count) {
+    const struct profile *profile = detector->settings.profile;
+    if (detector->outcomes == 0 || count == 0 || !profile->has_nacks || profile->is_nack_costly) {
+        return count;
+    }
+    const uint32_t contact = detector->contact_slot;
+    const struct peer *peer = peers_at(&detector->peers, contact);
+    if (peer == NULL || contact == target ||
+        peers_known(&detector->peers, peer)->status != HENGE_ALIVE) {
+        return count;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (slots[i] == contact) {
+            return count;
+        }
+    }
+    const uint32_t last = count < INDIRECT_PROBERS_MAX ? count : count - 1;
+    slots[last] = contact;
+    return last + 1;
 }

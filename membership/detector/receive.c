@@ -13,6 +13,7 @@ static void contact(struct detector *detector, const struct incoming *incoming, 
         return;
     }
     uint32_t slot = peers_slot(&detector->peers, incoming->peer);
+    detector->contact_slot = slot;
     /* The peer is alive, so cancel any failure that has not been reported yet. */
     pending_drop(&detector->pending_reports, slot, PENDING_FAILED);
     observer->on_contact(observer->context, slot, incoming->received_ns, rtt_us);

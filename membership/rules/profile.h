@@ -45,7 +45,7 @@ struct profile {
     /* Probing. */
     bool has_local_health;
     bool has_nacks;
-    bool is_nack_costly;   /* each missing NACK worsens local health, not just each failed probe */
+    bool is_nack_costly; /* each missing NACK worsens local health; otherwise any one improves it */
     bool has_buddy_notice; /* a ping notifies its target that it is suspected */
     bool has_rtt_timeouts; /* timeouts follow the peer's RTT, instead of being timeout_max */
     bool is_ping_repeated; /* a ping is retried after every timeout, not just once */

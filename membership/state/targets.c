@@ -7,6 +7,11 @@
 /* Three of four copies stay in the zone. */
 enum { NEAR_SHARE = 3, NEAR_OF = 4 };
 
+enum {
+    MANY_FAILED_MIN = 3, /* of the last eight probes */
+    REPORTER_DRAWS_MAX = 32
+};
+
 static uint64_t distance_of(const struct node_state *state, uint32_t slot) {
     return member_at(state, slot)->record->name_hash - state->name_hash;
 }
@@ -126,6 +131,33 @@ uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots
         uint32_t successor = list_of(state, near > 0, 1)->slots[0];
         if (!is_among(slots_out, count, successor)) {
             slots_out[0] = successor; /* near members come first */
+        }
+    }
+    return count;
+}
+
+/* A random reporter of a random suspicion, or NO_SLOT if this draw finds none. */
+static uint32_t draw_reporter(struct node_state *state) {
+    const struct suspicions *suspicions = &state->suspicions;
+    const struct suspicion *suspicion =
+        &suspicions->entries[random_below(&state->random, suspicions->reached)];
+    if (suspicion->slot == NO_SLOT || suspicion->reporters_count == 0) {
+        return NO_SLOT;
+    }
+    const uint64_t index = random_below(&state->random, suspicion->reporters_count);
+    return table_find(&state->table, suspicion->reporters[index]);
+}
+
+uint32_t targets_add_reporters(struct node_state *state, uint32_t *slots, uint32_t count) {
+    if (state->isolation.failed < MANY_FAILED_MIN || state->suspicions.count == 0) {
+        return count;
+    }
+    const uint32_t live = state->table.live_count, wanted = 2 * count < live ? 2 * count : live;
+    for (uint32_t draws = 0; draws < REPORTER_DRAWS_MAX && count < wanted; draws++) {
+        const uint32_t slot = draw_reporter(state);
+        if (slot != NO_SLOT && slot != 0 && member_at(state, slot)->status == HENGE_ALIVE &&
+            !is_among(slots, count, slot)) {
+            slots[count++] = slot;
         }
     }
     return count;

@@ -29,6 +29,10 @@ uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots
  * have a copy, and also the one from targets_first if `has_first` is set. */
 uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_first, uint32_t count,
                             uint32_t *slots_out);
+/* While many of this node's probes fail, the `count` targets in `slots` may all have failed too,
+ * and gossip would die out. This then appends up to as many reporters of current suspicions, which
+ * were running recently. Returns the new count. */
+uint32_t targets_add_reporters(struct node_state *state, uint32_t *slots, uint32_t count);
 /* True if this node is one of the member's `count` nearest predecessors. */
 bool targets_is_predecessor(struct node_state *state, uint32_t slot, uint32_t count);
 /* A DEAD member to gossip to, so that it can refute its death if it is alive, or NO_SLOT if none is

@@ -142,6 +142,9 @@ for name in $("$sim" --list | cut -d ' ' -f 1); do
     done
 done
 
+# At its full size and length, so that I13 is checked.
+expect 0 '2 seeds, 0 with violations' "$sim" --scenario few-survivors --seeds 2 --shrink 0
+
 # What was not judged is said.
 expect 0 'liveness: not evaluated: it is not checked' "$sim" --nodes 3 --duration 5 --no-checks
 expect 0 'liveness: not evaluated in 2 of them' "$sim" --nodes 3 --duration 5 --profile classic --seeds 2

@@ -233,9 +233,18 @@ static void send_to_dead(struct gossip *gossip, struct node_state *state,
     }
 }
 
+/* Likewise sends it to reporters (targets.h). `targets` has space for twice its `count` entries. */
+static void send_to_reporters(struct gossip *gossip, struct node_state *state,
+                              const struct packet *packet, uint32_t *targets, uint32_t count) {
+    const uint32_t total = targets_add_reporters(state, targets, count);
+    for (uint32_t i = count; i < total && token_bucket_take(&gossip->bucket, state->now_ns); i++) {
+        (void)send_to(state, packet, targets[i]);
+    }
+}
+
 /* Sends one packet to the targets of a wave. Returns false if nothing could be sent. */
 static bool send_wave(struct gossip *gossip, struct node_state *state, struct stage stage) {
-    uint32_t targets[FANOUT_MAX];
+    uint32_t targets[2 * FANOUT_MAX];
     uint32_t count = wave_targets(gossip, state, stage, targets);
     struct packet packet;
     fill(gossip, state, &packet, stage);
@@ -252,6 +261,7 @@ static bool send_wave(struct gossip *gossip, struct node_state *state, struct st
     }
     if (stage.first == 0) {
         send_to_dead(gossip, state, &packet);
+        send_to_reporters(gossip, state, &packet, targets, count);
     }
     state->counters.updates_sent += (uint64_t)packet.count * copies;
     count_copies(gossip, state, &packet, copies + skipped_copies(gossip, state, stage));

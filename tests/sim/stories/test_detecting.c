@@ -45,6 +45,16 @@ Test(detecting, a_crash_is_suspected_within_periods_and_dead_after_the_shortest_
     cr_assert_eq(stage_end(&stage), 0);
 }
 
+/* Survivors whose suspicions do not reach each other need about 90 s, which I13 still allows. */
+Test(detecting, few_survivors_share_the_work_of_finding_the_crashes) {
+    form(200, 1);
+    stage_act(&stage, SIM_CRASH, 10, 190, 0, 0);
+    stage_run(&stage, 70 * STAGE_SECOND);
+    cr_expect_eq(stage.tally.changes[HENGE_DEAD], 10 * 190);
+    cr_expect(stage_agrees(&stage));
+    cr_assert_eq(stage_end(&stage), 0);
+}
+
 Test(detecting, skipped_periods_save_probes_and_leave_the_suspicion_as_long) {
     enum { HOSTS = 32, PERIODS = 120 };
     for (uint32_t skipped = 0; skipped <= 3; skipped++) {

@@ -182,6 +182,20 @@ Test(detector, full_nacks_leave_local_health_alone_and_missing_ones_do_not) {
     }
 }
 
+/* Three random probers rarely include the other survivor. */
+Test(detector, two_survivors_stay_healthy_once_they_have_found_each_other) {
+    world_create(WORLD_NODES_MAX, 2);
+    (void)world_run_to_ping(0, 1);
+    world_run(45 * PERIOD); /* enough to recover from the worst score */
+    const uint32_t before = world_failures(0);
+    for (uint32_t period = 0; period < 20; period++) {
+        world_run(PERIOD);
+        cr_assert_eq(detector_health(world.nodes[0].detector), 0);
+    }
+    cr_assert_geq(world_failures(0) - before, 17);
+    world_destroy();
+}
+
 Test(detector, foreign_and_doubled_nacks_do_not_count) {
     world_create(5, 1);
     (void)world_run_to_ping(0, 4);
