@@ -51,6 +51,26 @@ Test(measures, two_crashes_are_learnt_by_all_others) {
     cr_expect_eq(figures->dead_seen_faulty + figures->dead_seen_healthy, 0);
 }
 
+Test(measures, a_hint_gets_a_killed_process_flagged_despite_a_tolerance) {
+    run("nodes 20\nduration 30\nset suspicion.tolerance_ms 60000\nat 20 mark\n"
+        "at 20 crash 3 process\nat 20+1ms hint 0..1 3\n");
+    cr_expect_eq(result.figures.flag_all.count, 1);
+    cr_expect_lt(result.figures.flag_all.max_ns, 200 * NS_PER_MS);
+    cr_expect_eq(result.figures.undetected, 0);
+    cr_expect_lt(result.figures.detect_all.max_ns, 3 * NS_PER_S);
+}
+
+Test(measures, tolerated_stalls_move_no_keys_and_a_longer_one_is_a_death) {
+    run("nodes 10\nduration 170\nset suspicion.tolerance_ms 20000\nat 20 mark\n"
+        "at 20 pause 3 for 20\nat 20 hint all 3\nat 50 every 4 until 150 pause 4 for 2.5\n");
+    cr_expect_eq(result.counts.verdicts, 0);
+    cr_expect_eq(result.figures.ring_versions_max, 0);
+    reading_close();
+    run("nodes 10\nduration 60\nset suspicion.tolerance_ms 20000\nat 20 mark\n"
+        "at 20 pause 3 for 23\nat 20 hint all 3\n");
+    cr_expect_eq(result.figures.dead_seen_faulty, 9);
+}
+
 Test(measures, a_crash_at_the_end_is_not_yet_known) {
     run("nodes 10\nduration 30\nat 10 mark\nat 29.9 crash 3\n");
     cr_expect_eq(result.figures.crashes, 1);

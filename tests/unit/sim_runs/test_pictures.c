@@ -131,6 +131,7 @@ Test(pictures, json_has_its_keys) {
                                        "detect_ms",
                                        "detect_first_ms",
                                        "detect_all_ms",
+                                       "flag_all_ms",
                                        "outages",
                                        "outage_ms",
                                        "outage_first_ms",

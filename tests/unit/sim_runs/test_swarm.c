@@ -62,6 +62,9 @@ Test(swarm, drawn_scenarios_have_all_kinds_and_stay_in_range) {
         }
     }
     for (size_t kind = SIM_START; kind < SIM_ACTION_KINDS; kind++) {
+        if (kind == SIM_HINT) { /* only written scenarios have hints */
+            continue;
+        }
         bool is_always = kind == SIM_START || kind == SIM_HEAL;
         cr_expect_gt(seen[kind], 10, "kind %zu in %u of 300 seeds", kind, seen[kind]);
         cr_expect(is_always || seen[kind] < 200, "kind %zu in %u of 300 seeds", kind, seen[kind]);

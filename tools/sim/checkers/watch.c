@@ -112,7 +112,12 @@ void watch_bounds(struct watch *watch) {
         uint64_t min_ns = membership_suspicion_min_ns(membership);
         watch->dissemination_ns = membership_dissemination_bound_ns(membership);
         watch->suspicion_min_ns = min_ns;
+        const uint64_t tolerated_ns =
+            config->suspicion_tolerance_ms * NS_PER_MS + 2 * watch->dissemination_ns;
         watch->suspicion_max_ns = min_ns * config->suspicion_max_factor;
+        if (config->suspicion_tolerance_ms != 0) {
+            watch->suspicion_max_ns = time_later(watch->suspicion_max_ns, tolerated_ns);
+        }
     }
     watch->settle_ns = watch->suspicion_max_ns + 2 * watch->dissemination_ns + 3 * watch->period_ns;
     watch->publish_ns = config->publish_window_max_ms * UINT64_C(1000000) +

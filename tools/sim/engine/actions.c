@@ -155,6 +155,17 @@ void action_restart(struct host *host, const struct scheduled *scheduled) {
     host->awaits_data = false;
 }
 
+/* A hint is dropped if the detector is stalled, since it would be outdated afterwards. */
+static void hint(struct host *host, int64_t whom) {
+    const struct sim *sim = host->sim;
+    if (host->is_up && !scheduler_is_stalled(host, HOST_DETECTOR) && whom >= 0 &&
+        whom < sim->settings.hosts) {
+        detector_hint(host->detector->detector, sim->hosts[whom].name_hash, HINT_FROM_APPLICATION,
+                      host_node_ns(host, sim->now_ns));
+        scheduler_detector_notified(host);
+    }
+}
+
 static void act_on_host(struct host *host, const struct scheduled *scheduled) {
     const struct sim_action *action = &scheduled->action;
     struct sim *sim = host->sim;
@@ -172,7 +183,12 @@ static void act_on_host(struct host *host, const struct scheduled *scheduled) {
         if (action->kind == SIM_RESTART) {
             sim_push(sim, sim->now_ns + action->duration_ns, EVENT_RESTART, host->number,
                      (void *)(uintptr_t)scheduled);
+        } else if (action->flag & SIM_CRASH_PROCESS) {
+            host->is_machine_down = false;
         }
+        break;
+    case SIM_HINT:
+        hint(host, action->amount);
         break;
     default:
         action_request(host, scheduled);

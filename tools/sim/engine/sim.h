@@ -104,12 +104,13 @@ enum sim_action_kind {
     SIM_EARLIER_VERSION, /* a fault: it ignores broadcasts, like early 0.1.0 builds */
     SIM_INSTALL,         /* a request: each of `who` installs the ring of version `amount`, in which
                           all hosts but some own keys; every tenth version gives the ring back */
+    SIM_HINT,            /* a request: henge_node_hint_failure about host `amount` */
     SIM_ACTION_KINDS
 };
 
 /* Is it asked of nodes? */
 static inline bool sim_is_request(uint8_t kind) {
-    return kind < SIM_PAUSE || kind == SIM_BROADCAST || kind == SIM_INSTALL;
+    return kind < SIM_PAUSE || kind == SIM_BROADCAST || kind == SIM_INSTALL || kind == SIM_HINT;
 }
 
 /* Does it last for duration_ns? */
@@ -121,6 +122,8 @@ static inline bool sim_is_fault(uint8_t kind) {
 static inline bool sim_is_of_network(uint8_t kind) {
     return kind == SIM_DUPLICATE || kind == SIM_REPLAY || kind == SIM_LOSS;
 }
+
+enum { SIM_CRASH_PROCESS = 1 }; /* a flag of SIM_CRASH: the machine stays up */
 
 enum sim_restart {
     SIM_RESTART_OTHER_ADDRESS = 1,

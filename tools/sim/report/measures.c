@@ -22,6 +22,7 @@ struct watched {
 
 struct host_watch {
     struct watched crash, outage, update;
+    uint64_t flagged_ns;   /* when a node last stopped considering this host ALIVE */
     uint32_t update_nodes; /* that should learn of it */
     uint64_t ring_version_marked;
     uint64_t ring_fingerprint; /* published last */
@@ -40,7 +41,7 @@ struct measures {
     uint64_t marked_ns;
     uint64_t first_update_ns,
         idle_channel_bytes; /* of the time from the mark to the first update */
-    struct samples detect, first, all, outage, outage_first, spread;
+    struct samples detect, first, all, flag_all, outage, outage_first, spread;
     uint64_t crashes, outages, updates, undelivered;
     uint64_t dead_seen_healthy, dead_seen_faulty, bytes_max;
     uint64_t seconds, host_seconds; /* since the mark; of hosts that were up */
@@ -66,6 +67,9 @@ static void close_crash(struct measures *measures, struct host_watch *watch) {
     if (crash->begun_ns != NEVER && crash->nodes > 0) {
         samples_add(&measures->first, crash->first_ns - crash->begun_ns);
         samples_add(&measures->all, crash->last_ns - crash->begun_ns);
+    }
+    if (crash->begun_ns != NEVER && watch->flagged_ns > crash->begun_ns) {
+        samples_add(&measures->flag_all, watch->flagged_ns - crash->begun_ns);
     }
     crash->begun_ns = NEVER;
 }
@@ -126,7 +130,9 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     bool was_dead =
         !change->is_new && change->before_status == HENGE_DEAD && !change->generation_changed;
     bool is_death = change->status == HENGE_DEAD && !was_dead;
-    if (!is_death && !change->payload_changed) {
+    bool is_flagged =
+        !change->is_new && change->before_status == HENGE_ALIVE && change->status != HENGE_ALIVE;
+    if (!is_death && !is_flagged && !change->payload_changed) {
         return;
     }
     const struct member *member =
@@ -134,6 +140,9 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     uint32_t subject = sim_host_of_name_hash(sim, member->record->name_hash);
     if (subject == SIM_NOBODY || subject == host) {
         return;
+    }
+    if (is_flagged) {
+        measures->hosts[subject].flagged_ns = sim_now_ns(sim);
     }
     if (is_death) {
         note_death(measures, host, subject);
@@ -245,8 +254,9 @@ struct measures *measures_create(struct sim *sim, const struct checkers *checker
 }
 
 void measures_destroy(struct measures *measures) {
-    struct samples *all[] = {&measures->detect, &measures->first,        &measures->all,
-                             &measures->outage, &measures->outage_first, &measures->spread};
+    struct samples *all[] = {&measures->detect,  &measures->first,        &measures->all,
+                             &measures->outage,  &measures->outage_first, &measures->spread,
+                             &measures->flag_all};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         free(all[i]->values);
     }
@@ -421,6 +431,7 @@ void measures_get(struct measures *measures, struct figures *out) {
     out->detect = spread_of(&measures->detect);
     out->detect_first = spread_of(&measures->first);
     out->detect_all = spread_of(&measures->all);
+    out->flag_all = spread_of(&measures->flag_all);
     out->outage = spread_of(&measures->outage);
     out->outage_first = spread_of(&measures->outage_first);
     out->dissemination = spread_of(&measures->spread);

@@ -34,6 +34,8 @@ struct figures {
     struct spread detect_first;   /* over crashes: the first node */
     struct spread detect_all;     /* over crashes: the last node */
     uint64_t crashes, undetected; /* undetected: pairs of crash and live node, at the end */
+    /* Over crashes: until the last node has stopped considering it ALIVE. */
+    struct spread flag_all;
     /* A host that does not answer (pause, deaf, half or more of its packets lost): until one more
      * node that never was in the fault set holds it DEAD, while it lasts. */
     struct spread outage;       /* over outages and nodes */

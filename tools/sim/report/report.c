@@ -128,6 +128,7 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     json_object_set_new(object, "detect_ms", spread_json(&figures->detect));
     json_object_set_new(object, "detect_first_ms", spread_json(&figures->detect_first));
     json_object_set_new(object, "detect_all_ms", spread_json(&figures->detect_all));
+    json_object_set_new(object, "flag_all_ms", spread_json(&figures->flag_all));
     json_object_set_new(object, "outage_ms", spread_json(&figures->outage));
     json_object_set_new(object, "outage_first_ms", spread_json(&figures->outage_first));
     json_object_set_new(object, "dissemination_ms", spread_json(&figures->dissemination));
@@ -208,6 +209,7 @@ static void text_results(const struct run_result *result, FILE *out) {
     row(out, "faulty nodes declared dead", counts->verdicts_about_faulty);
     row(out, "healthy nodes seen dead, all views", figures->dead_seen_healthy);
     row(out, "down nodes declared dead", counts->verdicts_about_down);
+    row_spread(out, "crash flagged in routes, last node", &figures->flag_all);
     row_spread(out, "crash detection, per node", &figures->detect);
     row_spread(out, "crash detection, first node", &figures->detect_first);
     row_spread(out, "crash detection, last node", &figures->detect_all);

@@ -38,6 +38,8 @@ struct report_head {
  *                             that considers it ALIVE or SUSPECT at the end
  *   detect_ms                 from a crash until a node marks it dead, over crashes and nodes;
  *                             detect_first_ms and detect_all_ms: until the first and the last node
+ *   flag_all_ms               from a crash until the last node suspects it or marks it dead, and so
+ *                             flags it as down in its routes
  *   outages, outage_ms, outage_first_ms
  *                             the same for unresponsive hosts (pause, deaf, at least 50% loss), as
  *                             seen by healthy nodes while the outage lasts

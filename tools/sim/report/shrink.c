@@ -90,7 +90,8 @@ static void keep_hosts(struct scenario *scenario, uint32_t hosts) {
             action.amount = -1;
         }
         if (action.who.count > 0 && (action.kind != SIM_CUT || action.other.count > 0) &&
-            !(is_gone && (action.kind == SIM_EVICT || action.kind == SIM_JOIN))) {
+            !(is_gone &&
+              (action.kind == SIM_EVICT || action.kind == SIM_JOIN || action.kind == SIM_HINT))) {
             scenario->actions[kept++] = action;
         }
     }

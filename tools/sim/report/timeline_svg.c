@@ -43,6 +43,7 @@ static const struct {
     [SIM_REPLAY] = {"replays", "#3f72af"},
     [SIM_LOSS] = {"loss", "#c2571a"},
     [SIM_INSTALL] = {"installs a ring", "#1b7f7f"},
+    [SIM_HINT] = {"hint", "#b8860b"},
 };
 
 struct drawing {

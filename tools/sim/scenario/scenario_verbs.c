@@ -1,7 +1,7 @@
 /* tools/sim/scenario/scenario_verbs.c - the verbs of a scenario: words to actions and back.
  *
  *     VERB HOSTS [AMOUNT] [to|from HOSTS] [through HOST] [after TIME] [for TIME]
- *         [elsewhere] [blank]
+ *         [elsewhere] [blank] [process]
  *
  * One row of the table says what a verb is and what its amount is. */
 #include "membership/rules/limits.h"
@@ -48,6 +48,7 @@ static const struct verb {
     [SIM_BROADCAST] = {"broadcast", AMOUNT_NUMBER, 0, BROADCAST_BYTES_MAX}, /* bytes */
     [SIM_EARLIER_VERSION] = {.name = "earlier-version"},
     [SIM_INSTALL] = {"install", AMOUNT_NUMBER, 1, INT64_MAX}, /* version */
+    [SIM_HINT] = {.name = "hint", .amount = AMOUNT_HOST},
 };
 
 /* 0: no verb has this name. */
@@ -149,6 +150,8 @@ static bool read_rest(struct scenario *scenario, struct line *line, char **words
             line->action.flag |= SIM_RESTART_OTHER_ADDRESS;
         } else if (strcmp(word, "blank") == 0 && is_restart) {
             line->action.flag |= SIM_RESTART_FORGETS;
+        } else if (strcmp(word, "process") == 0 && line->action.kind == SIM_CRASH) {
+            line->action.flag |= SIM_CRASH_PROCESS;
         } else {
             return scenario_fail(scenario, "%s: unexpected word \"%s\"", line->verb->name, word);
         }
@@ -276,6 +279,8 @@ void scenario_verb_write(const struct sim_action *action, FILE *out) {
         fprintf(out, " after %" PRIu64 "ns%s%s", action->duration_ns,
                 action->flag & SIM_RESTART_OTHER_ADDRESS ? " elsewhere" : "",
                 action->flag & SIM_RESTART_FORGETS ? " blank" : "");
+    } else if (action->kind == SIM_CRASH && (action->flag & SIM_CRASH_PROCESS)) {
+        fputs(" process", out);
     } else if (sim_is_fault(action->kind) && action->duration_ns > 0) {
         fprintf(out, " for %" PRIu64 "ns", action->duration_ns);
     }
