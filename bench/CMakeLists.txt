@@ -72,7 +72,7 @@ add_executable(bench_cluster
     cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
-    cluster/svg.c cluster/watch.c)
+    cluster/routers.c cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons henge_static Threads::Threads)
 # Like henged, it uses jemalloc unless a sanitizer replaces malloc.

@@ -33,6 +33,12 @@
  *   seconds. Shows the average share of nodes that had the majority's view; the average resident
  *   and allocated memory in the first and the last quarter; and the allocated memory before the
  *   churn and a few seconds after all agree again
+ * - hint: like crash, but two more members have TCP connections to the node, and give a hint when
+ *   those break. Shows when the first and all of the others report it SUSPECT, from which moment
+ *   their routes flag it as down
+ * - flood: one more member gives a million false hints a second, first about one node and then
+ *   about all, for --idle seconds each. Shows the ratio of the cluster's bytes sent to those when
+ *   idle, and the suspicions, deaths and new rings that the nodes report
  *
  * With --processes, every node is a separate henged that is queried over its control socket. The
  * phases and rows are the same, with these differences:
@@ -56,7 +62,8 @@
 
 /* In the order of the names that --phases accepts. */
 static void (*const phases[PHASES])(void) = {phase_idle, phase_single,  phase_update, phase_crash,
-                                             phase_join, phase_restart, phase_kill,   phase_churn};
+                                             phase_join, phase_restart, phase_kill,   phase_churn,
+                                             phase_hint, phase_flood};
 
 static bool run(void) {
     const struct options *options = &cluster.options;

@@ -11,9 +11,10 @@
  *     processes.c   a henged for each node
  *     watch.c       what the main thread does while it waits: events, agreement, samples
  *     machine.c     CPU and memory, as the kernel counts them
- *     phases.c      bootstrap, idle, restart, kill, churn
- *     spread.c      update, crash, join: when does each node hear of it?
+ *     phases.c      bootstrap, idle, flood, restart, kill, churn
+ *     spread.c      update, crash, hint, join: when does each node hear of it?
  *     single.c      one more node in a process of its own (single_node.c)
+ *     routers.c     two more nodes that give hints
  *     loss.c        lost packets
  *     busy.c        other programs that take CPU time
  *     svg.c         the run as a picture
@@ -31,12 +32,12 @@
 #include <stdint.h>
 
 enum {
-    PHASES = 8, /* after the bootstrap, in the order of cluster.c */
+    PHASES = 10, /* after the bootstrap, in the order of cluster.c */
     NODES_MAX = 10000,
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
     BUSY_MAX = 256,
-    ROWS_MAX = 96,
+    ROWS_MAX = 128,
     ROW_NAME_BYTES = 48,
     TURNS_MAX = 16, /* of the phases crash and join */
     SPARE = 16,     /* nodes beyond N that may join */
@@ -234,6 +235,18 @@ void phase_update(void);
 void phase_crash(void);
 void phase_join(void);
 void phase_single(void);
+void phase_hint(void);
+void phase_flood(void);
+
+/* routers.c. Errors fail the run. Call routers_close even if routers_open returns false. */
+bool routers_open(void);
+void routers_close(void);
+/* Each router connects to this node, and gives a hint when the connection is closed or reset. */
+void routers_connect(uint32_t slot);
+void routers_disconnect(void);
+/* One router gives a million hints a second about the first `members` nodes. Returns how many. */
+uint64_t routers_flood(uint32_t members, uint32_t seconds);
+uint64_t routers_bytes_sent(void);
 
 /* loss.c: where the options ask for loss, a network of this process's own, to be made before any
  * thread; and the loss. False, with the reason on stderr. */

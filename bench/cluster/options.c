@@ -12,8 +12,8 @@ enum { DAY_S = 86400, FIRST_WORD = 256, SHARED_RUNTIME_MAX = 500 };
 static const char key[] = "6b6579206f6620612062656e63682c2074686174206973206e6f207365637265";
 static const char salt[] = "000102030405060708090a0b0c0d0e0f";
 
-static const char *const phase_names[PHASES] = {"idle", "single",  "update", "crash",
-                                                "join", "restart", "kill",   "churn"};
+static const char *const phase_names[PHASES] = {"idle",    "single", "update", "crash", "join",
+                                                "restart", "kill",   "churn",  "hint",  "flood"};
 
 static const char help[] =
     "usage: henge bench cluster [OPTIONS]\n\n"
@@ -27,10 +27,12 @@ static const char help[] =
     "  --runtimes R     runtimes to spread the nodes over, 1..64 (1; with 500 nodes or more\n"
     "                   and no --threads, one single-threaded runtime per CPU; more if\n"
     "                   their file descriptors would exceed the limit)\n"
-    "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn (all)\n"
-    "  --idle S         duration of the idle phase in seconds, 1..86400 (30)\n"
+    "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
+    "                   flood (all)\n"
+    "  --idle S         duration of the idle phase, and of each part of the flood phase, in\n"
+    "                   seconds, 1..86400 (30)\n"
     "  --updates N      updates in the update phase, 1..1000 (10)\n"
-    "  --crashes N      crashes in the crash phase, 1..16 (3)\n"
+    "  --crashes N      crashes in the crash and hint phases, 1..16 (3)\n"
     "  --changes N      joins and leaves in the join phase, 1..16 (3)\n"
     "  --restart-s S    restart all nodes within S seconds (60)\n"
     "  --churn R        joins and leaves per second in the churn phase (0: no churn)\n"

@@ -1,5 +1,5 @@
-/* bench/cluster/phases.c - the bootstrap, the idle cluster, mass failures and churn; see cluster.h.
- * The opening comment of cluster.c explains the results. */
+/* bench/cluster/phases.c - the bootstrap, the idle cluster, false hints, mass failures and churn;
+ * see cluster.h. The opening comment of cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <stdio.h>
@@ -81,7 +81,7 @@ bool bootstrap(void) {
 
 /* Suspicions and deaths while no member has left, counted on every node that adopts them. */
 struct alarms {
-    uint32_t suspected, failed;
+    uint32_t suspected, failed, rings;
 };
 
 static void alarms_hear(void *context, uint32_t observer, const struct henge_event *event) {
@@ -89,6 +89,7 @@ static void alarms_hear(void *context, uint32_t observer, const struct henge_eve
     (void)observer;
     alarms->suspected += event->type == HENGE_MEMBER_SUSPECTED;
     alarms->failed += event->type == HENGE_MEMBER_FAILED;
+    alarms->rings += event->type == HENGE_RING_CHANGED;
 }
 
 void phase_idle(void) {
@@ -128,6 +129,44 @@ void phase_idle(void) {
     row("idle: verdicts on others held", alarms.failed, "in all");
     row("idle: others' share of this machine",
         (busy_s - usage.cpu_s) / usage.seconds / (double)sysconf(_SC_NPROCESSORS_ONLN) * 100, "%");
+}
+
+static double all_bytes_sent(void) {
+    return (double)(totals_now().bytes_sent + routers_bytes_sent());
+}
+
+static void flood_rows(const char *whom, uint32_t members, double idle_bytes_per_s) {
+    char name[ROW_NAME_BYTES];
+    const double bytes = all_bytes_sent(), begin_s = now_s();
+    const uint64_t hints = routers_flood(members, cluster.options.idle_s);
+    snprintf(name, sizeof(name), "flood about %s: hints", whom);
+    row(name, (double)hints / (now_s() - begin_s), "/s");
+    const double sent = all_bytes_sent() - bytes;
+    snprintf(name, sizeof(name), "flood about %s: traffic to idle", whom);
+    row_goal(name, sent / (now_s() - begin_s) / idle_bytes_per_s, "times", 3);
+}
+
+void phase_flood(void) {
+    const uint32_t idle_s = cluster.options.idle_s;
+    struct alarms alarms = {0};
+    phase_begin("flood");
+    if (routers_open()) {
+        wait_s(idle_s < SETTLE_S ? idle_s : SETTLE_S);
+        const double bytes = all_bytes_sent(), begin_s = now_s();
+        wait_s(idle_s);
+        const double sent = all_bytes_sent() - bytes, idle_bytes_per_s = sent / (now_s() - begin_s);
+        events_hear(1U << HENGE_MEMBER_FAILED | 1U << HENGE_MEMBER_SUSPECTED |
+                        1U << HENGE_RING_CHANGED,
+                    &alarms, alarms_hear);
+        flood_rows("one", 1, idle_bytes_per_s);
+        flood_rows("all", cluster.options.nodes, idle_bytes_per_s);
+        wait_s(1); /* reads the events */
+        events_ignore();
+        row("flood: suspicions", alarms.suspected, "events");
+        row("flood: deaths", alarms.failed, "events");
+        row("flood: new rings", alarms.rings, "events");
+    }
+    routers_close();
 }
 
 /* The samples between two moments: their mean, and the least that agreed. */

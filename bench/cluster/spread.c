@@ -144,6 +144,35 @@ void phase_crash(void) {
     row("crash: others declared DEAD", spread.failed, "events");
 }
 
+/* Each subject in turn crashes while the routers are connected to it. */
+void phase_hint(void) {
+    double first_s[TURNS_MAX], last_s[TURNS_MAX], slowest_s = 0;
+    const uint32_t others = cluster.up - 1;
+    phase_begin("hint");
+    const uint32_t crashes = routers_open() ? cluster.options.crashes : 0;
+    for (uint32_t turn = 0; turn < crashes; turn++) {
+        events_hear(1U << HENGE_MEMBER_SUSPECTED, NULL, hear);
+        spread_begin(subject_of(turn), HENGE_MEMBER_SUSPECTED);
+        routers_connect(spread.subject);
+        spread.begin_ms = clock_wall_ms();
+        node_stop(spread.subject, false);
+        spread_wait(others);
+        routers_disconnect();
+        events_ignore();
+        first_s[turn] = delay_ms(0) / 1000;
+        last_s[turn] = delay_ms(1) / 1000;
+        slowest_s = last_s[turn] > slowest_s ? last_s[turn] : slowest_s;
+        cluster.has_failed |= !node_start(spread.subject);
+        (void)wait_agreed("restart after a hint", RINGS);
+    }
+    routers_close();
+    if (crashes > 0) {
+        row_samples("hint: first flags it down", first_s, crashes, "s", 0);
+        row_samples("hint: all flag it down", last_s, crashes, "s", 0.2);
+        row("hint: all flag it down, slowest", slowest_s, "s");
+    }
+}
+
 /* A new node joins, and then leaves. */
 void phase_join(void) {
     double joined_ms[TURNS_MAX], joined_s[TURNS_MAX], left_ms[TURNS_MAX], left_s[TURNS_MAX];

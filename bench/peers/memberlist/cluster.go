@@ -37,6 +37,7 @@ type cluster struct {
 
 	accusations int64 // a node's own probes failed and it told the others so, atomic
 	suspicions  int64 // a node came to hold a member as suspect, by itself or by hearsay, atomic
+	suspectedNs int64 // the Unix time of the last such suspicion, atomic
 	verdicts    int64 // a node held a member dead that was not the watched one, atomic
 }
 
@@ -172,6 +173,7 @@ type counters struct {
 func (s *counters) IncrCounterWithLabels(key []string, value float32, labels []metrics.Label) {
 	if len(key) >= 2 && key[len(key)-1] == "suspect" && key[len(key)-2] == "msg" {
 		atomic.AddInt64(&s.cluster.suspicions, 1)
+		atomic.StoreInt64(&s.cluster.suspectedNs, time.Now().UnixNano())
 	}
 }
 

@@ -54,6 +54,7 @@ type result struct {
 	Memory          *float64   `json:"memory_kb"`
 	Update          *spread    `json:"update_ms"`
 	Crash           *detection `json:"crash_s"`
+	Suspected       *float64   `json:"suspected_s"`
 	Accusations     *int64     `json:"accusations"`
 	FalseSuspicions *int64     `json:"false_suspicions"`
 	FalseVerdicts   *int64     `json:"false_verdicts"`
@@ -192,7 +193,7 @@ func update(c *cluster, r *result) error {
 
 // crash closes the sockets of the last nodes without a word, one after another.
 func crash(c *cluster, r *result) error {
-	var firsts, medians, lasts []float64
+	var firsts, medians, lasts, suspected []float64
 	for turn := 1; turn <= *crashes; turn++ {
 		time.Sleep(between)
 		victim := c.nodes[*nodes-turn]
@@ -209,7 +210,11 @@ func crash(c *cluster, r *result) error {
 		firsts = append(firsts, seconds[0])
 		medians = append(medians, quantile(seconds, 0.5))
 		lasts = append(lasts, seconds[len(seconds)-1])
+		// The metric names no member, so a false suspicion at the same time would count too.
+		suspected = append(suspected, time.Unix(0, atomic.LoadInt64(&c.suspectedNs)).Sub(begin).Seconds())
 	}
+	bySuspicion := middle(suspected)
+	r.Suspected = &bySuspicion
 	r.Crash = &detection{middle(firsts), middle(medians), middle(lasts)}
 	return nil
 }
