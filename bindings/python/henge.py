@@ -156,6 +156,7 @@ def _load():
     }
     # These keep the GIL, because releasing it would cost more than the call.
     non_blocking = {
+        "henge_node_hint_failure": (None, c_void_p, c_char_p),
         "henge_node_name": (c_char_p, c_void_p),
         "henge_events_fd": (ctypes.c_int, c_void_p),
         "henge_events_next": (c_uint32, c_void_p, POINTER(_Event)),
@@ -507,6 +508,13 @@ class Node:
         """
         value = None if value is None else _c_string(str(value))
         _check(f"change the metadata key {key!r}", self._call(_henge.henge_node_set_metadata, _c_string(key), value))
+
+    def hint_failure(self, name: str) -> None:
+        """Reports a member that has reset a connection or is not answering, so that it is probed immediately.
+
+        Only the probe decides, so wrong or repeated hints are harmless.
+        """
+        self._call(_henge.henge_node_hint_failure, _c_string(name))
 
     def drain(self):
         """Announces that this node is about to leave. It keeps its keys until it does."""

@@ -168,6 +168,9 @@ class node {
     node &operator=(const node &) = delete;
 
     henge_node *get() const { return self; }
+    /* Reports a member that has reset a connection or is not answering, so that it is probed
+     * immediately. Any thread; never blocks. */
+    void hint_failure(const char *name) const noexcept { henge_node_hint_failure(self, name); }
 
   private:
     detail::runtime runtime;

@@ -172,6 +172,18 @@ class Binding(unittest.TestCase):
             self.expect(events, lambda event: event[:2] == ("member-left", "b"))
         self.assertIsNone(a.ring_state("unknown"))
 
+    def test_a_hint_finds_a_crash_between_probes(self):
+        rarely = {"probe_period_ms": 60000, "probe_skipped_periods": 3}
+        with open_node("c", **rarely) as c, c.events() as events:
+            d = open_node("d", c, **rarely)
+            self.expect(events, lambda event: event[:2] == ("member-joined", "d"))
+            d.close(0)
+            c.hint_failure("unknown")
+            c.hint_failure("d")
+            self.expect(events, lambda event: event[:2] == ("member-suspected", "d"))
+            c.close(0)
+        self.assertRaisesRegex(henge.Error, "closed", c.hint_failure, "d")
+
     def test_bad_metadata(self):
         self.assertRaisesRegex(henge.Error, "'disk'", self.node.set_metadata, "disk", "x" * 2000)
         self.assertRaisesRegex(henge.Error, "NUL", self.node.set_metadata, "disk", "a\0b")

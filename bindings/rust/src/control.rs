@@ -1,5 +1,6 @@
-//! Calls that change this node: metadata, draining and leaving. Any thread may make them.
+//! Calls that change this node: metadata, hints, draining and leaving. Any thread may make them.
 
+use crate::sys::henge_node_hint_failure;
 use crate::sys::{henge_node_leave, henge_node_set_metadata, henge_node_set_ring_state};
 use crate::{c_text, explained, Error, Member, Node, OK, TIMEOUT};
 use std::os::raw::c_char;
@@ -48,6 +49,16 @@ impl Node {
         // SAFETY: the node is open, and the library copies both strings.
         let status = unsafe { henge_node_set_metadata(self.0, c_key.as_ptr(), value) };
         check(&format!("change the metadata key {key:?}"), status)
+    }
+
+    /// Reports a member that has reset a connection or is not answering, so that it is probed
+    /// immediately. Never blocks. Only the probe decides, so wrong or repeated hints are harmless.
+    pub fn hint_failure(&self, name: &str) {
+        // No member's name contains a NUL, and hints about unknown members are ignored.
+        if let Ok(name) = c_text(name) {
+            // SAFETY: the node is open, and the library does not keep the string.
+            unsafe { henge_node_hint_failure(self.0, name.as_ptr()) }
+        }
     }
 
     /// Announces that this node is about to leave. It keeps its keys until it does.

@@ -77,6 +77,9 @@ fn changes_reach_another_member() -> Result<(), Error> {
     assert!(joined.address.unwrap().ip().is_loopback());
     assert!(expect(&mut events, |event| event.kind == EventKind::TopologyChanged).ring_version > 0);
 
+    for name in ["b", "unknown", "a\0b"] {
+        a.hint_failure(name); // wrong hints must not disturb what follows
+    }
     b.set_metadata("disk", "ssd")?;
     expect(&mut events, |_| state_of_b(&a).1.as_deref() == Some("ssd"));
     b.remove_metadata("disk")?;
