@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Compiles the C blocks of the README and the embedding guide, and checks that the commands and
-# paths in the manual exist.
+# Compiles the C blocks of the README, and checks that the commands and paths in the manual exist.
+# code_blocks/check.py covers the blocks of the other pages.
 . "$(dirname "$0")/common.sh"
 cd "$top"
 readme_block() { awk -v wanted="$1" '/^```c$/ { on = ++count == wanted; next } /^```$/ { on = 0 } on' README.md; }
@@ -19,11 +19,6 @@ expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror 
     -fsyntax-only "$scratch/readme.c"
 grep -q henge_server_open "$scratch/readme.c" || fail "the README has no C block"
 
-awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' docs/embedding.md >"$scratch/embedding.c"
-expect 0 "" gcc -std=gnu11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
-    -fsyntax-only "$scratch/embedding.c"
-grep -q henge_open "$scratch/embedding.c" || fail "the embedding guide has no C block"
-
 # The README's own commands are run by the test `demo` and by .ci/run.
 untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | grep -vE '^\./tools/(demo|test) +#') &&
     fail "no test runs these commands of the README: $untested"
@@ -36,9 +31,6 @@ done
 
 # A command of the manual stands in a block that tests/integration/page.py types.
 untyped=$(grep -nE '^    henged? ' README.md docs/*.md) && fail "no test types these: $untyped"
-for page in $(grep -l '^```sh' docs/*.md); do
-    grep -q "foreach(page.* $(basename "$page" .md)" tests/integration/CMakeLists.txt || fail "no test types $page"
-done
 
 for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do
     grep -rqw "$name" tests || fail "SECURITY.md names the test $name, which is not there"
