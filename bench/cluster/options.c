@@ -28,7 +28,8 @@ static const char help[] =
     "                   and no --threads, one single-threaded runtime per CPU; more if\n"
     "                   their file descriptors would exceed the limit)\n"
     "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
-    "                   flood (all)\n"
+    "                   flood (all; a cluster that outgrows the default members_max omits\n"
+    "                   restart, kill and flood, which need many more CPUs)\n"
     "  --idle S         duration of the idle phase, and of each part of the flood phase, in\n"
     "                   seconds, 1..86400 (30)\n"
     "  --updates N      updates in the update phase, 1..1000 (10)\n"
@@ -48,7 +49,7 @@ static const char help[] =
     "  --help           show this help\n";
 
 static bool has_threads; /* --threads or --set threads was given */
-static bool has_members_max;
+static bool has_members_max, has_phases;
 
 static bool refuse(const char *name, const char *text) {
     fprintf(stderr, "henge bench cluster: --%s: invalid value '%s'; see --help\n", name, text);
@@ -192,6 +193,7 @@ static bool take(const struct word *word, const char *text) {
     case THREADS:
         return take_setting("threads", text);
     case PHASE_LIST:
+        has_phases = true;
         return take_phases(text);
     case SETTING:
         return take_pair(text);
@@ -252,7 +254,7 @@ static bool choose_runtimes(void) {
     return take_setting("threads", "1");
 }
 
-/* Raises the defaults that a large cluster outgrows. Every node learns of every other, so the time
+/* Adjusts the defaults that a large cluster outgrows. Every node learns of every other, so the time
  * to converge grows with the square of their number. */
 static bool scale_defaults(void) {
     enum { LIMIT_S = 120, LIMIT_NODES = 4000 };
@@ -263,6 +265,12 @@ static bool scale_defaults(void) {
     }
     if (has_members_max || options->config.members_max >= options->nodes + SPARE) {
         return true;
+    }
+    if (!has_phases) {
+        fputs("henge bench cluster: omitting restart, kill and flood, which can overload the CPUs "
+              "with this many nodes; select them with --phases\n",
+              stderr);
+        (void)take_phases("idle,single,update,crash,join,churn,hint");
     }
     char members_max[16];
     snprintf(members_max, sizeof(members_max), "%u", 2 * options->nodes);
