@@ -7,7 +7,12 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_integration_test(compat_messengers SCRIPT messengers.sh ARGUMENTS ${PROJECT_BINARY_DIR}
         TIMEOUT 900)
 
-    henge_integration_test(compat_oracle SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
+    henge_integration_test(compat_oracle SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} be3b84a
+        TIMEOUT 900)
+    if(HENGE_LONG_TESTS) # CI has no time to build another release
+        henge_integration_test(compat_oracle_0_3 SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da
+            TIMEOUT 900)
+    endif()
     add_dependencies(integration_tests data_oracle)
 
     if(TARGET example_kv)
