@@ -29,7 +29,7 @@ enum {
     FAULT_MS_MAX = 6000, /* now and then long enough for the others to declare it dead */
     TRIES = 5,           /* at the end: on a busy machine a command may time out */
     PATIENCE_S = 200,
-    FIRST_USER = 47100 /* each process has a user of its own, so that nft knows its packets */
+    FIRST_GROUP = 47100 /* each process has its own group ID, so that nft knows its packets */
 };
 
 enum fault { KILL = 0, DRAIN, STOP, CUT_OFF, FAULT_KINDS };
@@ -115,11 +115,11 @@ static void start(int index) {
     cr_assert_eq(pipe(ends), 0);
     process->pid = fork();
     if (process->pid == 0) {
-        const uid_t user = FIRST_USER + (uid_t)index;
+        const gid_t group = FIRST_GROUP + (gid_t)index;
         dup2(ends[1], STDOUT_FILENO);
         close(ends[0]);
         close(ends[1]);
-        if (geteuid() == 0 && setresuid(user, user, user) != 0) {
+        if (geteuid() == 0 && setresgid(group, group, group) != 0) {
             _exit(126);
         }
         prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -185,8 +185,8 @@ static bool cut_off(int index) {
              "nft -f - 2>/dev/null <<'END'\n"
              "table inet henge_kv_%d {\n"
              "  chain sent { type filter hook output priority 0;\n"
-             "    meta skuid %d udp sport 0-65535 meta mark set 0x6b76\n"
-             "    meta skuid %d tcp sport != %u meta mark set 0x6b76\n"
+             "    meta skgid %d udp sport 0-65535 meta mark set 0x6b76\n"
+             "    meta skgid %d tcp sport != %u meta mark set 0x6b76\n"
              "  }\n"
              "  chain received { type filter hook input priority 0;\n"
              "    meta mark 0x6b76 drop\n"
@@ -194,7 +194,7 @@ static bool cut_off(int index) {
              "    tcp dport %u drop\n"
              "  }\n"
              "}\nEND",
-             (int)getpid(), FIRST_USER + index, FIRST_USER + index,
+             (int)getpid(), FIRST_GROUP + index, FIRST_GROUP + index,
              atomic_load(&processes[index].port), processes[index].gossip_port,
              processes[index].gossip_port);
     return system(command) == 0; /* NOLINT(cert-env33-c) */
