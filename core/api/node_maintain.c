@@ -102,7 +102,7 @@ void maintainer_start(struct henge_runtime *runtime) {
     struct maintainer *maintainer = &runtime->maintainer;
     sigset_t all;
     sigset_t before;
-    (void)sched_getaffinity(0, sizeof(maintainer->cpus), &maintainer->cpus);
+    const bool must_move = affinity_usable_cpus(runtime->config.affinity, &maintainer->cpus);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     maintainer->is_started =
@@ -112,6 +112,9 @@ void maintainer_start(struct henge_runtime *runtime) {
         log_write(&runtime->log, HENGE_LOG_WARN,
                   "cannot start the maintenance thread, so seed names are refreshed only by "
                   "henge_node_maintain; raise the process's limit on threads");
+    } else if (must_move) {
+        (void)pthread_setaffinity_np(maintainer->thread, sizeof(maintainer->cpus),
+                                     &maintainer->cpus);
     }
 }
 

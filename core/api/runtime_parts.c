@@ -165,8 +165,7 @@ static enum henge_status threads_create(struct henge_runtime *runtime) {
     for (uint32_t index = 0; index < count; index++) {
         struct runtime_thread *thread =
             thread_add(group, names[index], index == ROLE_IO ? runtime->transport : NULL);
-        thread->affinity = (struct thread_affinity){
-            .cpu = cpus[index], .is_shared = affinity_is_shared(runtime->config.affinity)};
+        thread->affinity = affinity_of(runtime->config.affinity, cpus[index]);
     }
     for (uint32_t i = 0; i < ROLE_COUNT; i++) {
         struct runtime_thread *thread = &group->threads[ids[i] < count ? ids[i] : count - 1];

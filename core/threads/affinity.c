@@ -2,6 +2,7 @@
 #include "core/threads/affinity.h"
 #include "base/hash.h"
 #include "base/random.h"
+#include <dirent.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -11,6 +12,47 @@
 
 enum { CPUS_FOR_ONE_EACH = 4 };
 
+/* What taskset, systemd or a cpuset gave the process, before the application pinned any thread. */
+static cpu_set_t initial_cpus;
+
+/* Returns an empty set if the mask cannot be read. Thread 0 is the caller. */
+static cpu_set_t cpus_of(pid_t thread) {
+    cpu_set_t cpus;
+    if (sched_getaffinity(thread, sizeof(cpus), &cpus) != 0) {
+        CPU_ZERO(&cpus);
+    }
+    return cpus;
+}
+
+__attribute__((constructor)) static void record_initial_cpus(void) {
+    initial_cpus = cpus_of(getpid());
+}
+
+/* Without /proc, only the main thread is known. */
+static cpu_set_t cpus_of_all_threads(void) {
+    cpu_set_t all = cpus_of(getpid());
+    DIR *threads = opendir("/proc/self/task");
+    if (threads == NULL) {
+        return all;
+    }
+    for (const struct dirent *entry; (entry = readdir(threads)) != NULL;) {
+        const cpu_set_t cpus = cpus_of((pid_t)strtol(entry->d_name, NULL, 10));
+        CPU_OR(&all, &all, &cpus);
+    }
+    closedir(threads);
+    return all;
+}
+
+/* The main thread's CPUs are preferred, because workers may have been moved to isolated ones. */
+static cpu_set_t cpus_of_process(void) {
+    cpu_set_t cpus = cpus_of(getpid());
+    if (CPU_COUNT(&cpus) == 1 && CPU_COUNT(&initial_cpus) > 1) {
+        cpus = cpus_of_all_threads();
+        CPU_AND(&cpus, &cpus, &initial_cpus);
+    }
+    return cpus;
+}
+
 static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
     for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
         if (CPU_ISSET((size_t)cpu, allowed) && index-- == 0) {
@@ -18,6 +60,20 @@ static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
         }
     }
     return -1;
+}
+
+bool affinity_usable_cpus(const char *setting, cpu_set_t *cpus_out) {
+    *cpus_out = cpus_of(0);
+    if (CPU_COUNT(cpus_out) != 1 || strcmp(setting, "none") == 0) {
+        return false;
+    }
+    cpu_set_t others = cpus_of_process();
+    CPU_CLR((size_t)nth_cpu(cpus_out, 0), &others);
+    if (CPU_COUNT(&others) == 0) {
+        return false;
+    }
+    *cpus_out = others;
+    return true;
 }
 
 /* Returns the first CPU index for this process. Processes do not coordinate, so each starts at a
@@ -78,20 +134,29 @@ bool affinity_choose(const char *setting, uint32_t count, int *cpus) {
     if (strcmp(setting, "none") == 0) {
         return true;
     }
-    if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
-        return strcmp(setting, "auto") == 0;
-    }
     if (is_auto(setting)) {
+        (void)affinity_usable_cpus(setting, &allowed);
         choose_auto(&allowed, count, cpus);
         return true;
     }
+    const cpu_set_t of_process = cpus_of_process();
+    allowed = cpus_of(0);
+    /* An application that pins all of its threads may have left a CPU free for henge. */
+    if (CPU_COUNT(&allowed) == 1) {
+        CPU_OR(&allowed, &allowed, &initial_cpus);
+    }
+    CPU_OR(&allowed, &allowed, &of_process);
     return choose_listed(setting, &allowed, count, cpus);
 }
 
-bool affinity_is_shared(const char *setting) {
-    cpu_set_t allowed;
-    return is_auto(setting) && sched_getaffinity(0, sizeof(allowed), &allowed) == 0 &&
-           CPU_COUNT(&allowed) > 1 && CPU_COUNT(&allowed) < CPUS_FOR_ONE_EACH;
+struct thread_affinity affinity_of(const char *setting, int cpu) {
+    struct thread_affinity affinity = {.cpu = cpu};
+    if (cpu >= 0 && is_auto(setting)) {
+        (void)affinity_usable_cpus(setting, &affinity.allowed);
+        const int usable = CPU_COUNT(&affinity.allowed);
+        affinity.is_shared = usable > 1 && usable < CPUS_FOR_ONE_EACH;
+    }
+    return affinity;
 }
 
 static bool pin(int cpu) {
@@ -101,8 +166,7 @@ static bool pin(int cpu) {
     return pthread_setaffinity_np(pthread_self(), sizeof(set), &set) == 0;
 }
 
-bool affinity_begin(struct thread_affinity *affinity) {
-    affinity->is_shared &= sched_getaffinity(0, sizeof(affinity->allowed), &affinity->allowed) == 0;
+bool affinity_begin(const struct thread_affinity *affinity) {
     return affinity->cpu < 0 || pin(affinity->cpu);
 }
 

@@ -3,7 +3,12 @@
  * On a machine with few CPUs, the threads of a runtime share one, because waking a thread on
  * another CPU costs ten times as much and an idle cluster does little else. But a thousand nodes
  * that join concurrently need every CPU. A thread that has used a quarter of a CPU for 50 ms may
- * therefore run anywhere, until it has used less than a tenth for a second. */
+ * therefore run anywhere, until it has used less than a tenth for a second.
+ *
+ * Linux has an affinity mask for each thread, but none for the process. The caller's mask normally
+ * stands in for it. A caller with a single CPU, however, is either a pinned worker, whose CPU henge
+ * should avoid, or part of a process that is confined to that CPU. The masks of the other threads
+ * distinguish the two. */
 #ifndef CORE_THREADS_AFFINITY_H
 #define CORE_THREADS_AFFINITY_H
 
@@ -31,19 +36,23 @@ struct thread_affinity {
     struct cpu_load load;
 };
 
+/* Finds the CPUs for threads that the caller starts, unless the setting names theirs. Returns false
+ * if those are the caller's own, which a new thread inherits. The set is empty if it is unknown. */
+bool affinity_usable_cpus(const char *setting, cpu_set_t *cpus_out);
+
 /* Fills cpus_out[count] from the setting, with -1 for a thread that is not pinned. Returns false if
  * the setting names a CPU that this process may not use.
  *
- *     "none"   No pinning.
+ *     "none"   No pinning: the threads inherit the caller's mask.
  *     "auto"   One CPU per thread if at least four are available, and otherwise one for all.
  *              The runtimes of one process take consecutive CPUs.
  *     "0,2,4"  These CPUs, starting with io. The last is repeated if the list is too short. */
 bool affinity_choose(const char *setting, uint32_t count, int *cpus_out);
-/* Returns whether this setting makes the threads share a CPU because there are few. */
-bool affinity_is_shared(const char *setting);
+/* Returns the initial state of a thread for which affinity_choose has chosen `cpu`. */
+struct thread_affinity affinity_of(const char *setting, int cpu);
 
 /* Pins the calling thread. Returns false if the kernel refuses. */
-bool affinity_begin(struct thread_affinity *affinity);
+bool affinity_begin(const struct thread_affinity *affinity);
 /* Called in each loop iteration. Lets the thread leave a shared CPU while it is busy. */
 void affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns);
 

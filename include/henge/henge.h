@@ -29,9 +29,10 @@
  * henge_log_to_stderr.
  *
  * Runtimes are independent of each other, but the library does keep some global state: a
- * mutex-protected registry of runtimes, which detects stale handles and forks, and counters that
- * spread pinned threads across CPUs. Creating a runtime also installs pthread_atfork handlers,
- * registers the process for membarrier(2) and initializes libsodium.
+ * mutex-protected registry of runtimes, which detects stale handles and forks, the CPUs that the
+ * process had at load time, and counters that spread pinned threads across them. Creating a runtime
+ * also installs pthread_atfork handlers, registers the process for membarrier(2) and initializes
+ * libsodium.
  *
  * ABI compatibility. An application runs with any older or newer libhenge that has the SONAME it
  * was linked against, provided that the library has the functions it calls. Caller-allocated

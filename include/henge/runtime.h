@@ -15,6 +15,12 @@
  * threads, which start on demand to write files and plan topology changes for henge/replica.h,
  * except that planning uses the application's allocator, if there is one, and then runs the hooks.
  *
+ * CPUs. With `affinity = auto`, these threads use the CPUs of the thread that creates and starts
+ * the runtime. If that thread is pinned to one CPU, they use the process's other CPUs instead:
+ * those of the main thread or, if that is pinned too, those of all threads. A pinned thread may
+ * also list any CPU that the process started with. So a process that is started under taskset or
+ * in a cpuset stays there. With `affinity = none`, the threads inherit the caller's CPUs.
+ *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and
  * henge_runtime_destroy (or henge_open and henge_close):

@@ -25,6 +25,7 @@ henge_unit_test(test_runtime
         test_next_ring.c
         test_node.c
         test_node_files.c
+        test_pinned_caller.c
         test_placement_files.c
         test_calculations.c
         test_out_of_cluster.c
