@@ -31,9 +31,10 @@ target_link_libraries(henge_shared PRIVATE ${HENGE_FOREIGN} Threads::Threads)
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     set(joined ${PROJECT_BINARY_DIR}/henge.o)
     # --unique keeps equally named sections of different files apart, so that --gc-sections can drop
-    # each by itself.
+    # each by itself. It skips the sections that the linker script names, such as .rodata, whose
+    # jump tables would otherwise keep every function with a switch statement.
     add_custom_command(OUTPUT ${joined}
-        COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${HENGE_OBJECTS}
+        COMMAND ${CMAKE_LINKER} -r --unique --unique=.rodata -o ${joined} ${HENGE_OBJECTS}
         COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_*"
             "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
         DEPENDS ${HENGE_OBJECTS}

@@ -117,6 +117,10 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     add_dependencies(integration_tests open_only_program)
     henge_integration_test(open_only SCRIPT open_only.py ARGUMENTS $<TARGET_FILE:open_only_program>)
     henge_waits(10 open_only)
+    if(NOT HENGE_COVERAGE) # its counters reference every function
+        target_link_options(open_only_program PRIVATE LINKER:--gc-sections)
+        henge_integration_test(footprint SCRIPT footprint.sh ARGUMENTS $<TARGET_FILE:open_only_program>)
+    endif()
     henge_integration_test(service SCRIPT service.py)
     henge_waits(5 service)
     add_executable(crowd_program crowd.c)
