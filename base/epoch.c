@@ -12,7 +12,20 @@
  * if the kernel has membarrier(PRIVATE_EXPEDITED). That call makes every running thread of the
  * process execute a full barrier, so readers need only a compiler barrier (asymmetric fences: Dice,
  * Huang and Yang, 2001; liburcu's "memb" flavor). Without membarrier, each reader executes a full
- * fence itself. One barrier covers all objects that were retired before it. */
+ * fence itself. One barrier covers all objects that were retired before it.
+ *
+ * A hazard pointer uses the same fences. The reader loads the root, stores it in its record, and
+ * loads it again. If it is unchanged, the writer will see the hazard pointer before it frees that
+ * root. Otherwise the classic algorithm retries, which is not wait-free. Here the reader opens a
+ * request instead, which the writer answers with the current root:
+ *
+ *     reader: open a request;  (fence);  root = *source;  (fence);  if answered, root = answer
+ *     writer: replace *source;  (fence);  answer all open requests;  (fence);  read all roots
+ *
+ * If the writer misses the request, the reader loads the new root. If it answers, then either it
+ * sees the reader's root, or the reader sees the answer and discards the root that it loaded. So
+ * wherever a reader stalls, it retains one root, or two while it has an open request.
+ * tests/model/reclamation.pml checks this. */
 #include "base/epoch.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -25,7 +38,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { LINE_BYTES = EPOCH_LINE_BYTES, OUTSIDE = EPOCH_OUTSIDE };
+enum { LINE_BYTES = EPOCH_LINE_BYTES, OUTSIDE = EPOCH_OUTSIDE, HAZARDS_PER_READER = 2 };
 
 enum slot_state { SLOT_FREE = 0, SLOT_USED };
 
@@ -34,15 +47,19 @@ struct epoch_domain {
     alignas(LINE_BYTES) struct memory *memory;
     uint32_t readers_max;
     uint32_t pending;
-    struct epoch_entry *oldest, *newest; /* retired, in order */
+    struct epoch_entry *oldest, *newest;    /* retired, in order */
+    struct epoch_entry *roots, **roots_end; /* likewise */
+    const void **hazards;                   /* scratch space for a poll; follows `readers` */
     bool is_asymmetric;
-    bool is_barrier_due;            /* an object has been retired since the last barrier */
+    bool is_barrier_due;            /* there was a retirement or an answer since the last one */
     _Atomic uint32_t readers_count; /* records in use or being claimed; at most readers_max */
     alignas(LINE_BYTES) struct epoch_reader readers[];
 };
 
 static size_t domain_bytes(uint32_t readers_max) {
-    return sizeof(struct epoch_domain) + (size_t)readers_max * sizeof(struct epoch_reader);
+    const size_t reader_bytes = sizeof(struct epoch_reader) + HAZARDS_PER_READER * sizeof(void *);
+    const size_t lines = (readers_max * reader_bytes + LINE_BYTES - 1) / LINE_BYTES;
+    return sizeof(struct epoch_domain) + lines * LINE_BYTES;
 }
 
 static bool membarrier(int command) {
@@ -58,6 +75,8 @@ struct epoch_domain *epoch_domain_create(struct memory *memory, uint32_t readers
     memset(domain, 0, domain_bytes(readers_max));
     domain->memory = memory;
     domain->readers_max = readers_max;
+    domain->roots_end = &domain->roots;
+    domain->hazards = (const void **)(void *)&domain->readers[readers_max];
     domain->is_asymmetric = membarrier(MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED);
     atomic_init(&domain->epoch, 1);
     atomic_init(&domain->readers_count, 0);
@@ -81,6 +100,39 @@ void epoch_domain_fence(struct epoch_domain *domain) {
 bool epoch_reader_is_inside(const struct epoch_reader *reader) {
     const uint64_t announced = atomic_load_explicit(&reader->announced, memory_order_acquire);
     return announced != OUTSIDE && announced != EPOCH_DISABLED;
+}
+
+const void *epoch_reader_root(const struct epoch_reader *reader) {
+    return epoch_reader_is_inside(reader)
+               ? atomic_load_explicit(&reader->root, memory_order_relaxed)
+               : NULL;
+}
+
+/* The releases pair with the acquires in answer_requests and scan_readers. The first acquire pairs
+ * with the store that publishes the root, and the second with the release in answer_requests. */
+const void *epoch_request_root(struct epoch_reader *reader, const epoch_source *source) {
+    const uint64_t request = atomic_load_explicit(&reader->request, memory_order_relaxed) + 1;
+    atomic_store_explicit(&reader->source, source, memory_order_release);
+    atomic_store_explicit(&reader->request, request, memory_order_release);
+    epoch_reader_fence(reader);
+    const void *root = atomic_load_explicit(source, memory_order_acquire);
+    atomic_store_explicit(&reader->root, root, memory_order_release);
+    epoch_reader_fence(reader);
+    if (atomic_load_explicit(&reader->answered, memory_order_acquire) == request) {
+        root = atomic_load_explicit(&reader->answer, memory_order_relaxed);
+        atomic_store_explicit(&reader->root, root, memory_order_release);
+    }
+    atomic_store_explicit(&reader->request, request + 1, memory_order_release);
+    return root;
+}
+
+/* The acquire pairs with the release store that publishes the root. */
+const void *epoch_begin_root(struct epoch_reader *reader, const epoch_source *source) {
+    epoch_assert_outside(reader);
+    const void *expected = epoch_announce_root(reader, source);
+    epoch_reader_fence(reader);
+    const void *root = atomic_load_explicit(source, memory_order_acquire);
+    return root == expected ? root : epoch_request_root(reader, source);
 }
 
 bool epoch_reader_disable(struct epoch_reader *reader) {
@@ -169,20 +221,70 @@ void epoch_retire(struct epoch_domain *domain, struct epoch_entry *entry,
     domain->newest = entry;
     domain->pending++;
     domain->is_barrier_due = true;
-    /* The release pairs with the acquire in epoch_begin (epoch.h). */
+    /* The release pairs with the acquire in epoch_announce (epoch.h). */
     atomic_store_explicit(&domain->epoch, epoch + 1, memory_order_release);
 }
 
-/* Returns the oldest announced epoch, or TIME_NEVER if no reader is inside a section. The acquire
- * pairs with the releases in epoch_begin and epoch_end. */
-static uint64_t oldest_announced(const struct epoch_domain *domain) {
-    uint64_t oldest = TIME_NEVER;
+static void append_root(struct epoch_domain *domain, struct epoch_entry *entry) {
+    entry->next = NULL;
+    *domain->roots_end = entry;
+    domain->roots_end = &entry->next;
+}
+
+void epoch_retire_root(struct epoch_domain *domain, const void *root, struct epoch_entry *entry,
+                       void (*release)(struct epoch_entry *entry)) {
+    *entry = (struct epoch_entry){.root = root, .release = release};
+    append_root(domain, entry);
+    domain->pending++;
+    domain->is_barrier_due = true;
+}
+
+/* Each request is answered only once, because its reader may already have read the answer. The
+ * acquires and the release pair with epoch_request_root. */
+static void answer_requests(struct epoch_domain *domain) {
     for (uint32_t i = 0; i < domain->readers_max; i++) {
-        uint64_t announced =
-            atomic_load_explicit(&domain->readers[i].announced, memory_order_acquire);
-        oldest = announced != OUTSIDE && announced < oldest ? announced : oldest;
+        struct epoch_reader *reader = &domain->readers[i];
+        const uint64_t request = atomic_load_explicit(&reader->request, memory_order_acquire);
+        if (request % 2 == 0 ||
+            request == atomic_load_explicit(&reader->answered, memory_order_relaxed)) {
+            continue;
+        }
+        const epoch_source *source = atomic_load_explicit(&reader->source, memory_order_acquire);
+        const void *current = atomic_load_explicit(source, memory_order_relaxed);
+        atomic_store_explicit(&reader->answer, current, memory_order_relaxed);
+        atomic_store_explicit(&reader->answered, request, memory_order_release);
+        domain->is_barrier_due = true;
     }
-    return oldest;
+}
+
+/* What the open sections protect. */
+struct protection {
+    uint64_t oldest_epoch; /* TIME_NEVER if no section is open */
+    const void **hazards;
+    uint32_t hazards_count;
+};
+
+/* A reader copies an answer to its root before it closes the request, so the request must be read
+ * first. The acquires pair with the reader's release stores to the same fields. */
+static struct protection scan_readers(struct epoch_domain *domain) {
+    struct protection found = {.oldest_epoch = TIME_NEVER, .hazards = domain->hazards};
+    for (uint32_t i = 0; i < domain->readers_max; i++) {
+        const struct epoch_reader *reader = &domain->readers[i];
+        const uint64_t announced = atomic_load_explicit(&reader->announced, memory_order_acquire);
+        if (announced == OUTSIDE || announced == EPOCH_DISABLED) {
+            continue;
+        }
+        found.oldest_epoch = announced < found.oldest_epoch ? announced : found.oldest_epoch;
+        const uint64_t request = atomic_load_explicit(&reader->request, memory_order_acquire);
+        if (request % 2 == 1 &&
+            request == atomic_load_explicit(&reader->answered, memory_order_relaxed)) {
+            found.hazards[found.hazards_count++] =
+                atomic_load_explicit(&reader->answer, memory_order_relaxed);
+        }
+        found.hazards[found.hazards_count++] =
+            atomic_load_explicit(&reader->root, memory_order_acquire);
+    }
+    return found;
 }
 
 /* The writer's full fence, which also replaces the readers' fences if the kernel has membarrier.
@@ -200,20 +302,56 @@ static bool barrier(struct epoch_domain *domain) {
     return true;
 }
 
-uint32_t epoch_poll(struct epoch_domain *domain) {
-    if (domain->pending == 0 || !barrier(domain)) {
-        return domain->pending;
+static bool is_hazard(const struct protection *protection, const void *root) {
+    for (uint32_t i = 0; i < protection->hazards_count; i++) {
+        if (protection->hazards[i] == root) {
+            return true;
+        }
     }
-    uint64_t oldest = oldest_announced(domain);
-    uint64_t last = atomic_load_explicit(&domain->epoch, memory_order_relaxed);
-    while (domain->oldest != NULL && domain->oldest->epoch < oldest &&
-           domain->oldest->epoch < last) { /* skip objects retired during this loop */
+    return false;
+}
+
+/* The list is detached first, so roots that a callback retires wait for the next poll. */
+static void release_roots(struct epoch_domain *domain, const struct protection *protection) {
+    struct epoch_entry *next = domain->roots;
+    domain->roots = NULL;
+    domain->roots_end = &domain->roots;
+    while (next != NULL) {
+        struct epoch_entry *entry = next;
+        next = entry->next;
+        entry->is_held = is_hazard(protection, entry->root);
+        if (entry->is_held) {
+            append_root(domain, entry);
+        } else {
+            domain->pending--;
+            entry->release(entry);
+        }
+    }
+}
+
+static void release_before(struct epoch_domain *domain, uint64_t epoch) {
+    while (domain->oldest != NULL && domain->oldest->epoch < epoch) {
         struct epoch_entry *entry = domain->oldest;
         domain->oldest = entry->next;
         domain->newest = domain->oldest != NULL ? domain->newest : NULL;
         domain->pending--;
         entry->release(entry);
     }
+}
+
+uint32_t epoch_poll(struct epoch_domain *domain) {
+    if (domain->pending == 0 || !barrier(domain)) {
+        return domain->pending;
+    }
+    answer_requests(domain);
+    if (!barrier(domain)) {
+        return domain->pending;
+    }
+    const struct protection protection = scan_readers(domain);
+    /* The barrier does not cover the objects that the callbacks retire, from this epoch on. */
+    const uint64_t epoch = atomic_load_explicit(&domain->epoch, memory_order_relaxed);
+    release_roots(domain, &protection);
+    release_before(domain, protection.oldest_epoch < epoch ? protection.oldest_epoch : epoch);
     return domain->pending;
 }
 

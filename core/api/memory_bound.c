@@ -5,6 +5,7 @@
  * together. */
 #include "core/config/config.h"
 #include "core/node/gossip_node.h"
+#include "core/node/view_limits.h"
 #include "core/runtime/io_admission.h"
 #include "core/runtime/role_queues.h"
 #include "henge/runtime.h"
@@ -19,18 +20,13 @@
 #define KIB UINT64_C(1024)
 
 enum {
-    /* The header, a pointer to each key and value, the encoding, and the strings. */
-    RECORD_BYTES = 256 + 2 * HENGE_METADATA_PAIRS_MAX * 8 + 2 * RECORD_ENCODED_BYTES_MAX,
     /* Table entry, indexes, suspicion, gossip entry, detector peer, live status, link,
      * broadcast window. */
     MEMBER_BYTES = 1024,
     DOWN_MEMBER_BYTES = 1024, /* entry, list, index, and three published copies */
-    VIEW_MEMBER_BYTES = 64,
     TOMBSTONE_BYTES = 128,
     SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* one message per member */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
-    POINT_BYTES = 32,         /* the point, and its share of a half-full cell */
-    COMPACT_POINT_BYTES = 10, /* compact rings have few cells */
     POINT_SCRATCH_BYTES = 32, /* to sort, change, or choose tokens */
     SLOT_BYTES = 96,          /* name, hash and zone in a ring */
     SLOT_SCRATCH_BYTES = 256, /* to gather members and assign their slots */
@@ -63,9 +59,9 @@ static uint64_t runtime_bytes(const struct henge_config *config) {
 static uint64_t members_bytes(const struct henge_config *config) {
     const uint64_t members = config->members_max;
     const uint64_t views = config->live_views_max + UINT64_C(1); /* one is being built */
-    return members *
-               (MEMBER_BYTES + DOWN_MEMBER_BYTES + views * (RECORD_BYTES + VIEW_MEMBER_BYTES)) +
-           GOSSIP_NODE_EVENTS_PENDING * (RECORD_BYTES + 2 * sizeof(struct pending_event)) +
+    return members * (MEMBER_BYTES + DOWN_MEMBER_BYTES +
+                      views * (VIEW_RECORD_BYTES + VIEW_MEMBER_BYTES)) +
+           GOSSIP_NODE_EVENTS_PENDING * (VIEW_RECORD_BYTES + 2 * sizeof(struct pending_event)) +
            least(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
 }
 
@@ -96,7 +92,8 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t listed = least(list_bytes / LISTED_BYTES_MIN, UINT16_MAX);
     const uint64_t slots = least(config->members_max + lists * listed, UINT16_MAX);
     const uint64_t points = config->ring_points_max;
-    const uint64_t point_bytes = config->ring_compact != 0 ? COMPACT_POINT_BYTES : POINT_BYTES;
+    const uint64_t point_bytes =
+        config->ring_compact != 0 ? VIEW_COMPACT_POINT_BYTES : VIEW_POINT_BYTES;
     /* Rings of up to 16384 points have twice the cells. */
     const uint64_t ring =
         4 * KIB + (points + least(points, 16384)) * point_bytes + slots * SLOT_BYTES;

@@ -19,15 +19,6 @@ static void name_store(struct henge_reader *reader, const char *name) {
     }
 }
 
-static const char *name_load(const struct henge_reader *reader, char name_out[READER_NAME_BYTES]) {
-    uint64_t words[4];
-    for (int index = 0; index < 4; index++) {
-        words[index] = atomic_load_explicit(&reader->name_words[index], memory_order_relaxed);
-    }
-    memcpy(name_out, words, sizeof(words));
-    return name_out;
-}
-
 /* Acquire: pairs with the release in reader_release, as for a lock: the previous owner is done. */
 static struct henge_reader *reader_take(struct henge_runtime *runtime) {
     for (uint32_t index = 0; index < runtime->config.readers_max; index++) {
@@ -39,16 +30,20 @@ static struct henge_reader *reader_take(struct henge_runtime *runtime) {
     return NULL;
 }
 
-_Static_assert(offsetof(struct henge_view, number) == 0, "henge/inline.h reads it there");
+_Static_assert(offsetof(struct epoch_reader, announced) ==
+                       offsetof(struct henge_inline_section, epoch) &&
+                   offsetof(struct epoch_reader, root) ==
+                       offsetof(struct henge_inline_section, view),
+               "henge/inline.h writes them there");
 
 /* Sets up the fields for henge/inline.h. With layout 0, the inline code calls henge_reader_begin,
  * which issues the fence. */
 static void header_init(struct henge_reader *reader) {
     struct epoch_reader *epoch = epoch_of(reader);
     reader->header.layout = epoch->needs_fence ? 0 : HENGE_INLINE_READER_LAYOUT;
-    reader->header.announced = (uint64_t *)&epoch->announced;
+    reader->header.announced = (struct henge_inline_section *)(void *)epoch;
     reader->header.epoch = (const uint64_t *)epoch->epoch;
-    reader->header.view = (const uint64_t *const *)(const void *)&reader->gossip->view;
+    reader->header.view = (const struct henge_view *const *)(const void *)&reader->gossip->view;
 }
 
 /* Returns false if the node is being destroyed, in which case its gossip half must not be
@@ -127,18 +122,26 @@ void henge_reader_destroy(struct henge_reader *reader) {
     runtime_exit(runtime);
 }
 
+static const epoch_source *source_of(const struct henge_reader *reader) {
+    return (const epoch_source *)reader->header.view;
+}
+
+/* Not inlined, so that the common case needs no stack frame. */
+__attribute__((noinline)) static void begin_general(struct henge_reader *reader,
+                                                    const struct henge_view **view_out) {
+    *view_out = epoch_begin_root(epoch_of(reader), source_of(reader));
+}
+
 void henge_reader_begin(struct henge_reader *reader, const struct henge_view **view_out) {
-    epoch_begin(epoch_of(reader));
-    /* Acquire: pairs with the release store in view_publish (core/node/gossip_view.c). Without it
-     * the members could be read before they are written. */
-    const struct henge_view *view =
-        atomic_load_explicit(&reader->gossip->view, memory_order_acquire);
-    __atomic_store_n(&reader->header.held_view, view->number, __ATOMIC_RELAXED);
-    *view_out = view;
+    const void *view;
+    if (__builtin_expect(epoch_try_begin_root(epoch_of(reader), source_of(reader), &view), 1)) {
+        *view_out = view;
+    } else {
+        begin_general(reader, view_out);
+    }
 }
 
 void henge_reader_end(struct henge_reader *reader) {
-    __atomic_store_n(&reader->header.held_view, 0, __ATOMIC_RELAXED);
     epoch_end(epoch_of(reader));
 }
 
@@ -147,7 +150,7 @@ void node_holder_describe(const struct henge_node *node, char *text, size_t capa
     const struct henge_reader *reader = node_reader_inside(node);
     if (reader != NULL) {
         snprintf(text, capacity, "reader '%s' is inside a section (call henge_reader_end)",
-                 name_load(reader, name));
+                 reader_name(reader, name));
     } else {
         snprintf(text, capacity, "a view is pinned (call henge_view_unpin)");
     }
@@ -162,7 +165,7 @@ static bool reader_disable(struct henge_reader *reader, const struct henge_node 
                              epoch_reader_disable(epoch_of(reader));
     if (is_disabled) {
         atomic_store_explicit(&reader->node, NULL, memory_order_relaxed);
-        (void)name_load(reader, name_out);
+        (void)reader_name(reader, name_out);
     }
     registry_unlock();
     return is_disabled;

@@ -131,8 +131,8 @@ static const struct setting settings[] = {
     SETTING("affinity", affinity, affinity, "auto | none | CPU list, one per thread",
             STRING("auto"),
             "CPUs for the I/O, gossip and detector threads, in that order. auto pins all "
-            "threads to one CPU if there are fewer than four; none leaves scheduling to the "
-            "kernel."),
+            "threads to one CPU if there are fewer than four, and avoids the CPU of a pinned "
+            "caller; none leaves scheduling to the kernel."),
     NUMBER("realtime_priority", realtime_priority, 0, 99, ALWAYS(0),
            "Real-time priority of henge's threads; 0 disables it. Set it to 1 if saturated "
            "CPUs delay probes. A packet flood can then starve other work. Requires "
@@ -157,9 +157,9 @@ static const struct setting settings[] = {
      .max = 32768,
      ALWAYS(1024)},
     NUMBER("live_views_max", live_views_max, 2, 64, ALWAYS(8),
-           "Maximum number of membership views in use concurrently; at the limit, no new "
-           "view is published. Raise it if readers hold views for long; each view has its "
-           "own copy of the member list."),
+           "Maximum number of pinned views, counting the current one; at the limit, no new view "
+           "is published. Stalled readers may hold more, within the memory bound. Raise it if "
+           "views stay pinned for long; each view has its own copy of the member list."),
     {.shown = {"random_seed", "0..18446744073709551615",
                "Makes random choices reproducible, for tests. 0 seeds from the operating system."},
      .type = &type_number,

@@ -5,6 +5,7 @@
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
 #include "core/health/condition_epochs.h"
+#include "core/health/condition_readers.h"
 #include "core/node/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
@@ -21,6 +22,7 @@ enum {
     FAILOVER_HOLD_MS = 5000,    /* longer than a failover */
     STALLED_HOLD_MS = 20000,    /* longer than a process restart */
     UNBALANCED_HOLD_MS = 10000, /* zones are uneven while a cluster starts */
+    READER_HOLD_MS = 2000,      /* lets readers catch up after the whole process was paused */
     /* A single failover also makes a repair and some operations fail. */
     REPAIR_HOLD_MS = 60000,
     OPERATIONS_HOLD_MS = 15000,

@@ -4,6 +4,7 @@
 #include "core/health/condition_inputs.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_posts.h"
+#include "core/health/condition_readers.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
 #include "core/runtime/runtime_internal.h"
@@ -169,9 +170,11 @@ uint64_t conditions_deadline(const struct henge_node *node) {
         report->is_wanted && !(report->conditions.is_current && report->down.is_current);
     /* A topology and its replica post without waking this thread. Relaxed: it is only a hint. */
     const bool has_topology = atomic_load_explicit(&node->has_topology, memory_order_relaxed);
-    return conditions->present_count > 0 || is_unpublished || has_topology || node->down.awaited > 0
-               ? conditions->tick_ns
-               : TIME_NEVER;
+    if (conditions->present_count > 0 || is_unpublished || has_topology || node->down.awaited > 0) {
+        return conditions->tick_ns;
+    }
+    const uint64_t stall_ns = reader_stalled_earliest_ns(node);
+    return stall_ns > conditions->tick_ns ? stall_ns : conditions->tick_ns;
 }
 
 enum henge_status conditions_serve(struct henge_node *node, const struct conditions_call *call,

@@ -5,6 +5,7 @@
 #include "core/metrics/metric_list.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/runtime/subscriptions.h"
+#include "core/runtime/view_holders.h"
 #include <string.h>
 
 static uint64_t durations_count(const struct henge_durations *durations) {
@@ -43,26 +44,19 @@ static uint64_t wakes_count(const struct henge_runtime *runtime) {
 
 /* Returns the age of the oldest replaced view that is still held, and stores its reader's name. */
 static uint64_t oldest_section_ms(const struct henge_node *node, struct henge_stats *to) {
-    const struct henge_runtime *runtime = node->runtime;
-    uint64_t number = counter_get(&node->gossip->counters.oldest_view_number);
-    uint64_t retired_ns = counter_get(&node->gossip->counters.oldest_view_retired_ns);
-    uint64_t now_ns = runtime_now_ns(runtime);
-    for (uint32_t index = 0; number != 0 && index < runtime->config.readers_max; index++) {
-        struct henge_reader *reader = &runtime->readers[index];
-        uint64_t held = __atomic_load_n(&reader->header.held_view, __ATOMIC_RELAXED);
-        if (held == 0 || held > number ||
-            atomic_load_explicit(&reader->node, memory_order_relaxed) != node) {
-            continue;
-        }
-        uint64_t words[4];
-        for (int word = 0; word < 4; word++) {
-            words[word] = atomic_load_explicit(&reader->name_words[word], memory_order_relaxed);
-        }
-        memcpy(to->oldest_section_reader, words, sizeof(to->oldest_section_reader));
-        to->oldest_section_reader[sizeof(to->oldest_section_reader) - 1] = '\0';
+    const uintptr_t view = counter_get(&node->gossip->counters.oldest_view_address);
+    if (view == 0) {
+        return 0;
+    }
+    const uint64_t retired_ns = counter_get(&node->gossip->counters.oldest_view_retired_ns);
+    const uint64_t now_ns = runtime_now_ns(node->runtime);
+    uint32_t index = 0;
+    const struct henge_reader *reader = node_next_holder(node, view, &index);
+    if (reader != NULL) {
+        (void)reader_name(reader, to->oldest_section_reader);
         return now_ns > retired_ns ? (now_ns - retired_ns) / NS_PER_MS : 0;
     }
-    if (number != 0 && now_ns > retired_ns + PIN_SHOWN_NS) { /* no reader, so a pin holds it */
+    if (now_ns > retired_ns + PIN_SHOWN_NS) { /* no reader, so a pin holds it */
         memcpy(to->oldest_section_reader, "(pinned)", sizeof("(pinned)"));
         return (now_ns - retired_ns) / NS_PER_MS;
     }

@@ -175,15 +175,15 @@ static void read_destroy(struct gossip_node *node) {
                    node->slots_waiting_capacity * sizeof(*node->slots_waiting),
                    HENGE_MEMORY_MEMBER);
     memory_release(node->memory, node->retired,
-                   node->settings.live_views_max * sizeof(struct henge_view *),
-                   HENGE_MEMORY_MEMBER);
+                   node->retired_capacity * sizeof(struct henge_view *), HENGE_MEMORY_MEMBER);
     node->slots_waiting = NULL;
     node->slots_waiting_capacity = 0;
     node->retired = NULL;
 }
 
 static bool read_create(struct gossip_node *node) {
-    node->retired = memory_alloc_array(node->memory, node->settings.live_views_max,
+    node->retired_capacity = node->settings.live_views_max;
+    node->retired = memory_alloc_array(node->memory, node->retired_capacity,
                                        sizeof(struct henge_view *), HENGE_MEMORY_MEMBER);
     return node->retired != NULL && live_status_open(node->live_status, node->memory);
 }

@@ -100,7 +100,7 @@ struct gossip_node_counters {
     counter generation, version, is_joined, is_evicted, is_partitioned, has_name_conflict;
     counter membership[COUNTERS_OF(struct membership_counters)]; /* gossip_node_membership */
     counter views_published, views_reclaimed, views_delayed, rings_refused, rings_put_off;
-    counter oldest_view_number, oldest_view_retired_ns; /* retired, not yet reclaimed; 0 = none */
+    counter oldest_view_address, oldest_view_retired_ns; /* of retired[0]; 0 = none */
 };
 
 struct gossip_node {
@@ -146,8 +146,8 @@ struct gossip_node {
     /* Some forgotten slots are not in slots_waiting, either because memory ran out, or because the
      * node has no readers and they can be freed at the end of the call. */
     bool has_forgotten;
-    uint32_t retired_count;
-    struct henge_view **retired; /* not yet reclaimed, oldest first; live_views_max */
+    uint32_t retired_count, retired_capacity;
+    struct henge_view **retired; /* not yet reclaimed, oldest first; view_limits.h */
 
     /* token_selection.c: when to check again, and the earliest and latest times to choose the
      * tokens. */
@@ -216,12 +216,12 @@ void gossip_node_step(struct gossip_node *node, uint64_t now_ns, uint64_t waterm
 uint64_t gossip_node_deadline(struct gossip_node *node);
 
 /* Publishes any changes now. If thousands of nodes in this process are joining concurrently, the
- * ring may follow later (ring_cache.h). Returns false if out of memory, or if live_views_max views
- * are alive. */
+ * ring may follow later (ring_cache.h). Returns false if out of memory, or at a limit of
+ * view_limits.h. */
 bool gossip_node_publish(struct gossip_node *node, uint64_t now_ns);
 
 /* Publishes a change that the application has made to this node, so that it can read its own write,
- * unless live_views_max views are alive. The ring is included only if the change affects it; ring
+ * unless view_limits.h forbids that. The ring is included only if the change affects it; ring
  * changes by other members are still batched. */
 void gossip_node_publish_ordered(struct gossip_node *node, uint64_t now_ns);
 /* Returns whether the members now imply a different ring from the published one. */

@@ -66,11 +66,47 @@ void gossip_node_slots_release(struct gossip_node *node) {
     node->shown_slots_capacity = 0;
 }
 
-/* Returns true once no view or ring references the slot. */
-static bool is_over(const struct gossip_node *node, const struct slot_wait *wait) {
-    uint64_t oldest = node->retired_count > 0 ? node->retired[0]->number : node->view_number;
-    return wait->view_number < oldest && node->ring_publications >= wait->ring_publication &&
+static bool either_ring_names(const struct shared_ring *current, const struct shared_ring *next,
+                              uint32_t shown_slot) {
+    return current != NULL && (henge_ring_name(current->ring, shown_slot) != NULL ||
+                               henge_ring_name(next->ring, shown_slot) != NULL);
+}
+
+static bool view_references(const struct henge_view *view, uint32_t slot) {
+    const uint32_t shown = gossip_node_shown_slot(view->node, slot);
+    /* A member that returns gets its old shown slot, but a new local one. */
+    if (shown < view->slots && view->index_by_slot[shown] != 0) {
+        return view_member_at(view, view->index_by_slot[shown] - 1U)->slot == slot;
+    }
+    bool is_named = either_ring_names(view->ring, view->ring_next, shown);
+    for (size_t i = 0; i < HENGE_RING_ROLES_MAX; i++) {
+        is_named |= either_ring_names(view->role_rings[i].current, view->role_rings[i].next, shown);
+    }
+    return is_named;
+}
+
+/* Returns true if neither the node's rings nor any view from this number on references the slot. */
+static bool is_unused_since(const struct gossip_node *node, const struct slot_wait *wait,
+                            uint64_t view_number) {
+    return wait->view_number < view_number && node->ring_publications >= wait->ring_publication &&
            !MUTANT(SLOTS_NEVER_FREED);
+}
+
+/* Returns true once no view or ring references the slot. A view that a stalled reader holds must
+ * not reserve the slots of members that came later, or the table would eventually fill up. */
+static bool is_over(const struct gossip_node *node, const struct slot_wait *wait) {
+    bool is_unused = is_unused_since(node, wait, node->view_number);
+    for (uint32_t i = 0; is_unused && i < node->retired_count; i++) {
+        const struct henge_view *view = node->retired[i];
+        is_unused = view->number > wait->view_number || !view_references(view, wait->slot);
+    }
+    return is_unused;
+}
+
+/* The same for all forgotten slots, including those that are not in slots_waiting. */
+static bool are_all_over(const struct gossip_node *node) {
+    const uint64_t oldest = node->retired_count > 0 ? node->retired[0]->number : node->view_number;
+    return is_unused_since(node, &node->forgotten_last, oldest);
 }
 
 static void slots_free_all(struct gossip_node *node) {
@@ -85,7 +121,7 @@ static void slots_free_all(struct gossip_node *node) {
 }
 
 void gossip_node_slots_free(struct gossip_node *node) {
-    if (node->has_forgotten && (node->settings.is_unread || is_over(node, &node->forgotten_last))) {
+    if (node->has_forgotten && (node->settings.is_unread || are_all_over(node))) {
         slots_free_all(node);
         return;
     }
@@ -117,12 +153,10 @@ void gossip_node_slots_ring_published(struct gossip_node *node) {
 
 /* A ring whose replacement could not be published may still contain it. */
 static bool is_in_a_ring(const struct gossip_node *node, uint32_t shown_slot) {
-    bool is_named = henge_ring_name(node->ring->ring, shown_slot) != NULL ||
-                    henge_ring_name(node->ring_next->ring, shown_slot) != NULL;
+    bool is_named = either_ring_names(node->ring, node->ring_next, shown_slot);
     for (size_t i = 0; node->roles != NULL && i < node->roles->count; i++) {
         const struct role_rings *rings = &node->roles->rings[i];
-        is_named |= henge_ring_name(rings->current->ring, shown_slot) != NULL ||
-                    henge_ring_name(rings->next->ring, shown_slot) != NULL;
+        is_named |= either_ring_names(rings->current, rings->next, shown_slot);
     }
     return is_named;
 }

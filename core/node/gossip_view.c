@@ -3,10 +3,11 @@
  *
  * A view is complete before the release store that publishes it, which pairs with the readers'
  * acquire load. Otherwise a reader could see the pointer before the members. The old view is
- * retired through the epoch domain, and freed once no read-side critical section can hold it. The
- * writer never waits. */
+ * retired as a root (base/epoch.h), and freed once no read-side critical section or pin holds it,
+ * even if older views are still held. The writer never waits. */
 #include "core/node/gossip_node.h"
 #include "core/node/ring_policy.h"
+#include "core/node/view_limits.h"
 #include "membership/state/table.h"
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -46,7 +47,7 @@ static struct henge_view *view_build(struct gossip_node *node, const struct heng
 
 static void oldest_count(struct gossip_node *node) {
     const struct henge_view *oldest = node->retired_count > 0 ? node->retired[0] : NULL;
-    counter_set(&node->counters.oldest_view_number, oldest != NULL ? oldest->number : 0);
+    counter_set(&node->counters.oldest_view_address, (uintptr_t)oldest);
     counter_set(&node->counters.oldest_view_retired_ns, oldest != NULL ? oldest->retired_ns : 0);
 }
 
@@ -85,7 +86,7 @@ static void release_entry(struct epoch_entry *entry) {
     struct henge_view *view =
         (struct henge_view *)(void *)((char *)entry - offsetof(struct henge_view, entry));
     if (atomic_load_explicit(&view->pins, memory_order_acquire) > 0) {
-        epoch_retire(view->node->epochs, entry, release_entry); /* check again later */
+        epoch_retire_root(view->node->epochs, view, entry, release_entry); /* check again later */
     } else {
         view_release(view);
     }
@@ -150,6 +151,20 @@ static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_
     announce_epoch(node);
 }
 
+/* Returns false if the node cannot keep one more view alive. */
+static bool prepare_retirement(struct gossip_node *node) {
+    if (node->retired_count + 1 >= node->settings.live_views_max) {
+        (void)epoch_poll(node->epochs); /* retired views may only be awaiting reclamation */
+    }
+    if (view_limit_is_reached(node)) {
+        counter_add(&node->counters.views_delayed, 1);
+        return false;
+    }
+    return memory_grow_array(node->memory, &node->retired, &node->retired_capacity,
+                             node->retired_count, UINT32_MAX, sizeof(struct henge_view *),
+                             HENGE_MEMORY_MEMBER);
+}
+
 static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     /* A view must never combine one topology record with the rings of another. */
     with_ring |= node->is_epoch_pending && node->publication.ring_dirty;
@@ -158,11 +173,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         return true;
     }
     struct henge_view *old = atomic_load_explicit(&node->view, memory_order_relaxed);
-    if (node->retired_count + 1 >= node->settings.live_views_max) {
-        (void)epoch_poll(node->epochs); /* retired views may only be awaiting reclamation */
-    }
-    if (node->retired_count + 1 >= node->settings.live_views_max) {
-        counter_add(&node->counters.views_delayed, 1);
+    if (!prepare_retirement(node)) {
         return false;
     }
     with_ring |= node->is_ring_torn;
@@ -192,7 +203,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
     if (old != NULL) {
         old->retired_ns = now_ns;
         node->retired[node->retired_count++] = old;
-        epoch_retire(node->epochs, &old->entry, release_entry);
+        epoch_retire_root(node->epochs, old, &old->entry, release_entry);
     }
     node->rings->shown_members += view->count;
     node->rings->shown_members -= old != NULL ? old->count : 0;

@@ -24,7 +24,7 @@
 #define PUBLICATION_GENERATION_NS (1 * NS_PER_MS)
 #define PUBLICATION_AFFORD_NS (250 * NS_PER_MS)         /* no budget for a ring: ring_cache.h */
 #define PUBLICATION_AFFORD_OVERLOADED_NS (2 * NS_PER_S) /* thousands of nodes may be asking */
-#define PUBLICATION_RETRY_NS (10 * NS_PER_MS)           /* no memory, or live_views_max are alive */
+#define PUBLICATION_RETRY_NS (10 * NS_PER_MS)           /* no memory, or a limit of view_limits.h */
 
 struct publication {
     uint64_t window_ns;

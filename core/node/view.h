@@ -57,7 +57,7 @@ struct view_slots {
 };
 
 struct henge_view {
-    uint64_t number; /* first, for henge/inline.h */
+    uint64_t number;
     struct epoch_entry entry;
     _Atomic uint32_t pins; /* by any thread; see henge_view_pin */
     uint64_t fingerprint;

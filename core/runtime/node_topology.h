@@ -8,7 +8,7 @@
 #include "henge/node.h"
 
 /* Adopts and spreads a record that was read from the store. The caller has entered the node. After
- * HENGE_OK the view has the epoch, or will have it once fewer than live_views_max views are alive.
+ * HENGE_OK the view has the epoch, or will have it once fewer than live_views_max views are pinned.
  *
  *   HENGE_CORRUPT, HENGE_UNSUPPORTED  As topology_record_decode.
  *   HENGE_FULL                        It exceeds ring.installed_bytes_max or ring.points_max.

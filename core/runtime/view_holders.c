@@ -1,5 +1,15 @@
 /* core/runtime/view_holders.c - see view_holders.h. */
 #include "core/runtime/view_holders.h"
+#include <string.h>
+
+const char *reader_name(const struct henge_reader *reader, char name_out[READER_NAME_BYTES]) {
+    uint64_t words[4];
+    for (int index = 0; index < 4; index++) {
+        words[index] = atomic_load_explicit(&reader->name_words[index], memory_order_relaxed);
+    }
+    memcpy(name_out, words, sizeof(words));
+    return name_out;
+}
 
 /* Acquire: pairs with reader_bind. */
 struct henge_reader *node_next_reader(const struct henge_node *node, uint32_t *index) {
@@ -13,8 +23,15 @@ struct henge_reader *node_next_reader(const struct henge_node *node, uint32_t *i
     return NULL;
 }
 
-/* held_view is not reliable here: it is set after a critical section begins, and cleared before it
- * ends. */
+const struct henge_reader *node_next_holder(const struct henge_node *node, uintptr_t view,
+                                            uint32_t *index) {
+    const struct henge_reader *reader = node_next_reader(node, index);
+    while (reader != NULL && (uintptr_t)epoch_reader_root(epoch_of(reader)) != view) {
+        reader = node_next_reader(node, index);
+    }
+    return reader;
+}
+
 const struct henge_reader *node_reader_inside(const struct henge_node *node) {
     uint32_t index = 0;
     const struct henge_reader *reader = node_next_reader(node, &index);

@@ -73,46 +73,70 @@ static inline uint32_t henge_inline_owner_hash(const struct henge_ring *ring, ui
 }
 
 /* Higher than any view number, which is what older versions stored at this offset. */
-#define HENGE_INLINE_READER_LAYOUT UINT64_C(0x68656e6765000001)
+#define HENGE_INLINE_READER_LAYOUT UINT64_C(0x68656e6765000002)
+
+/* What a reader publishes about its section. */
+struct henge_inline_section {
+    uint64_t epoch;                /* at the start of the section; 0 if none is open */
+    const struct henge_view *view; /* a hazard pointer */
+};
 
 /* The leading fields of a reader. */
 struct henge_inline_reader {
     uint64_t layout;
-    uint64_t held_view;          /* view number of the open section; 0 if none */
-    uint64_t *announced;         /* epoch at the start of the section; 0 if none */
-    const uint64_t *epoch;       /* the current epoch */
-    const uint64_t *const *view; /* the latest view, whose first field is its number */
+    uint64_t held_view; /* used only by the previous layout */
+    struct henge_inline_section *announced;
+    const uint64_t *epoch;                /* the current epoch */
+    const struct henge_view *const *view; /* the latest view */
 };
 
+/* Returns false, with no section open, if a new view was published concurrently. */
+static inline bool henge_inline_enter(const struct henge_inline_reader *head,
+                                      struct henge_inline_section *section,
+                                      const struct henge_view **view_out) {
+    const struct henge_view *const *latest = head->view;
+    __atomic_store_n(&section->epoch, __atomic_load_n(head->epoch, __ATOMIC_ACQUIRE),
+                     __ATOMIC_RELEASE);
+    const struct henge_view *expected = __atomic_load_n(latest, __ATOMIC_RELAXED);
+    __atomic_store_n(&section->view, expected, __ATOMIC_RELEASE);
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    const struct henge_view *view = __atomic_load_n(latest, __ATOMIC_ACQUIRE);
+    if (__builtin_expect(view != expected, 0)) {
+        __atomic_store_n(&section->epoch, 0, __ATOMIC_RELEASE);
+        return false;
+    }
+    *view_out = view;
+    return true;
+}
+
 /* Equivalent to henge_reader_begin. The memory ordering is explained in the library's
- * base/epoch.h. Falls back to the library if the kernel lacks membarrier, or if a section is
- * already open, in which case the library aborts the process. [wait-free] */
+ * base/epoch.h. Falls back to the library if the kernel lacks membarrier, if a view is published
+ * during the call, or if a section is already open, in which case the library aborts the process.
+ * [wait-free] */
 static inline void henge_inline_begin(struct henge_reader *reader,
                                       const struct henge_view **view_out) {
-    struct henge_inline_reader *head = (struct henge_inline_reader *)reader;
-    if (head->layout != HENGE_INLINE_READER_LAYOUT ||
-        __atomic_load_n(head->announced, __ATOMIC_RELAXED) != 0) {
-        henge_reader_begin(reader, view_out);
-        return;
+    const struct henge_inline_reader *head = (const struct henge_inline_reader *)reader;
+    if (head->layout == HENGE_INLINE_READER_LAYOUT) {
+        struct henge_inline_section *section = head->announced;
+        if (__atomic_load_n(&section->epoch, __ATOMIC_RELAXED) == 0 &&
+            henge_inline_enter(head, section, view_out)) {
+            return;
+        }
     }
-    __atomic_store_n(head->announced, __atomic_load_n(head->epoch, __ATOMIC_ACQUIRE),
-                     __ATOMIC_RELEASE);
-    __atomic_signal_fence(__ATOMIC_SEQ_CST);
-    const uint64_t *view = __atomic_load_n(head->view, __ATOMIC_ACQUIRE);
-    __atomic_store_n(&head->held_view, *view, __ATOMIC_RELAXED);
-    *view_out = (const struct henge_view *)view;
+    henge_reader_begin(reader, view_out);
 }
 
 /* Equivalent to henge_reader_end. [wait-free] */
 static inline void henge_inline_end(struct henge_reader *reader) {
-    struct henge_inline_reader *head = (struct henge_inline_reader *)reader;
-    if (head->layout != HENGE_INLINE_READER_LAYOUT ||
-        __atomic_load_n(head->announced, __ATOMIC_RELAXED) == 0) {
-        henge_reader_end(reader);
-        return;
+    const struct henge_inline_reader *head = (const struct henge_inline_reader *)reader;
+    if (head->layout == HENGE_INLINE_READER_LAYOUT) {
+        struct henge_inline_section *section = head->announced;
+        if (__atomic_load_n(&section->epoch, __ATOMIC_RELAXED) != 0) {
+            __atomic_store_n(&section->epoch, 0, __ATOMIC_RELEASE);
+            return;
+        }
     }
-    __atomic_store_n(&head->held_view, 0, __ATOMIC_RELAXED);
-    __atomic_store_n(head->announced, 0, __ATOMIC_RELEASE);
+    henge_reader_end(reader);
 }
 
 #ifdef __cplusplus

@@ -16,9 +16,14 @@
  * Create one reader per thread. Entering a section, looking up keys and leaving it take no locks,
  * allocate no memory, make no system calls and never wait for another thread.
  *
- * Keep sections short. An open section prevents its view from being reclaimed, and no new view is
- * published while live_views_max views are held. Pin the view for longer work. henge_stats
- * identifies the reader with the oldest open section. */
+ * A section retains only its own view, so a reader that stalls does not keep the others from seeing
+ * new ones. That holds for any number of stalled readers, as long as their views fit into the
+ * memory that henge_memory_bound reserves for views, which is over 7 GB by default.
+ *
+ * Still, keep sections short, and pin the view for longer work. Whatever needs a grace period has
+ * to wait for the old view: henge_node_await_readers, and this node's part in a new topology epoch.
+ * About 5 s after its view was replaced, a reader is named in the log and in the warning
+ * `reader_stalled` (henge/conditions.h), which does not affect readiness. */
 #ifndef HENGE_READER_H
 #define HENGE_READER_H
 
@@ -33,7 +38,7 @@ struct henge_reader; /* opaque */
 struct henge_view;   /* opaque: an immutable snapshot of members and rings */
 
 /* Creates a reader, which may be used by one application thread at a time and never by a henge
- * thread. `name` appears in the stats, truncated to 31 bytes, and may be NULL.
+ * thread. `name` identifies it if it stalls. It is truncated to 31 bytes, and may be NULL.
  *
  * Views and rings are built only for nodes that have readers, so creating a node's first reader
  * waits for its first view. Returns HENGE_FULL if readers_max readers exist, and may also return
@@ -57,8 +62,8 @@ HENGE_PUBLIC void henge_reader_end(struct henge_reader *reader);
  * scanning the ranges that move. Pin a view inside a section or while it is already pinned. Pins
  * are counted: release each one, from any thread, before henge_node_destroy.
  *
- * A pinned view counts toward live_views_max. henge_view_is_up continues to report current liveness
- * for it. [wait-free] */
+ * No new view is published while live_views_max - 1 outdated views are pinned. henge_view_is_up
+ * continues to report current liveness for a pinned view. [wait-free] */
 HENGE_PUBLIC void henge_view_pin(const struct henge_view *view);
 HENGE_PUBLIC void henge_view_unpin(const struct henge_view *view);
 

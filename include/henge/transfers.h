@@ -181,7 +181,8 @@ HENGE_PUBLIC bool henge_transfers_has(const struct henge_transfers *transfers, u
 /* henge_transfers_has for worker threads. Call it between henge_reader_begin and henge_reader_end,
  * with the view of that read-side critical section; a pinned view is not enough. An arrival shows
  * after a later henge_transfers_poll. If the view is ahead of the last poll, the answer for a key
- * errs towards false. Any thread, until henge_transfers_destroy. [wait-free] */
+ * errs towards false. Any thread, until henge_transfers_destroy. To make this safe, an open section
+ * retains each list of ranges that is replaced during it, in addition to its view. [wait-free] */
 HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfers,
                                            const struct henge_view *view, uint64_t after,
                                            uint64_t until);

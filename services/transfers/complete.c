@@ -2,7 +2,7 @@
  * thread.
  *
  * The store's thread replaces an immutable copy of the set. Readers use it inside a read-side
- * critical section, so the gossip thread frees the old copy the way it frees an old view. */
+ * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h). */
 #include "services/transfers/transfers_internal.h"
 #include <string.h>
 

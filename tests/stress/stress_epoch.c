@@ -2,6 +2,8 @@
  * readers come and go. A released object is poisoned and soon used again, so a release that comes
  * too early shows in the contents a reader sees, without any sanitizer.
  *
+ * The object in the first place is a root, and the others are protected by epochs.
+ *
  * With --fenced readers have a fence of their own, as where the kernel has no membarrier.
  * With --plant-early-free the writer releases at once instead of retiring: the program must then
  * report reads of released objects (a test of this test). Exit 0 = passed, 1 = failed. */
@@ -55,13 +57,24 @@ static bool is_whole(const struct object *object, struct random *random) {
     return first != POISON;
 }
 
+/* The slow path is too rare to occur by chance, so some sections spend most of their time in it. */
+static const struct object *begin_section(struct epoch_reader *reader, struct random *random) {
+    const epoch_source *source = (const epoch_source *)&places[0];
+    const struct object *root = epoch_begin_root(reader, source);
+    for (int requests = random_below(random, 2) == 0 ? 100 : 0; requests > 0; requests--) {
+        root = epoch_request_root(reader, source);
+    }
+    return root;
+}
+
 static void read_sections(struct epoch_reader *reader, struct reader_result *result,
                           struct random *random) {
     for (uint64_t sections = random_below(random, 200) + 1; sections > 0; sections--) {
-        epoch_begin(reader);
+        const struct object *root = begin_section(reader, random);
         for (uint64_t reads = random_below(random, 8); reads > 0; reads--) {
             size_t place = (size_t)random_below(random, PLACES);
-            struct object *object = atomic_load_explicit(&places[place], memory_order_acquire);
+            const struct object *object =
+                place == 0 ? root : atomic_load_explicit(&places[place], memory_order_acquire);
             result->bad_reads += !is_whole(object, random);
             result->reads++;
         }
@@ -133,6 +146,8 @@ static uint64_t run_writer(bool plant_early_free) {
         retired++;
         if (plant_early_free) {
             release_object(&old->entry);
+        } else if (place == 0) {
+            epoch_retire_root(domain, old, &old->entry, release_object);
         } else {
             epoch_retire(domain, &old->entry, release_object);
         }

@@ -4,12 +4,13 @@
  * join and go, as fast as it can, for a fixed number of rounds; each round changes the ring several
  * times. Readers must always get an owner that is a member of the very view they hold, and the same
  * one at the end of the section: tables are brought up to date and published again, and a ring that
- * is still read must not be among them.
+ * is still read must not be among them. A third reader stalls in one section throughout.
  *
  * Released memory is filled with 0xDD and kept a while, so a view that is freed too early shows up
  * as torn contents in any build, not only under ASan. `--plant-early-free` lets the readers read
  * without a section: the test of the test, it must report torn views. */
 #include "core/runtime/runtime_internal.h"
+#include "henge/inline.h"
 #include "tests/support/nodes.h"
 #include <pthread.h>
 #include <stdio.h>
@@ -119,7 +120,7 @@ static void *read_in_sections(void *argument) {
         abort();
     }
     while (!atomic_load_explicit(&is_over, memory_order_relaxed)) {
-        henge_reader_begin(reader, &view);
+        (key / LOOKUPS % 2 == 0 ? henge_reader_begin : henge_inline_begin)(reader, &view);
         look_up_twice(view, key);
         key += LOOKUPS;
         if (view_is_torn(view)) {
@@ -139,6 +140,12 @@ static bool has_left(struct henge_node *node) {
 
 static void churn(struct henge_runtime *runtime, const struct henge_config *config,
                   struct henge_node *stays) {
+    struct henge_reader *stalled;
+    const struct henge_view *view;
+    if (henge_reader_create(stays, "stalled", &stalled) != HENGE_OK) {
+        abort();
+    }
+    henge_reader_begin(stalled, &view);
     for (int round = 0; round < ROUNDS; round++) {
         char name[16];
         snprintf(name, sizeof(name), "m%d", round % 5 + 1);
@@ -148,7 +155,10 @@ static void churn(struct henge_runtime *runtime, const struct henge_config *conf
             abort();
         }
         henge_node_destroy(node);
+        look_up_twice(view, (uint64_t)round);
     }
+    henge_reader_end(stalled);
+    henge_reader_destroy(stalled);
 }
 
 static double seconds(void) {

@@ -34,7 +34,7 @@ henge_unit_test(test_network_faults
     SOURCES test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_memory_bound
-    SOURCES test_memory_bound.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    SOURCES test_memory_bound.c test_stalled_readers.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 # tools/dev/attacks takes each counter-measure away, and sees these fail.
 henge_unit_test(test_attacks

@@ -198,6 +198,29 @@ Test(memory_bound, holds_with_the_largest_rings) {
     fill_everything();
 }
 
+Test(memory_bound, holds_when_stalled_readers_retain_the_largest_views) {
+    enum { READERS = 24 };
+    struct henge_reader *readers[READERS];
+    const struct henge_view *view;
+    begin(100, 500);
+    cr_assert_eq(host_start(0), HENGE_OK);
+    for (uint32_t round = 0; round < READERS; round++) {
+        cr_assert_eq(henge_reader_create(hosts[0].node, "test", &readers[round]), HENGE_OK);
+        for (uint32_t number = 1; number < members_max; number++) {
+            hear_largest(number, round);
+        }
+        cr_assert_eq(henge_node_set_weight(hosts[0].node, 1), HENGE_OK); /* wakes the node */
+        hosts_run(2500);
+        henge_reader_begin(readers[round], &view);
+    }
+    cr_assert_gt(host_stats(0).views_delayed, 0);
+    cr_assert_leq(peak_bytes, henge_memory_bound(&hosts[0].config));
+    for (int i = 0; i < READERS; i++) {
+        henge_reader_end(readers[i]);
+        henge_reader_destroy(readers[i]);
+    }
+}
+
 Test(memory_bound, rings_beyond_their_limits_are_refused) {
     begin(100, 20);
     cr_assert(host_start(0) == HENGE_OK && host_start(1) == HENGE_OK);

@@ -130,6 +130,10 @@ const struct henge_view *view(void) {
     return atomic_load_explicit(&world.node->view, memory_order_acquire);
 }
 
+void section_begin(void) {
+    (void)epoch_begin_root(world.reader, (const epoch_source *)&world.node->view);
+}
+
 struct henge_member member_b(const struct henge_view *of) {
     struct henge_member member;
     cr_assert_eq(henge_members_find(of, "b", &member), HENGE_OK);

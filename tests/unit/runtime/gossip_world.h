@@ -43,6 +43,8 @@ void hear_b(uint64_t generation, uint32_t version, uint8_t status, uint16_t port
 /* So much later, the node does what is due. */
 void step(uint64_t ns);
 const struct henge_view *view(void);
+/* Begins a section of world.reader, which holds the current view. */
+void section_begin(void);
 struct henge_member member_b(const struct henge_view *of);
 
 #endif

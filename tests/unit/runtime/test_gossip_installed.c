@@ -165,7 +165,7 @@ Test(gossip_installed, a_section_keeps_the_ring_that_it_has_seen) {
     const struct henge_ring_member members[] = {owner("x", HENGE_RING_ACTIVE)};
     const struct henge_ring_member others[] = {owner("y", HENGE_RING_ACTIVE)};
     cr_assert_eq(install(1, members, 1), HENGE_OK);
-    epoch_begin(world.reader);
+    section_begin();
     const struct henge_ring *held = current();
     const uint32_t x = henge_ring_slot_of(held, "x");
     cr_assert_eq(install(2, others, 1), HENGE_OK);

@@ -12,7 +12,7 @@ static const struct henge_view *held_dead(void) {
     step(0);
     hear_b(GENERATION, 5, HENGE_DEAD, OLD_PORT);
     step(3000 * MS);
-    epoch_begin(world.reader);
+    section_begin();
     const struct henge_view *held = view();
     cr_assert_eq(member_b(held).status, HENGE_DEAD);
     return held;
@@ -47,7 +47,11 @@ Test(gossip_node, a_new_generation_is_not_up_until_a_view_has_its_address) {
     const struct henge_view *held = held_dead();
     uint32_t slot = member_b(held).slot;
     uint64_t number = 0;
+    const struct henge_view *pinned[5];
+    epoch_end(world.reader);
     for (uint64_t life = 1; life < 6; life++) { /* live_views_max is reached on the way */
+        pinned[life - 1] = view();
+        henge_view_pin(view());
         number = henge_view_number(view());
         hear_b(GENERATION + life, 0, HENGE_ALIVE, (uint16_t)(NEW_PORT + life));
         cr_expect_not(henge_view_is_up(view(), slot));
@@ -55,9 +59,11 @@ Test(gossip_node, a_new_generation_is_not_up_until_a_view_has_its_address) {
         cr_expect_not(henge_view_is_up(view(), slot));
         step(20 * MS);
     }
-    cr_expect_eq(henge_view_number(view()), number, "publication waits for the reader");
+    cr_expect_eq(henge_view_number(view()), number, "publication waits for the pins");
     cr_expect_not(henge_view_is_up(view(), slot));
-    epoch_end(world.reader);
+    for (size_t i = 0; i < 5; i++) {
+        henge_view_unpin(pinned[i]);
+    }
     for (int round = 0; round < 3; round++) {
         step(20 * MS);
     }

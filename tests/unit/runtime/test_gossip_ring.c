@@ -52,7 +52,7 @@ Test(gossip_ring, a_ring_in_use_is_not_changed) {
     b_leaves(GENERATION);
     const struct ring_table *second = world.rings->unused;
     const struct ring_table *held_table = table_now();
-    epoch_begin(world.reader);
+    section_begin();
     const struct henge_ring *held = henge_view_ring(view(), HENGE_RING_CURRENT);
     const uint64_t alone = henge_ring_fingerprint(held);
     b_comes(GENERATION + 1);
@@ -75,7 +75,7 @@ Test(gossip_ring, a_member_that_comes_back_is_shown_in_its_old_slot) {
     hear_b(GENERATION, 1, HENGE_ALIVE, OLD_PORT);
     step(3000 * MS);
     const uint32_t old_slot = member_b(view()).slot;
-    epoch_begin(world.reader); /* a long section: publication waits, membership does not */
+    section_begin();
     for (uint64_t i = 0; i < 4; i++) {
         hear_b(GENERATION + 1 + i, 1, HENGE_ALIVE, OLD_PORT);
         step(3000 * MS);
@@ -316,7 +316,7 @@ Test(gossip_ring, a_slot_is_not_freed_while_the_ring_of_a_view_names_it) {
     struct record_fields fields = fields_of("c", GENERATION, 1003);
     hear_member(&fields, 1, HENGE_ALIVE);
     step(3000 * MS);
-    epoch_begin(world.reader);
+    section_begin();
     const struct henge_ring *held = henge_view_ring(view(), HENGE_RING_CURRENT);
     hear_giants(2, HENGE_LEFT);
     for (int i = 0; i < 5; i++) {
@@ -328,6 +328,35 @@ Test(gossip_ring, a_slot_is_not_freed_while_the_ring_of_a_view_names_it) {
     step(3000 * MS);
     cr_assert_neq(member_of("d").slot, slot);
     cr_assert_str_eq(henge_ring_name(held, slot), "b");
+    epoch_end(world.reader);
+}
+
+static void leave_and_be_forgotten(const struct record_fields *fields) {
+    struct henge_member member;
+    hear_member(fields, 2, HENGE_LEFT);
+    for (int i = 0; henge_members_find(view(), fields->name, &member) == HENGE_OK; i++) {
+        cr_assert_lt(i, 1000, "it is never forgotten");
+        step(1000 * MS);
+    }
+    step(3000 * MS);
+}
+
+Test(gossip_ring, a_stalled_reader_reserves_only_the_slots_of_its_own_view) {
+    b_comes(GENERATION);
+    section_begin();
+    const struct henge_view *held = view();
+    const struct record_fields b = fields_of("b", GENERATION, OLD_PORT);
+    leave_and_be_forgotten(&b);
+    for (uint16_t i = 1; i <= 10; i++) { /* b returns every other time */
+        const char name[] = {(char)(i % 2 == 0 ? 'b' : 'b' + i), '\0'};
+        const struct record_fields fields = fields_of(name, GENERATION + i, NEW_PORT);
+        hear_member(&fields, 1, HENGE_ALIVE);
+        step(3000 * MS);
+        cr_assert_eq(member_of(name).slot, member_b(held).slot + i % 2);
+        cr_assert_neq(member_b(held).generation, fields.generation);
+        leave_and_be_forgotten(&fields);
+    }
+    cr_assert_eq(membership_slots(world.node->membership), 3);
     epoch_end(world.reader);
 }
 

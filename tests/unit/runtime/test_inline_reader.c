@@ -76,3 +76,15 @@ Test(inline_reader, leaves_mistakes_and_other_layouts_to_the_library, .timeout =
     henge_reader_destroy(reader);
     henge_runtime_destroy(runtime);
 }
+
+/* Their inline code sets no hazard pointer, so it must never find the layout that it knows. */
+Test(inline_reader, binaries_with_the_first_layout_call_the_library, .timeout = 120) {
+    struct henge_config config = nodes_config("a", 1);
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
+    struct henge_reader *reader;
+    cr_assert_eq(henge_reader_create(node, "released", &reader), HENGE_OK);
+    cr_assert_neq(((struct henge_inline_reader *)reader)->layout, UINT64_C(0x68656e6765000001));
+    henge_reader_destroy(reader);
+    henge_runtime_destroy(runtime);
+}

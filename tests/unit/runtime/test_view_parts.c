@@ -56,7 +56,7 @@ Test(view_parts, one_change_renews_one_part_and_leaves_the_old_view_alone) {
     const uint32_t parts = (MEMBERS + 1 + VIEW_PART_MEMBERS - 1) / VIEW_PART_MEMBERS;
     struct henge_member old, new;
     hear_all();
-    epoch_begin(world.reader);
+    section_begin();
     const struct henge_view *held = view();
     hear(57, GENERATION + 1, 0, NEW_PORT);
     step(1000 * MS);
