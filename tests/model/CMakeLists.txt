@@ -2,6 +2,8 @@
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     add_test(NAME topology_model COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check)
     henge_register_test(topology_model sim 600)
+    add_test(NAME reclamation_model COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_reclamation)
+    henge_register_test(reclamation_model sim 600)
 
     set(sources cluster events lists main owner primary progress restarts safety scripts storage)
     list(TRANSFORM sources REPLACE ".+" "recovery/\\0.c")
