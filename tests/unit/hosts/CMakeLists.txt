@@ -28,7 +28,8 @@ henge_unit_test(test_hosts
     SOURCES test_keys.c test_no_memory.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_gray_failures
-    SOURCES test_eviction.c test_health.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    SOURCES test_detection.c test_eviction.c test_health.c
+        ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_network_faults
     SOURCES test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c

@@ -380,6 +380,16 @@ Test(network, a_join_over_a_path_that_drops_large_packets_is_incomplete) {
 
 /* --- Rings and settings --- */
 
+/* A member without a tolerance omits it, like a release that lacks the setting. */
+Test(network, a_tolerance_that_only_one_member_has_is_named_on_both_sides) {
+    reset();
+    hosts[1].config.suspicion_tolerance_ms = 20000;
+    form(3);
+    cr_assert(becomes(0, "settings_differ", true) && becomes(1, "settings_differ", true));
+    expect_cause(0, "settings_differ", "suspicion.tolerance_ms is 0 here but 20000 on h1");
+    expect_cause(1, "settings_differ", "suspicion.tolerance_ms is 20000 here but 0 on h");
+}
+
 Test(network, different_settings_and_the_different_rings_that_follow_are_named) {
     for (int i = 0; i < SIZES; i++) {
         reset();
