@@ -87,5 +87,11 @@ struct live_status_entry {
     uint32_t rtt_us;
 };
 struct live_status_entry live_status_read(const struct live_status *live_status, uint32_t slot);
+/* Any thread. True if this generation of the member is SUSPECT, and the suspicion is firm. */
+static inline bool live_status_is_firm(const struct live_status *live_status, uint32_t slot,
+                                       uint64_t generation) {
+    const uint64_t state = live_status_read(live_status, slot).state;
+    return live_status_is_of(state, generation) && (state & LIVE_STATUS_FIRM) != 0;
+}
 
 #endif

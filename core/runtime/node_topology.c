@@ -29,7 +29,5 @@ void node_topology_set_run_epoch(struct henge_node *node, uint64_t epoch) {
 
 bool node_suspicion_is_firm(const struct henge_view *view, size_t index) {
     const struct view_member *member = view_member_at(view, index);
-    const uint64_t state = live_status_read(view->live_status, member->slot).state;
-    return live_status_is_of(state, member->record->held_generation) &&
-           (state & LIVE_STATUS_FIRM) != 0;
+    return live_status_is_firm(view->live_status, member->slot, member->record->held_generation);
 }

@@ -44,6 +44,12 @@ struct coordinator_peer {
     bool is_before_0_3;
 };
 
+/* Gossip does not carry whether a suspect's port is closed. So whenever the peers change, a member
+ * that may propose probes those for which this returns true. */
+static inline bool peer_needs_probe(enum henge_member_status status, bool is_confirmed) {
+    return status == HENGE_SUSPECT && !is_confirmed;
+}
+
 /* Returns true if the peer's release or storage engine cannot follow the record, which may be NULL.
  * The peer may still hold an earlier record. */
 static inline bool peer_is_too_old(const struct coordinator_peer *peer,

@@ -286,13 +286,11 @@ static void check_silence(struct henge_topology *topology, uint32_t peer_id) {
     }
 }
 
-/* Gossip does not carry whether a suspect's port is closed, so a coordinator probes suspects
- * itself. */
 static void probe_suspects(struct henge_topology *topology) {
     struct henge_member member;
     uint32_t checked_id = 0;
     for (size_t i = 0; henge_members_at(topology->view, i, &member) == HENGE_OK; i++) {
-        if (member.status == HENGE_SUSPECT && !node_suspicion_is_firm(topology->view, i)) {
+        if (peer_needs_probe(member.status, node_suspicion_is_firm(topology->view, i))) {
             node_hint(topology->node, member.name);
         }
         const uint32_t silent_id =

@@ -46,6 +46,18 @@ Test(managing, another_coordinator_takes_over) {
     cr_assert_eq(stage_end(&stage), 0);
 }
 
+Test(managing, a_coordinator_probes_a_suspect_and_marks_it_down_before_it_is_dead) {
+    form(40, 1, 0);
+    stage_run(&stage, 10 * STAGE_SECOND);
+    for (uint32_t victim = 10; victim < 13; victim++) {
+        stage_act(&stage, SIM_CRASH, victim, 1, 0, 0);
+        cr_assert(stage_run_until(&stage, 30 * STAGE_SECOND, is_settled));
+        cr_expect_eq(stage_count(&stage, victim, HENGE_DEAD), 0);
+    }
+    cr_expect_gt(detector_node_counters(sim_detector(stage.sim, 0)).hinted_sent, 0);
+    cr_assert_eq(stage_end(&stage), 0);
+}
+
 /* The loss also makes swaps time out, whether or not they have succeeded. */
 Test(managing, epochs_reach_all_nodes_despite_faults) {
     for (uint64_t seed = 1; seed <= 10; seed++) {

@@ -235,6 +235,8 @@ void managed_start(struct host *host);
 /* After the node has stepped. True: the gossip half has more to do. */
 bool managed_step(struct host *host);
 void managed_peers_changed(struct host *host);
+/* The gossip hook; the context is the host. */
+void managed_firm_suspicion(void *context);
 /* Before the node is destroyed: keeps its record for a restart. */
 void managed_end(struct host *host);
 

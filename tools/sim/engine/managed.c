@@ -30,6 +30,7 @@ struct managed {
     uint32_t *peers;         /* slots, in name order */
     uint32_t peers_count;
     uint64_t peers_version, view_number;
+    uint64_t probed_version; /* the peers_version whose suspects have been probed */
     bool has_peer_changes;
     uint64_t result_ns; /* TIME_NEVER: no request is in flight */
     struct henge_store_result result;
@@ -93,9 +94,10 @@ static void report_publish(struct host *host) {
 
 static void peer_at(const void *context, size_t index, struct coordinator_peer *peer_out) {
     const struct host *host = context;
-    const struct member *member =
-        membership_member(host->gossip->membership, host->managed->peers[index]);
+    const uint32_t slot = host->managed->peers[index];
+    const struct member *member = membership_member(host->gossip->membership, slot);
     const struct record *record = member->record;
+    const bool is_firm = live_status_is_firm(&host->live_status, slot, member_generation(member));
     *peer_out =
         (struct coordinator_peer){.name = record->name,
                                   .zone = record_zone(record),
@@ -108,6 +110,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                   .weight = record->weight,
                                   .status = (enum henge_member_status)member->status,
                                   .ring_state = (enum henge_ring_state)record->ring_state,
+                                  .is_confirmed = is_firm,
                                   .has_feature = true,
                                   .has_partitions = true};
 }
@@ -153,6 +156,10 @@ void managed_peers_changed(struct host *host) {
         managed->coordinator_ns =
             time_earlier(managed->coordinator_ns, host->sim->now_ns + PEERS_BATCH_NS);
     }
+}
+
+void managed_firm_suspicion(void *context) {
+    managed_peers_changed(context);
 }
 
 /* --- The coordinator's output --- */
@@ -218,6 +225,25 @@ static void store_begin(struct host *host, const struct henge_store_request *req
     }
 }
 
+static void probe_suspects(struct host *host) {
+    struct managed *managed = host->managed;
+    if (!managed->report.may_propose || record_of(host) == NULL ||
+        managed->probed_version == managed->peers_version ||
+        scheduler_is_stalled(host, HOST_DETECTOR)) {
+        return;
+    }
+    managed->probed_version = managed->peers_version;
+    for (uint32_t i = 0; i < managed->peers_count; i++) {
+        struct coordinator_peer peer;
+        peer_at(host, i, &peer);
+        if (peer_needs_probe(peer.status, peer.is_confirmed)) {
+            detector_hint(host->detector->detector, hash64_text(peer.name), HINT_FROM_SERVICE,
+                          node_now_ns(host));
+            host->roles[HOST_DETECTOR].is_dirty = true;
+        }
+    }
+}
+
 static void coordinate(struct host *host) {
     struct managed *managed = host->managed;
     const uint64_t now_ns = host->sim->now_ns;
@@ -243,6 +269,7 @@ static void coordinate(struct host *host) {
         store_begin(host, output.store_request);
     }
     census_follow(host, output.census_id);
+    probe_suspects(host);
 }
 
 /* --- The host --- */
@@ -284,7 +311,8 @@ bool managed_step(struct host *host) {
         managed->armed_ns = due_ns > sim->now_ns ? due_ns : sim->now_ns + SIM_STEP_MIN_NS;
         sim_push(sim, managed->armed_ns, EVENT_WAKE_MANAGED, host->number, NULL);
     }
-    return host->roles[HOST_GOSSIP].is_dirty;
+    return host->roles[HOST_GOSSIP].is_dirty ||
+           (host->roles[HOST_DETECTOR].is_dirty && !scheduler_is_stalled(host, HOST_DETECTOR));
 }
 
 void managed_boot(struct host *host) {
