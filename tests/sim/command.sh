@@ -134,6 +134,12 @@ expect 0 'profile classic' "$sim" --profile classic --actions
 # Many seeds: a line each, and medians.
 expect 0 '3 seeds, 0 with violations' "$sim" --nodes 4 --duration 10 --seeds 3 --seed 7
 
+# A stalled member is marked down although it is running.
+printf 'nodes 10\nstores 3\nat 30 pause 4 for 10\n' >"$scratch/stall.sim"
+expect 0 ' 1 (on healthy members: 0)' "$sim" --scenario "$scratch/stall.sim"
+expect 0 '"down_marks":1,"wrong_marks":1,"wrong_marks_on_healthy":0' \
+    "$sim" --scenario "$scratch/stall.sim" --json
+
 # Every built-in scenario, small and short, in every profile.
 for name in $("$sim" --list | cut -d ' ' -f 1); do
     for profile in henge lifeguard classic; do

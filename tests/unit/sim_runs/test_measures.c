@@ -244,6 +244,39 @@ Test(measures, broadcasts_are_counted_at_those_that_know_them) {
     cr_expect_gt(figures->broadcasts.bytes, 5 * 14 * 40);
 }
 
+#define MANAGED "nodes 10\nduration 60\nstores 3\nat 20 mark\n"
+
+Test(measures, marking_a_process_down_after_it_has_exited_is_not_wrong) {
+    run(MANAGED "at 21 crash 4\nat 30 restart 5 after 10\nat 50 evict 0 6\n");
+    cr_expect_eq(result.figures.topology.down_marks, 3);
+    cr_expect_eq(result.figures.topology.wrong_marks, 0);
+}
+
+Test(measures, a_firm_suspicion_marks_a_stalled_member_down_without_a_death) {
+    run(MANAGED "at 21 pause 4 for 3\n");
+    cr_expect_eq(result.counts.verdicts, 0);
+    cr_expect_eq(result.figures.topology.down_marks, 1);
+    cr_expect_eq(result.figures.topology.wrong_marks, 1);
+    cr_expect_eq(result.figures.topology.wrong_marks_on_healthy, 0);
+}
+
+Test(measures, stalls_that_end_before_a_suspicion_is_firm_cause_no_down_mark) {
+    run(MANAGED "at 21 every 10 until 55 pause 4 for 1\n");
+    cr_expect_eq(result.figures.topology.down_marks, 0);
+}
+
+Test(measures, heavy_loss_gets_healthy_members_marked_down) {
+    /* The store loses requests too, so only some runs commit a mark. */
+    for (int seed = 1; seed <= 40 && result.figures.topology.wrong_marks == 0; seed++) {
+        char text[128];
+        (void)snprintf(text, sizeof(text), "seed %d\n" MANAGED "at 21 loss 85%% for 30\n", seed);
+        run(text);
+    }
+    cr_expect_gt(result.figures.topology.wrong_marks, 0);
+    cr_expect_eq(result.figures.topology.wrong_marks_on_healthy,
+                 result.figures.topology.wrong_marks);
+}
+
 Test(measures, epochs_spread_quickly_and_the_store_load_does_not_grow) {
     const struct epoch_counts *topology = &result.figures.topology;
     run("nodes 10\nduration 70\nstores 3\nat 20 mark\nat 21 restart 4 after 20\n");

@@ -325,6 +325,7 @@ void trace_send(struct host *from, uint32_t to, uint8_t channel, const uint8_t *
 void trace_change(void *context, const struct member_change *change);
 void trace_event(void *context, const struct henge_event *event);
 void trace_broadcast(void *context, const struct broadcast_message *message);
+void trace_commit(struct host *host);
 void trace_step(struct host *host);
 void trace_boot(struct host *host, bool is_end);
 void trace_action(struct sim *sim, const struct sim_action *action, bool is_end);

@@ -213,11 +213,15 @@ static void store_begin(struct host *host, const struct henge_store_request *req
     struct managed *managed = host->managed;
     struct sim *sim = host->sim;
     const bool arrives = !is_lost(host, SIM_LOSS_OUT);
+    const size_t commits = sim->topology_store.commits_count;
     sim->topology_store.requests++;
     topology_blob_release(managed->result_record);
     managed->result_record = arrives ? model_store_serve(&sim->topology_store, sim->store, request,
                                                          sim->now_ns, &managed->result)
                                      : NULL;
+    if (sim->topology_store.commits_count > commits) {
+        trace_commit(host);
+    }
     managed->result_ns = sim->now_ns + STORE_ROUND_TRIP_NS;
     if (!arrives || is_lost(host, SIM_LOSS_IN)) {
         managed->result = (struct henge_store_result){.status = HENGE_TIMEOUT};
@@ -313,6 +317,10 @@ bool managed_step(struct host *host) {
     }
     return host->roles[HOST_GOSSIP].is_dirty ||
            (host->roles[HOST_DETECTOR].is_dirty && !scheduler_is_stalled(host, HOST_DETECTOR));
+}
+
+uint64_t sim_topology_run(const struct sim *sim, uint32_t host) {
+    return sim->hosts[host].managed->report.run;
 }
 
 void managed_boot(struct host *host) {

@@ -154,6 +154,8 @@ struct sim_observer {
     /* The application on this host receives a broadcast, from its own node or another one. */
     void (*on_broadcast)(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message);
+    /* The topology store has committed a record from this host. */
+    void (*on_commit)(void *context, struct sim *sim, uint32_t host);
     /* A turn of this host is over. */
     void (*on_step)(void *context, struct sim *sim, uint32_t host);
     /* A datagram leaves; `to` is SIM_NOBODY when no host has the address. `message` as the
@@ -209,6 +211,8 @@ const struct member *sim_look(const struct sim *sim, uint32_t at, uint32_t subje
 
 /* The topology record of a host that is up; all 0: none. */
 struct topology_id sim_topology_id(const struct sim *sim, uint32_t host);
+/* The run by which a managed topology identifies the process on a host that is up. */
+uint64_t sim_topology_run(const struct sim *sim, uint32_t host);
 const struct model_store *sim_topology_store(const struct sim *sim);
 
 struct sim_traffic {

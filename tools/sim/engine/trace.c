@@ -53,6 +53,11 @@ void trace_broadcast(void *context, const struct broadcast_message *message) {
     NOTIFY(sim, on_broadcast, host->number, message);
 }
 
+void trace_commit(struct host *host) {
+    struct sim *sim = host->sim;
+    NOTIFY(sim, on_commit, host->number);
+}
+
 void trace_step(struct host *host) {
     struct sim *sim = host->sim;
     trace_note(sim, TRACE_STEP, host->number, 0);

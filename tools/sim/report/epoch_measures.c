@@ -1,6 +1,9 @@
 /* tools/sim/report/epoch_measures.c - see epoch_measures.h. */
 #include "tools/sim/report/epoch_measures.h"
+#include "base/assert.h"
 #include "base/clock.h"
+#include "base/hash.h"
+#include "core/record/topology_record.h"
 #include "tools/sim/engine/model_store.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>
@@ -17,6 +20,7 @@ struct epoch_progress {
 
 struct epoch_measures {
     struct sim *sim;
+    const struct checkers *checkers;
     bool is_marked;
     uint64_t mark_ns, requests_before, bytes;
     size_t first;                  /* the first commit after the mark */
@@ -24,6 +28,9 @@ struct epoch_measures {
     size_t epochs_count, epochs_capacity;
     struct host_progress *hosts;
     struct samples delays;
+    struct memory memory;
+    bool *is_down; /* by host, in the last commit */
+    uint64_t down_marks, wrong_marks, wrong_marks_on_healthy;
 };
 
 static void note_commits(struct epoch_measures *measures, const struct model_store *store) {
@@ -73,24 +80,61 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
     measures->hosts[host] = now;
 }
 
+/* A down mark is wrong if the process that it names is still running, and has not left. */
+static void note_down_mark(struct epoch_measures *measures, uint32_t host, uint64_t run) {
+    const struct sim *sim = measures->sim;
+    measures->down_marks++;
+    if (sim_is_up(sim, host) && sim_topology_run(sim, host) == run &&
+        membership_member(sim_gossip(sim, host)->membership, 0)->status != HENGE_LEFT) {
+        measures->wrong_marks++;
+        measures->wrong_marks_on_healthy += !checkers_was_faulty(measures->checkers, host);
+    }
+}
+
+static void on_commit(void *context, struct sim *sim, uint32_t proposer) {
+    struct epoch_measures *measures = context;
+    const struct topology_blob *blob = sim_topology_store(sim)->record;
+    struct topology_record record;
+    (void)proposer;
+    const enum henge_status status =
+        topology_record_decode(&measures->memory, blob->bytes, blob->size, &record);
+    ASSERT(status == HENGE_OK);
+    for (uint32_t i = 0; i < record.members_count; i++) {
+        const struct topology_member *member = &record.members[i];
+        const uint32_t host = sim_host_of_name_hash(sim, hash64_text(member->name));
+        const bool is_down = member->status == TOPOLOGY_DOWN;
+        if (is_down && !measures->is_down[host] && measures->is_marked) {
+            note_down_mark(measures, host, member->run);
+        }
+        measures->is_down[host] = is_down;
+    }
+    topology_record_release(&measures->memory, &record);
+}
+
 static void on_boot(void *context, struct sim *sim, uint32_t host, bool is_end) {
     (void)sim;
     (void)is_end;
     ((struct epoch_measures *)context)->hosts[host] = (struct host_progress){0};
 }
 
-struct epoch_measures *epoch_measures_create(struct sim *sim) {
+struct epoch_measures *epoch_measures_create(struct sim *sim, const struct checkers *checkers) {
     struct epoch_measures *measures = sim_zeroed(1, sizeof(*measures));
     measures->sim = sim;
+    measures->checkers = checkers;
+    memory_init(&measures->memory, &sim_allocator);
     if (sim_settings(sim)->topology_stores > 0) {
         measures->hosts = sim_zeroed(sim_settings(sim)->hosts, sizeof(*measures->hosts));
-        sim_observe(sim, &(struct sim_observer){
-                             .context = measures, .on_step = on_step, .on_boot = on_boot});
+        measures->is_down = sim_zeroed(sim_settings(sim)->hosts, sizeof(*measures->is_down));
+        sim_observe(sim, &(struct sim_observer){.context = measures,
+                                                .on_commit = on_commit,
+                                                .on_step = on_step,
+                                                .on_boot = on_boot});
     }
     return measures;
 }
 
 void epoch_measures_destroy(struct epoch_measures *measures) {
+    free(measures->is_down);
     free(measures->epochs);
     free(measures->hosts);
     free(measures->delays.values);
@@ -110,7 +154,10 @@ void epoch_measures_get(struct epoch_measures *measures, struct epoch_counts *ou
     const struct sim *sim = measures->sim;
     const struct model_store *store = sim_topology_store(sim);
     const uint64_t elapsed_ms = (sim_now_ns(sim) - measures->mark_ns) / NS_PER_MS;
-    *out = (struct epoch_counts){.epochs = measures->epochs_count};
+    *out = (struct epoch_counts){.epochs = measures->epochs_count,
+                                 .down_marks = measures->down_marks,
+                                 .wrong_marks = measures->wrong_marks,
+                                 .wrong_marks_on_healthy = measures->wrong_marks_on_healthy};
     *delays_out = &measures->delays;
     if (measures->is_marked && elapsed_ms > 0) {
         out->store_requests_per_s_milli =

@@ -249,7 +249,7 @@ struct measures *measures_create(struct sim *sim, const struct checkers *checker
                                     .on_boot = on_boot};
     sim_observe(sim, &observer);
     measures->broadcasts = broadcast_measures_create(sim);
-    measures->epochs = epoch_measures_create(sim);
+    measures->epochs = epoch_measures_create(sim, checkers);
     return measures;
 }
 

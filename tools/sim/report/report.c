@@ -90,6 +90,9 @@ static json_t *topology_json(const struct figures *figures) {
     set(object, "record_bytes", topology->record_bytes);
     set(object, "behind", topology->behind);
     set(object, "epochs", topology->epochs);
+    set(object, "down_marks", topology->down_marks);
+    set(object, "wrong_marks", topology->wrong_marks);
+    set(object, "wrong_marks_on_healthy", topology->wrong_marks_on_healthy);
     json_object_set_new(object, "reach_99_ms", spread_json(&figures->epoch_reach));
     set(object, "bytes_per_epoch", topology->bytes_per_epoch);
     json_object_set_new(object, "store_requests_per_s",
@@ -192,6 +195,9 @@ static void text_topology(const struct figures *figures, uint32_t nodes, FILE *o
         return;
     }
     row(out, "epochs committed", topology->epochs);
+    row(out, "down marks", topology->down_marks);
+    fprintf(out, "  %-34s %14" PRIu64 " (on healthy members: %" PRIu64 ")\n", "wrong down marks",
+            topology->wrong_marks, topology->wrong_marks_on_healthy);
     row_spread(out, "epoch latency, 99% of the nodes", &figures->epoch_reach);
     fprintf(out, "  %-34s %14" PRIu64 " (per node: %" PRIu64 ")\n", "bytes per epoch",
             topology->bytes_per_epoch, topology->bytes_per_epoch / nodes);

@@ -55,7 +55,10 @@ struct report_head {
  *                             reach_99_ms: from a commit until 99% of the nodes then running have
  *                             it, over the epochs that got so far; bytes_per_epoch: what all nodes
  *                             send to spread records in the second after a commit, including
- *                             encryption overhead of datagrams; store_requests_per_s
+ *                             encryption overhead of datagrams; store_requests_per_s; down_marks:
+ *                             members that those commits marked down; wrong_marks: those whose
+ *                             process was running and had not left; wrong_marks_on_healthy: those
+ *                             that were healthy as well
  *   ring_versions_max, ring_versions_max_faulty
  *                             the most rings that a healthy or a faulty node published since the
  *                             mark or its start
