@@ -85,9 +85,9 @@ static bool is_on_owners(uint32_t key, member_set owners) {
     const uint32_t count = set_count(owners);
     const uint32_t needed =
         world.parameters.uses_quorums && writes_quorum() < count ? writes_quorum() : count;
-    write_set on_at_least[4] = {UINT64_MAX, 0, 0, 0};
+    write_set on_at_least[HENGE_ROUTE_OWNERS_MAX + 1] = {UINT64_MAX};
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        for (uint32_t copies = 3; copies > 0 && set_has(owners, i); copies--) {
+        for (uint32_t copies = needed; copies > 0 && set_has(owners, i); copies--) {
             on_at_least[copies] |= on_at_least[copies - 1] & world.members[i].disk[key];
         }
     }
