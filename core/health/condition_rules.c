@@ -234,13 +234,22 @@ static void ring_too_large_describe(const struct henge_node *node,
 /* An installed or managed ring need not follow the zones and weights that the members advertise. */
 static bool ring_unbalanced_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return node->gossip->topology == NULL && node->gossip->installed == NULL &&
-           inputs_of(node)->zone_load_percent > ZONE_BALANCE_PERCENT_MAX;
+    const bool is_overloaded = node->gossip->installed == NULL &&
+                               inputs_of(node)->zone_load_percent > ZONE_BALANCE_PERCENT_MAX;
+    return node->gossip->topology == NULL && (is_overloaded || inputs_of(node)->zone_risk > 0);
 }
 
 static void ring_unbalanced_describe(const struct henge_node *node,
                                      struct henge_condition_state *out) {
-    zone_balance_describe(inputs_of(node)->zone_load_percent, ZONE_BALANCE_REPLICAS, out);
+    const struct condition_inputs *inputs = inputs_of(node);
+    if (inputs->zone_risk > 0) {
+        zone_risk_describe(inputs->zone_risk, inputs->zone_risk_replicas, out);
+        CONDITION_REMEDY(
+            out,
+            "if the data survives a restart, stop all nodes, and start them with ring.even_zones = yes; nodes whose values differ cannot join each other");
+    } else {
+        zone_balance_describe(inputs->zone_load_percent, ZONE_BALANCE_REPLICAS, out);
+    }
 }
 
 /* --- Other members --- */
