@@ -152,8 +152,8 @@ struct gossip_node {
     /* token_selection.c: when to check again, and the earliest and latest times to choose the
      * tokens. */
     uint64_t tokens_due_ns;
-    uint64_t tokens_from_ns;
-    uint64_t tokens_until_ns; /* TIME_NEVER: not joined yet */
+    uint64_t tokens_from_ns; /* 0: not joined yet */
+    uint64_t tokens_until_ns;
 
     /* Forgotten slots that are waiting for the views that reference them to be reclaimed. */
     struct slot_wait {

@@ -87,7 +87,8 @@ struct ring_parameters gossip_node_ring_parameters(const struct gossip_node *nod
                                          .up_by_slot = node->live_status->up,
                                          .is_compact = node->settings.has_compact_rings};
     memcpy(parameters.salt, node->settings.ring_salt, sizeof(parameters.salt));
-    /* A record means the same owners on every node, whatever its settings. */
+    /* A record means the same owners on every node, whatever its settings. Without one, the node
+     * follows the rules that it demands of joiners. */
     parameters.has_even_zones = node->topology != NULL
                                     ? node->topology->record.has_even_zones
                                     : node->settings.membership.ring_parameters ==
