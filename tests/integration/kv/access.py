@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from urllib.request import urlopen
@@ -30,9 +31,14 @@ CLIENTS_MAX = 128  # at most, under a limit of 256 descriptors
 
 def reply_to(member, *command, tls=None):
     """The reply on a new connection without a password, or None if TLS fails."""
-    with suppress(ssl.SSLError, ConnectionError):
-        with Client(member.port, tls=tls or member.tls) as client:
-            return client(*command)
+    def ask():
+        with suppress(ssl.SSLError, ConnectionError):
+            with Client(member.port, tls=tls or member.tls) as client:
+                return client(*command)
+
+    # Python 3.13 can report a connection's reset again on the same thread's other TLS connections.
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(ask).result()
 
 
 def check_passwords(member):
