@@ -258,7 +258,10 @@ static struct line *line_open(int socket, bool is_server, bool is_sealed) {
     const int result = io_uring_queue_init_params(RING_ENTRIES, &line->ring, &params);
     if (result < 0) {
         line->ring.ring_fd = -1;
-        fprintf(stderr, "henge bench messages: io_uring: %s\n", strerrordesc_np(-result));
+        fprintf(
+            stderr,
+            "henge bench messages: the reference loop needs io_uring: %s; only --probes runs without it\n",
+            strerrordesc_np(-result));
         line_close(line);
         return NULL;
     }

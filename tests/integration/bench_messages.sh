@@ -14,7 +14,12 @@ if ! said=$("$henge" bench messages --probes 1 --nice 5 --json 2>&1) && [[ $said
     echo "bench_messages: --nice fails: $said" >&2
     exit 1
 fi
-said=$("$henge" bench messages --rounds 1 --json)
+if ! said=$("$henge" bench messages --rounds 1 --json 2>&1); then
+    echo "$said" >&2
+    [[ $said == *"needs io_uring"* ]] || exit 1
+    echo "skipped throughput: needs io_uring" >&2
+    exit 0
+fi
 for row in "bare: one way" "henge: 64 in flight" "henge, encrypted: one at a time, p99" \
     "one way: encrypted / plaintext" "probe, all messages: p99" "one takes none: memory"; do
     if [[ $said != *"\"$row\""* ]]; then

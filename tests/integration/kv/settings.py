@@ -18,6 +18,7 @@ from harness.waiting import PATIENCE_S, until  # noqa: E402
 PROGRAM = os.path.abspath(sys.argv[1])
 IS_KV = "rocks" not in Path(PROGRAM).name
 BASE = {key: value for key, value in os.environ.items() if not key.startswith(("HENGE_", "KV_"))}
+BASE["HENGE_TRANSPORT"] = "epoll"  # the default logs a warning where io_uring is forbidden
 
 
 def run(*arguments, **variables):

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
@@ -309,8 +310,18 @@ static void refuses_damaged_log(void) {
     storage_close(storage.context);
 }
 
+/* Syncs are fastest in memory. But the storage scales its memtables to the file system, and in a
+ * container's small /dev/shm, it would flush the log that a test is about to damage. */
+static const char *scratch_directory(void) {
+    struct statvfs memory;
+    const bool is_large = statvfs("/dev/shm", &memory) == 0 &&
+                          (uint64_t)memory.f_blocks * memory.f_frsize >= UINT64_C(1) << 30;
+    return is_large ? "/dev/shm" : "/var/tmp";
+}
+
 int main(int argc, char **argv) {
-    char parent[] = "/dev/shm/henge-rocks-XXXXXX";
+    char parent[64];
+    snprintf(parent, sizeof(parent), "%s/henge-rocks-XXXXXX", scratch_directory());
     const unsigned first = argc > 2 ? (unsigned)strtoul(argv[1], NULL, 10) : 0;
     const unsigned count = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : SEEDS;
     CHECK(mkdtemp(parent) != NULL);
