@@ -132,6 +132,13 @@ uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots
         if (!is_among(slots_out, count, successor)) {
             slots_out[0] = successor; /* near members come first */
         }
+        /* A suspect may not forward the update, so its own successor needs a copy too. */
+        if (member_at(state, successor)->status == HENGE_SUSPECT && near != 1 && count > 2) {
+            const uint32_t next = list_of(state, near > 0, 2)->slots[1];
+            if (!is_among(slots_out, count, next)) {
+                slots_out[slots_out[0] == successor ? 1 : 0] = next;
+            }
+        }
     }
     return count;
 }

@@ -23,7 +23,8 @@ void targets_remove(struct node_state *state, uint32_t slot);
 void targets_rezone(struct node_state *state);
 
 /* Chooses up to `count` distinct targets for a first wave, and returns their number: the first
- * successor, in this zone if possible, and random members. A single target is random. */
+ * successor, in this zone if possible, the second too if the first is suspected, and random
+ * members. A single target is random. */
 uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots_out);
 /* Chooses up to `count` successors for a later wave. It skips the `sent` successors that already
  * have a copy, and also the one from targets_first if `has_first` is set. */
