@@ -123,7 +123,8 @@ static const struct setting settings[] = {
             ALWAYS(HENGE_TRANSPORT_AUTO),
             "I/O backend. auto uses io_uring if the kernel supports it, and epoll otherwise. "
             "Use tcp, on every node, where UDP is unavailable. memory connects only nodes "
-            "within one process."),
+            "within one process. Messengers use epoll instead of io_uring, as does auto with "
+            "threads = 0."),
     NUMBER("threads", threads, 0, 3, ALWAYS(3),
            "Threads for I/O, gossip and failure detection. Raise it to keep probes on time "
            "under heavy gossip; 1 causes the fewest wakeups. 0 is for applications that call "

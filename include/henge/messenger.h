@@ -107,7 +107,7 @@ struct henge_messenger_options {
  *   HENGE_INVALID      An option is out of range or unknown to this library.
  *   HENGE_FULL         The node already has 192 messengers, or the runtime has readers_max
  *                      readers.
- *   HENGE_UNSUPPORTED  The `memory` transport is in use without `threads = 0`.
+ *   HENGE_UNSUPPORTED  A custom or the `memory` transport is in use without `threads = 0`.
  *   HENGE_SYSTEM       A system call failed; the log names it.
  *
  * [may block] */

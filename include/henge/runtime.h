@@ -201,8 +201,8 @@ HENGE_PUBLIC void henge_runtime_wake(struct henge_runtime *runtime);
  * started the runtime may call it. [may block] */
 HENGE_PUBLIC void henge_runtime_destroy(struct henge_runtime *runtime);
 
-/* Returns the name of the transport in use: "io_uring", "epoll", "memory", or that of a custom
- * transport. Any thread. [wait-free] */
+/* Returns the name of the transport in use: "io_uring", "epoll", "tcp", "memory", or that of a
+ * custom transport. Any thread. [wait-free] */
 HENGE_PUBLIC const char *henge_runtime_transport(const struct henge_runtime *runtime);
 /* Returns the reason why io_uring is not in use, or "" if it is. The runtime owns the string. Any
  * thread. [wait-free] */
