@@ -160,15 +160,27 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
     henge_storage_done(call, table->fails_scans ? HENGE_SYSTEM : HENGE_OK);
 }
 
+static void finish_merge_if_due(struct table *table) {
+    const struct held_merge held = table->held_merge;
+    if (held.call == NULL || held.due_ms > replicas.now_ms) {
+        return;
+    }
+    table->held_merge.call = NULL;
+    for (size_t i = 0;
+         i < held.count && !table->is_full && !report_damage(table, held.call, &held.records[i]);
+         i++) {
+        merge_one(table, &held.records[i]);
+        table->merged_bytes += held.records[i].value_bytes;
+    }
+    henge_storage_done(held.call, table->is_full ? HENGE_FULL : HENGE_OK);
+}
+
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
     struct table *table = context;
-    for (size_t i = 0; i < count && !table->is_full && !report_damage(table, call, &records[i]);
-         i++) {
-        merge_one(table, &records[i]);
-        table->merged_bytes += records[i].value_bytes;
-    }
-    henge_storage_done(call, table->is_full ? HENGE_FULL : HENGE_OK);
+    table->held_merge =
+        (struct held_merge){call, records, count, replicas.now_ms + table->merge_ms};
+    finish_merge_if_due(table);
 }
 
 static void erase(void *table, struct henge_storage_call *call, const struct henge_record *records,
@@ -223,6 +235,7 @@ static void synchronize(void *context, struct henge_storage_call *call) {
 }
 
 static void finish_due_calls(struct table *table) {
+    finish_merge_if_due(table);
     finish_sync_if_due(table);
     while (table->first_load != NULL && table->first_load->due_ms <= replicas.now_ms) {
         const struct load load = take_load(table);
@@ -231,7 +244,7 @@ static void finish_due_calls(struct table *table) {
 }
 
 static void abandon_calls(struct table *table) {
-    table->held_sync = NULL;
+    table->held_sync = table->held_merge.call = NULL;
     while (table->first_load != NULL) {
         (void)take_load(table);
     }

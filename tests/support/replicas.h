@@ -15,11 +15,21 @@ struct row {
     uint8_t bytes[];
 };
 
+/* A merge that has yet to take effect. */
+struct held_merge {
+    struct henge_storage_call *call; /* NULL: there is none */
+    const struct henge_record *records;
+    size_t count;
+    uint64_t due_ms;
+};
+
 /* One shard's storage. It completes every call immediately, unless it holds syncs or is slow. */
 struct table {
     struct henge_storage_state state;
     bool is_full, holds_syncs, fails_scans, fails_gets, fails_syncs, ignores_discards;
     struct henge_storage_call *held_sync;
+    struct held_merge held_merge;
+    uint32_t merge_ms;  /* after which a merge takes effect and completes */
     uint32_t get_ms;    /* for which a get blocks the thread */
     uint32_t load_ms;   /* after which a get completes, without blocking */
     bool loads_in_turn; /* a load or a sync starts once the earlier loads have completed */

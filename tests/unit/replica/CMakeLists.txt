@@ -5,7 +5,7 @@ henge_unit_test(test_replica
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_expiry.c test_last_copy.c test_recovery.c test_settling.c test_throttle.c
-        test_handoff.c test_load.c
+        test_handoff.c test_load.c test_recovery_rules.c
         test_scans.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
 # test_streaming.c makes some keys collide.
@@ -15,27 +15,50 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_topology_poll)
 # test_operations.c imitates other releases.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wrap=messenger_request_to_service)
 
-# With each of these mutants of base/mutant.h, a case of test_flow.c must fail.
+# With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_test_program(flow_mutants test_flow.c traffic.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+    henge_test_program(replica_mutants test_flow.c test_recovery_rules.c traffic.c
+        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
-    target_link_libraries(flow_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
-    add_dependencies(sim_tests flow_mutants)
+    target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
+    add_dependencies(sim_tests replica_mutants)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
     file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
 
-    function(flow_finds mutant case)
-        string(TOLOWER flow_finds_${mutant} name)
+    function(replica_finds mutant case)
+        string(TOLOWER replica_finds_${mutant} name)
         list(FIND mutants "    MUTANT_${mutant}," number)
-        add_test(NAME ${name} COMMAND flow_mutants --filter flow/${case}*)
+        add_test(NAME ${name} COMMAND replica_mutants --filter ${case}*)
         henge_register_test(${name} sim 600)
         set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
             PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
     endfunction()
 
-    flow_finds(CANCELLATIONS_IGNORED overload_by_clients_that_cancel)
-    flow_finds(SHEDDING_FORGOTTEN overload_without_a_delay_limit)
-    flow_finds(FLOWS_NOT_SUMMED overload_from_many_flows)
-    flow_finds(LOADS_UNLIMITED an_engine_that_is_overloaded_with_reads)
-    flow_finds(SYNCS_UNLIMITED an_engine_that_is_overloaded_with_writes)
+    replica_finds(CANCELLATIONS_IGNORED flow/overload_by_clients_that_cancel)
+    replica_finds(SHEDDING_FORGOTTEN flow/overload_without_a_delay_limit)
+    replica_finds(FLOWS_NOT_SUMMED flow/overload_from_many_flows)
+    replica_finds(LOADS_UNLIMITED flow/an_engine_that_is_overloaded_with_reads)
+    replica_finds(SYNCS_UNLIMITED flow/an_engine_that_is_overloaded_with_writes)
+
+    replica_finds(LISTED_ONLY_IF_STORED recovery_rules/a_primary_lists_a_write_that_only_the_others_store)
+    replica_finds(COPY_OF_UNSYNCED recovery_rules/a_copy_reveals_only_synced_records)
+    replica_finds(READ_OF_UNSYNCED recovery_rules/a_read_reveals_only_synced_records)
+    replica_finds(DOUBT_IS_PERMANENT recovery_rules/a_settled_key_is_trusted_despite_an_evicted_failure)
+    replica_finds(LOAD_SURVIVES_FAILURE recovery_rules/a_load_is_repeated_after_a_storage_failure)
+    replica_finds(ABANDONED_WRITE_SETTLES recovery_rules/acknowledgments_do_not_settle_an_abandoned_write)
+    replica_finds(ACKS_OF_NEWEST_ONLY recovery_rules/acknowledgments_settle_a_write_that_is_not_the_newest)
+    replica_finds(CHECK_IGNORES_FAILURE recovery_rules/a_failed_write_is_rewritten_even_if_all_owners_agree)
+    replica_finds(CHECK_IGNORES_DOUBT recovery_rules/an_evicted_failure_is_rewritten_too)
+    replica_finds(CHECK_DURING_PULL recovery_rules/a_check_is_rejected_while_the_key_is_being_pulled)
+    replica_finds(CHECK_BEFORE_MERGE recovery_rules/a_check_sees_the_merges_that_were_queued_before_it)
+    replica_finds(NEVER_REPORTS recovery_rules/an_owner_reports_an_entry_that_the_primary_lacks)
+    replica_finds(READY_PER_MEMBER recovery_rules/the_list_of_another_shard_does_not_count)
+    replica_finds(LIST_DURING_HANDOVER recovery_rules/an_owner_sends_no_list_while_it_holds_the_previous_epoch)
+    replica_finds(FLOOR_OF_NEWEST recovery_rules/the_floor_stays_below_the_oldest_unsettled_version)
+    replica_finds(EVICTION_KEEPS_TRANSFER recovery_rules/a_transfer_that_overflows_the_list_does_not_count)
+    replica_finds(ANY_EVICTION_RESETS recovery_rules/evicting_a_committed_write_keeps_the_primary_ready)
+    replica_finds(RESCAN_SKIPS_FIRST_FLUSH recovery_rules/a_rescan_finds_a_write_that_was_evicted_while_queued)
+    replica_finds(RESCAN_SKIPS_LAST_FLUSH recovery_rules/a_rescan_ends_only_when_its_pages_are_durable)
+    replica_finds(RESCAN_IGNORES_FAILURE recovery_rules/a_rescan_repeats_a_page_after_a_storage_failure)
+    replica_finds(LIST_FROM_BEFORE_EVICTION recovery_rules/an_eviction_voids_the_lists_of_a_catch_up)
 endif()
