@@ -16,3 +16,10 @@ add_subdirectory(checks)
 if(HENGE_FUZZ)
     add_subdirectory(fuzz)
 endif()
+
+# Every mutant needs a test in one of these folders, or in tests/sim.
+if(TARGET mutant_replica)
+    get_directory_property(oracle_tests DIRECTORY oracle/data TESTS)
+    get_directory_property(replica_tests DIRECTORY unit/replica TESTS)
+    henge_check_test(check_mutants SCRIPT checks/mutants.sh ARGUMENTS ${oracle_tests} ${replica_tests})
+endif()
