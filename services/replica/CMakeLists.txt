@@ -2,24 +2,25 @@
 henge_room(replica
     SOURCES
         execute.c intake.c replica.c scan.c shard.c submit.c
-        background/copy.c background/digest.c background/jobs.c background/purge.c
-        background/rescan.c background/restore.c background/scrub.c background/source.c
-        background/settle.c background/tombstones.c background/expiry_sweep.c
-        check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/newest.c
-        check/expiring.c check/groups.c check/rules.c check/simulate.c check/world.c
+        background/copy.c background/digest.c background/expiry_sweep.c background/jobs.c
+        background/purge.c background/rescan.c background/restore.c background/scrub.c
+        background/settle.c background/source.c background/tombstones.c
+        check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
+        check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         load/hot_keys.c load/key_count.c load/latency.c load/load.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
-        plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
-        plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
-        plumbing/floor.c plumbing/tasks.c plumbing/throttle.c
-        plumbing/parcels.c plumbing/routes.c requests/handoff.c
+        memory/blocks.c
+        plumbing/answers.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/floor.c
+        plumbing/legacy.c plumbing/listing.c plumbing/parcels.c plumbing/peers.c plumbing/relay.c
+        plumbing/routes.c plumbing/storage.c plumbing/tasks.c plumbing/throttle.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/entries.c
         recovery/list_file.c recovery/notices.c recovery/trust.c recovery/unsettled.c
-        requests/apply.c requests/dispatch.c requests/flows.c requests/forward.c
-        requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
-        requests/round.c requests/serve.c requests/turns.c requests/waiting.c requests/terms.c
-        plumbing/listing.c recovery/watch.c requests/candidates.c requests/gather.c requests/part.c
-        requests/survey.c
+        recovery/watch.c
+        requests/apply.c requests/candidates.c requests/dispatch.c requests/flows.c
+        requests/forward.c requests/gather.c requests/handoff.c requests/handover.c requests/lag.c
+        requests/lease.c requests/part.c requests/primary.c requests/queue.c requests/round.c
+        requests/serve.c requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
+        rules/budgets.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

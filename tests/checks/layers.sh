@@ -54,6 +54,9 @@ refused core/node/planted.c '#include <pthread.h>' "node is a calculation"
 refused membership/planted.c 'static int now(void) { return (int)clock_monotonic_ns(); }' \
     "membership is a calculation"
 refused ring/planted.c 'static void *cell(void) { return malloc(8); }' "ring is a calculation"
+touch services/replica/planted.h
+refused services/replica/rules/planted.c '#include "services/replica/planted.h"' "a rule must not depend on the shard"
+refused services/replica/rules/planted.c 'struct henge_shard;' "a rule must not use the shard"
 
 # What is allowed must not be refused (whatever else is).
 printf '/* planted: malloc( */\n#include "ring/ring.h"\n#include <stdio.h>\n' >ring/planted.c

@@ -18,7 +18,7 @@
 #include "core/runtime/offload.h"
 #include "henge/config.h"
 #include "henge/status.h"
-#include "services/replica/plumbing/blocks.h"
+#include "services/replica/memory/blocks.h"
 
 /* Further damage is not discarded, and counts as a failure of the storage until there is space in
  * the list. Joining ranges instead would make intact keys unavailable. */

@@ -21,13 +21,7 @@
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
 
-#define VERSION_MARKED (UINT64_C(1) << 63)
-#define LIFETIME_MASK UINT64_C(0xff)
 enum { EXPIRY_BYTES = 8, LIFETIME_UNIT_MS = 16 };
-
-static inline bool version_is_marked(struct henge_record_version version) {
-    return version.high >= VERSION_MANAGED && version.low >= VERSION_MARKED;
-}
 
 static inline bool version_has_expiry(struct henge_record_version version) {
     return version_is_marked(version) && (version.low & LIFETIME_MASK) != 0;
@@ -38,11 +32,6 @@ static inline bool version_has_expiry(struct henge_record_version version) {
 static inline struct henge_record_version version_public(struct henge_record_version version) {
     version.low &= version_is_marked(version) ? ~LIFETIME_MASK : UINT64_MAX;
     return version;
-}
-
-static inline uint64_t version_sequence(struct henge_record_version version) {
-    return version_is_marked(version) ? version.low & ~(VERSION_MARKED | LIFETIME_MASK)
-                                      : version.low;
 }
 
 /* A lifetime is a floating-point number with 3 bits of mantissa, so the bound is within an eighth

@@ -4,7 +4,7 @@
 
 #include "base/list.h"
 #include "base/mailbox.h"
-#include "services/replica/plumbing/blocks.h"
+#include "services/replica/memory/blocks.h"
 
 /* parcels.c. Only the shard's thread uses this. */
 struct parcels {

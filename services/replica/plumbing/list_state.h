@@ -3,7 +3,7 @@
 #ifndef SERVICES_REPLICA_PLUMBING_LIST_STATE_H
 #define SERVICES_REPLICA_PLUMBING_LIST_STATE_H
 
-#include "services/replica/plumbing/blocks.h"
+#include "services/replica/memory/blocks.h"
 #include "services/replica/plumbing/task_state.h"
 
 /* When settle.c next reviews an entry. Evictions take from the first line that has any. */

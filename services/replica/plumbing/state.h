@@ -4,9 +4,9 @@
  * henge_replica and struct handoff, and share no lock on the request path. Each file calls only
  * those listed before it:
  *
- *   plumbing/     blocks.c      memory
- *                 budgets.c     divides it among kinds of work and peers
- *                 throttle.c    slows background work down while requests are slow
+ *   memory/       blocks.c      the shard's memory pool
+ *   rules/        *.c           objects that decide, and never see the shard
+ *   plumbing/     throttle.c    slows background work down while requests are slow
  *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 legacy.c      translates to and from older protocols
@@ -89,23 +89,24 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
-#include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
 #include "services/replica/plumbing/expiry.h"
 #include "services/replica/plumbing/floor_state.h"
 #include "services/replica/plumbing/handoff_state.h"
 #include "services/replica/plumbing/lag_state.h"
 #include "services/replica/plumbing/leases.h"
-#include "services/replica/plumbing/newest.h"
 #include "services/replica/plumbing/list_state.h"
 #include "services/replica/plumbing/listing.h"
 #include "services/replica/plumbing/load_state.h"
+#include "services/replica/plumbing/newest.h"
 #include "services/replica/plumbing/scan_state.h"
 #include "services/replica/plumbing/scrub_state.h"
 #include "services/replica/plumbing/space_state.h"
-#include "services/replica/plumbing/sync_limit.h"
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
+#include "services/replica/rules/budgets.h"
+#include "services/replica/rules/floor.h"
+#include "services/replica/rules/sync_limit.h"
 #include "services/topology/member/extensions.h"
 
 enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13 };

@@ -12,7 +12,8 @@
 
 #include "base/bytes.h"
 #include "henge/storage.h"
-#include "services/replica/plumbing/blocks.h"
+#include "services/replica/memory/blocks.h"
+#include "services/replica/rules/record.h"
 
 enum { WIRE_HEADER_BYTES = 16, WIRE_RECORD_HEADER_BYTES = 24, WIRE_ENVELOPE_BYTES = 72 };
 enum { WIRE_MESSAGE_BYTES_MAX = 96 << 20 }; /* fits the largest key and value */
@@ -93,31 +94,6 @@ struct answer {
     bool is_in_doubt; /* ANSWER_NONE: the member may have executed the request */
     bool is_rerouted; /* ANSWER_NONE: a gateway has abandoned it on a failing link */
 };
-
-/* A version is (epoch, sequence). The flag puts it above the versions of unreplicated data. */
-#define VERSION_MANAGED (UINT64_C(1) << 63)
-
-static inline uint64_t version_epoch(struct henge_record_version version) {
-    return version.high >= VERSION_MANAGED ? version.high - VERSION_MANAGED : 0;
-}
-
-#define VERSION_INFINITE ((struct henge_record_version){UINT64_MAX, UINT64_MAX})
-
-static inline struct henge_record_version version_newer(struct henge_record_version one,
-                                                        struct henge_record_version other) {
-    return henge_record_version_is_newer(one, other) ? one : other;
-}
-
-static inline struct henge_record_version version_older(struct henge_record_version one,
-                                                        struct henge_record_version other) {
-    return henge_record_version_is_newer(one, other) ? other : one;
-}
-
-static inline bool record_has_key(const struct henge_record *record, const void *key,
-                                  size_t key_bytes) {
-    return record->key_bytes == key_bytes &&
-           (key_bytes == 0 || memcmp(record->key, key, key_bytes) == 0);
-}
 
 static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {
     return (WIRE_RECORD_HEADER_BYTES + key_bytes + value_bytes + 7) & ~(size_t)7;

@@ -1,5 +1,7 @@
+add_subdirectory(rules)
+
 henge_unit_test(test_replica
-    SOURCES test_budgets.c test_conditions.c test_create.c test_damage.c test_tombstones.c
+    SOURCES test_conditions.c test_create.c test_damage.c test_tombstones.c
         test_hash.c test_large_values.c test_leases.c test_name_conflict.c test_operations.c
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c

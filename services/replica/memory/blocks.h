@@ -4,8 +4,8 @@
  * Any thread may allocate and free, because storage calls can complete on any thread. Only a
  * thread that is inside one of the shard's functions uses the free lists. Having been there earlier
  * means nothing, since a thread pool may run the shard on another thread next. */
-#ifndef SERVICES_REPLICA_PLUMBING_BLOCKS_H
-#define SERVICES_REPLICA_PLUMBING_BLOCKS_H
+#ifndef SERVICES_REPLICA_MEMORY_BLOCKS_H
+#define SERVICES_REPLICA_MEMORY_BLOCKS_H
 
 #include "base/shared_bytes.h"
 #include <pthread.h>

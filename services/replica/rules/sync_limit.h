@@ -3,8 +3,8 @@
  * Under overload, each group commit would otherwise be larger than the last, until a sync takes so
  * long that a healthy disk looks hung. The other writes wait in the queue, where they can expire at
  * no cost. Only the shard's thread may use it. */
-#ifndef SERVICES_REPLICA_PLUMBING_SYNC_LIMIT_H
-#define SERVICES_REPLICA_PLUMBING_SYNC_LIMIT_H
+#ifndef SERVICES_REPLICA_RULES_SYNC_LIMIT_H
+#define SERVICES_REPLICA_RULES_SYNC_LIMIT_H
 
 #include "base/clock.h"
 

@@ -5,8 +5,8 @@
  * leaves free (Choudhury and Hahne, "Dynamic Queue Length Thresholds", 1998), so users that are
  * stuck cannot lock out the others. Users are hashed, which keeps the state independent of the size
  * of the cluster. Only the shard's thread may call these functions. */
-#ifndef SERVICES_REPLICA_PLUMBING_BUDGETS_H
-#define SERVICES_REPLICA_PLUMBING_BUDGETS_H
+#ifndef SERVICES_REPLICA_RULES_BUDGETS_H
+#define SERVICES_REPLICA_RULES_BUDGETS_H
 
 #include <stdbool.h>
 #include <stddef.h>

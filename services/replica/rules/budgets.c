@@ -1,4 +1,4 @@
-/* services/replica/plumbing/budgets.c - see budgets.h.
+/* services/replica/rules/budgets.c - see budgets.h.
  *
  *     budget     holds                                  divided by  when it is used up
  *     SUBMITTED  submitted operations                   flow        HENGE_FULL
@@ -11,7 +11,7 @@
  * The queues between a member's threads are outside memory_bytes_max. Each shard may use another
  * four parts for the values that other shards are passing to it, two for its own requests to them,
  * and two for operations from henge_replica_submit. */
-#include "services/replica/plumbing/budgets.h"
+#include "services/replica/rules/budgets.h"
 
 static void set(struct budget *budget, uint64_t shared, uint64_t reserve) {
     *budget = (struct budget){.shared = shared, .max = shared + reserve, .user_max = UINT64_MAX};

@@ -1,5 +1,5 @@
-/* services/replica/plumbing/blocks.c - see blocks.h. */
-#include "services/replica/plumbing/blocks.h"
+/* services/replica/memory/blocks.c - see blocks.h. */
+#include "services/replica/memory/blocks.h"
 #include "base/sanitizer.h"
 #include <string.h>
 
