@@ -35,7 +35,8 @@ struct copy {
     bool has_damaged_source, has_compared;
     /* The page is a range whose listed keys are pulled, a part of the list's table at a time. */
     bool is_listed;
-    uint64_t bucket, next_bucket, evictions;
+    uint64_t bucket, next_bucket;
+    struct gap_mark mark;
     /* A value did not fit on the disk. The rest of the run copies only tombstones, and fails. */
     bool has_skipped;
 
@@ -89,7 +90,7 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
     /* Only a comparison shows which keys are tombstones, which is all that a full disk takes. */
     copy->options.is_catch_up &= !copy->has_skipped;
     const bool is_void =
-        copy->is_listed && (copy->evictions != shard->floor.evictions || copy->has_skipped);
+        copy->is_listed && (gap_has_grown(&shard->gap, copy->mark) || copy->has_skipped);
     byte_buffer_move(&shard->blocks, &copy->cursor.key, &copy->until);
     page_end(shard, copy);
     copy->bucket = copy->next_bucket;
@@ -470,7 +471,7 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
         }
         copy->is_listed = true;
         copy->bucket = 0;
-        copy->evictions = shard->floor.evictions;
+        copy->mark = gap_mark(&shard->gap);
         pull_listed(shard, copy);
         return;
     }

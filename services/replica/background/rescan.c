@@ -16,12 +16,11 @@ static void pause_until(struct henge_shard *shard, uint64_t due_ns) {
     shard->rescan.due_ns = due_ns;
 }
 
-static void close_gap(struct henge_shard *shard) {
-    struct floor *floor = &shard->floor;
-    floor->start_epoch = 0;
-    floor->evicted = (struct henge_record_version){0};
-    floor->is_complete = floor->has_changes = true;
-    shard->rescan.is_flushed = false;
+static void close_gap(struct henge_shard *shard, struct gap_mark mark) {
+    if (gap_close(&shard->gap, mark)) {
+        shard->floor.has_changes = true;
+        shard->rescan.is_flushed = false;
+    }
 }
 
 static void confirmed(struct henge_shard *shard, void *owner, const struct answer *answer) {
@@ -32,8 +31,8 @@ static void confirmed(struct henge_shard *shard, void *owner, const struct answe
         return;
     }
     cursor_move(&shard->blocks, &rescan->cursor, &rescan->next);
-    if (!rescan->has_next && rescan->evictions == shard->floor.evictions) {
-        close_gap(shard);
+    if (!rescan->has_next) {
+        close_gap(shard, rescan->mark);
     }
     pause_until(shard, 0);
 }
@@ -60,7 +59,8 @@ static bool list_page(struct henge_shard *shard, struct rescan *rescan,
             return !is_slice || byte_buffer_append(&shard->blocks, &rescan->next.key, record.key,
                                                    record.key_bytes);
         }
-        if (gap_has(shard, record.version) && is_owned(shard, record.hash)) {
+        if (gap_has(&shard->gap, shard->floor.value, record.version) &&
+            is_owned(shard, record.hash)) {
             (void)unsettled_add(shard, &record, LINE_DUE);
             is_full = !unsettled_has_capacity(shard);
         }
@@ -92,8 +92,8 @@ static void flushed(struct henge_shard *shard, void *owner, const struct answer 
 static void run(struct henge_shard *shard, struct task *task) {
     struct rescan *rescan = (struct rescan *)task;
     bool is_begun;
-    if (!rescan->is_flushed || rescan->evictions != shard->floor.evictions) {
-        rescan->evictions = shard->floor.evictions;
+    if (!rescan->is_flushed || gap_has_grown(&shard->gap, rescan->mark)) {
+        rescan->mark = gap_mark(&shard->gap);
         cursor_set(&shard->blocks, &rescan->cursor, 0);
         rescan->is_flushed = false;
         is_begun = commit_call(shard,
@@ -119,8 +119,8 @@ static void take_saved_list(struct henge_shard *shard) {
     }
     floor->is_continuous = true;
     floor->comparison = COMPARISON_NONE;
-    if (gap_is_open(shard) && floor->evictions == 0) {
-        close_gap(shard);
+    if (gap_is_open(&shard->gap)) {
+        close_gap(shard, (struct gap_mark){0});
     }
 }
 
@@ -134,20 +134,12 @@ void rescan_step(struct henge_shard *shard) {
         floor->comparison = COMPARISON_NONE;
         scrub_repair_soon(shard, 0, UINT64_MAX);
     }
-    counter_set(STAT(shard, rescans_pending), gap_is_open(shard));
-    if (rescan->is_busy || !gap_is_open(shard) || !shard->is_open ||
+    counter_set(STAT(shard, rescans_pending), gap_is_open(&shard->gap));
+    if (rescan->is_busy || !gap_is_open(&shard->gap) || !shard->is_open ||
         shard->view->topology == NULL) {
         return;
     }
-    /* Earlier processes have stored only versions from before the epoch that records this one. */
-    if (floor->start_epoch == UINT64_MAX) {
-        const uint64_t epoch = fence_start_epoch(shard);
-        if (epoch == 0) {
-            return;
-        }
-        floor->start_epoch = epoch;
-    }
-    if (unsettled_has_capacity(shard)) {
+    if (gap_note_start(&shard->gap, fence_start_epoch(shard)) && unsettled_has_capacity(shard)) {
         rescan->is_busy = true;
         task_init(&rescan->task, run);
         task_schedule_paced(shard, &rescan->task, rescan->due_ns, &shard->receiving, 0);

@@ -11,7 +11,8 @@
 
 #include "base/clock.h"
 #include "services/replica/plumbing/listing.h"
-#include "services/replica/plumbing/expiry.h"
+#include "services/replica/plumbing/task_state.h"
+#include "services/replica/rules/gap.h"
 
 /* Bounds on a stored state: its floor is no higher, and its serial no lower. */
 struct stored_words {
@@ -45,11 +46,6 @@ struct floor {
     /* list_file.c */
     uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
 
-    /* The gap has the versions from the floor on that are covered by one of these. */
-    uint64_t start_epoch; /* those of earlier epochs; UINT64_MAX: the start is not recorded yet */
-    struct henge_record_version evicted;
-    uint64_t evictions;
-    bool is_complete; /* the list has every committed, unsettled write that the shard stores */
     /* The storage is no old copy: the previous process has left its list, a peer remembers its
      * serial, or the member has been up since the start. */
     bool is_continuous;
@@ -64,7 +60,7 @@ struct floor {
 struct rescan {
     struct task task; /* must be first */
     bool has_begun, is_busy, is_flushed;
-    uint64_t evictions; /* when it began */
+    struct gap_mark mark; /* when it began */
     struct cursor cursor;
     uint64_t due_ns;
     /* Of the current page. */
@@ -77,15 +73,16 @@ struct rescan {
 struct catch_up {
     struct task task; /* must be first */
     uint64_t epoch, began_ns;
-    uint64_t cursor, evictions; /* the latter as of its start */
-    bool has_all, has_any;      /* of those lists, for the ranges so far */
-    bool is_due;                /* one has arrived */
+    uint64_t cursor;
+    struct gap_mark mark;  /* when it began */
+    bool has_all, has_any; /* of those lists, for the ranges so far */
+    bool is_due;           /* one has arrived */
 };
 
 /* In a peer_link. */
 struct link_floor {
-    uint64_t serial;    /* the latest that the peer has advertised */
-    uint64_t evictions; /* of this shard, when it last requested the list of the peer's keys */
+    uint64_t serial;      /* the latest that the peer has advertised */
+    struct gap_mark mark; /* when this shard last requested the list of the peer's keys */
 };
 
 #endif

@@ -106,6 +106,7 @@
 #include "services/replica/plumbing/wire.h"
 #include "services/replica/rules/budgets.h"
 #include "services/replica/rules/floor.h"
+#include "services/replica/rules/gap.h"
 #include "services/replica/rules/sync_limit.h"
 #include "services/topology/member/extensions.h"
 
@@ -283,6 +284,7 @@ struct henge_shard {
     struct shard_space space;
 
     struct floor floor;
+    struct gap gap;
     struct unsettled unsettled;
     struct notices notices;
     struct collection collection;

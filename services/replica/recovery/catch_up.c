@@ -29,10 +29,10 @@ static bool has_lists(struct henge_shard *shard, uint32_t primary, bool asks) {
         struct peer_link *link = link_at(shard, primary, i);
         const bool has_list =
             link != NULL && link->lists.authoritative_epoch == shard->epoch &&
-            (link->floor.evictions == shard->floor.evictions || MUTANT(LIST_FROM_BEFORE_EVICTION));
+            (!gap_has_grown(&shard->gap, link->floor.mark) || MUTANT(LIST_FROM_BEFORE_EVICTION));
         if (!has_list && asks && link != NULL && link->lists.transfer == NULL) {
             link->lists.authoritative_epoch = 0;
-            link->floor.evictions = shard->floor.evictions;
+            link->floor.mark = gap_mark(&shard->gap);
             collect_from(shard, link, true);
         }
         has_all &= has_list;
@@ -86,7 +86,7 @@ static void walk(struct henge_shard *shard, struct task *task) {
     if (catch_up->cursor == 0) {
         catch_up->has_all = true;
         catch_up->has_any = false;
-        catch_up->evictions = shard->floor.evictions;
+        catch_up->mark = gap_mark(&shard->gap);
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint64_t first = skip_others(shard, catch_up->cursor);
@@ -98,9 +98,9 @@ static void walk(struct henge_shard *shard, struct task *task) {
         }
         catch_up->cursor = range_last(shard, first) + 1;
         if (catch_up->cursor == 0) {
-            shard->floor.is_complete |=
-                (MUTANT(LIST_OF_ONE_PRIMARY) ? catch_up->has_any : catch_up->has_all) &&
-                catch_up->evictions == shard->floor.evictions;
+            if (MUTANT(LIST_OF_ONE_PRIMARY) ? catch_up->has_any : catch_up->has_all) {
+                gap_lists_arrived(&shard->gap, catch_up->mark);
+            }
             return;
         }
     }
@@ -126,7 +126,7 @@ void catch_up_step(struct henge_shard *shard) {
         catch_up->is_due = false;
         task_schedule(shard, &catch_up->task, 0);
     } else if (!task_is_scheduled(&catch_up->task) &&
-               (!catch_up->has_all || catch_up->evictions != shard->floor.evictions)) {
+               (!catch_up->has_all || gap_has_grown(&shard->gap, catch_up->mark))) {
         const uint64_t pause_ns = RETRY_NS_MIN + (shard->now_ns - catch_up->began_ns) / 4;
         task_schedule(shard, &catch_up->task, shard->now_ns + time_earlier(pause_ns, RETRY_NS_MAX));
     }

@@ -98,7 +98,7 @@ static uint64_t floor_now(const struct henge_shard *shard) {
 static bool may_rise(const struct henge_shard *shard) {
     return shard->floor.value < shard->floor.goal &&
            list_is_empty(&shard->unsettled.lines[LINE_PARKED]) &&
-           (!gap_is_open(shard) || MUTANT(FLOOR_RISES_IN_GAP));
+           (!gap_is_open(&shard->gap) || MUTANT(FLOOR_RISES_IN_GAP));
 }
 
 static void checkpoint(struct henge_shard *shard, struct task *task) {
@@ -166,8 +166,7 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
         runtime_wall_ms(shard->replica->node->runtime);
     floor->is_verified = !is_inherited;
     floor->comparison = COMPARISON_IF_SKIPPED;
-    floor->is_complete = floor->value == FLOOR_INFINITE;
-    floor->start_epoch = floor->is_complete ? 0 : UINT64_MAX;
+    gap_init(&shard->gap, floor->value);
     task_init(&floor->task, checkpoint);
 }
 
@@ -181,7 +180,8 @@ static void closed(struct henge_shard *shard, void *owner, const struct answer *
 bool checkpoint_close(struct henge_shard *shard) {
     struct floor *floor = &shard->floor;
     if (floor->closing_ns == 0) {
-        if (gap_is_open(shard) || (shard->unsettled.count > 0 && !MUTANT(STOP_IGNORES_LIST))) {
+        if (gap_is_open(&shard->gap) ||
+            (shard->unsettled.count > 0 && !MUTANT(STOP_IGNORES_LIST))) {
             return true;
         }
         floor->value = FLOOR_INFINITE;

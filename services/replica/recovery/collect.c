@@ -41,7 +41,7 @@ static bool is_wanted(const struct henge_shard *shard, const struct requester *r
 static uint64_t page_flags(const struct henge_shard *shard) {
     const struct topology_member *self = roster_at(shard->view, shard->self);
     const bool is_complete =
-        (shard->floor.is_complete || MUTANT(INCOMPLETE_LIST_COUNTS)) && self != NULL &&
+        (shard->gap.is_list_complete || MUTANT(INCOMPLETE_LIST_COUNTS)) && self != NULL &&
         !member_is_empty(self) &&
         (damage_count(&shard->storage.damage) == 0 || MUTANT(DAMAGED_LIST_COUNTS));
     const bool is_ready = shard->collection.ready_epoch == shard->epoch;
@@ -125,7 +125,7 @@ static void transfer_ended(struct henge_shard *shard, struct peer_link *link, bo
     link->lists.authoritative_epoch =
         link->lists.is_authoritative ? shard->epoch : link->lists.authoritative_epoch;
     shard->catch_up.is_due |=
-        link->lists.is_authoritative && link->floor.evictions == shard->floor.evictions;
+        link->lists.is_authoritative && !gap_has_grown(&shard->gap, link->floor.mark);
     if (is_complete && !collection->is_done &&
         collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
         task_schedule(shard, &collection->task, shard->now_ns + RETRY_NS_MIN);

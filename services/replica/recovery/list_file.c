@@ -49,7 +49,7 @@ void list_file_save(struct henge_shard *shard) {
     struct byte_buffer buffer = {0};
     char path[DATA_PATH_BYTES];
     uint64_t cursor = 0;
-    if (gap_is_open(shard) || shard->replica->node->config.data_dir[0] == '\0') {
+    if (gap_is_open(&shard->gap) || shard->replica->node->config.data_dir[0] == '\0') {
         return;
     }
     bool is_ok = put_word(shard, &buffer, shard->floor.durable.serial);

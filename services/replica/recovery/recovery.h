@@ -8,7 +8,7 @@
 #ifndef SERVICES_REPLICA_RECOVERY_RECOVERY_H
 #define SERVICES_REPLICA_RECOVERY_RECOVERY_H
 
-#include "services/replica/recovery/gap.h"
+#include "services/replica/plumbing/plumbing.h"
 
 /* The owners of a key in both rings. */
 struct owners {

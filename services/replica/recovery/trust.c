@@ -56,7 +56,9 @@ enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum
     const struct entry *entry = unsettled_find(shard, copy);
     const bool is_absent = copy->version.high == 0 && copy->version.low == 0;
     const bool is_committed = is_committed_here(shard, entry, copy->version, quorum->since_epoch);
-    if (entry == NULL && (is_absent || !gap_has(shard, copy->version) || MUTANT(GAP_TRUSTED)) &&
+    if (entry == NULL &&
+        (is_absent || !gap_has(&shard->gap, shard->floor.value, copy->version) ||
+         MUTANT(GAP_TRUSTED)) &&
         (is_committed || is_ready_for(shard, quorum, copy->hash)) &&
         !(MUTANT(DOUBT_IS_PERMANENT) && !is_committed &&
           version_epoch(copy->version) >= quorum->since_epoch)) {

@@ -58,9 +58,7 @@ static void note_eviction(struct henge_shard *shard, const struct entry *entry) 
     if (trust_depends_on(shard, entry) || MUTANT(ANY_EVICTION_RESETS)) {
         trust_forget(shard, entry->newest);
     }
-    if (!MUTANT(EVICTION_LEAVES_NO_GAP)) {
-        gap_extend(shard, entry->oldest, entry->newest);
-    }
+    gap_extend(&shard->gap, entry->newest);
 }
 
 /* An entry on which the readiness depends moves to the last line instead, keeping its due time. */

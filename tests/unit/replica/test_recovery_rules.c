@@ -54,7 +54,7 @@ static bool is_listed(uint32_t member, struct henge_record record) {
 
 static bool has_gap(uint32_t member) {
     const struct henge_shard *shard = shard_of(member);
-    return gap_is_open(shard);
+    return gap_is_open(&shard->gap);
 }
 
 static bool is_ready(uint32_t primary) {

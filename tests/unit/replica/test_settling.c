@@ -128,7 +128,7 @@ Test(settling, tombstones_are_collected_next_to_an_older_release_although_the_li
     list_of(0)->bytes_max = list_of(1)->bytes_max = LIST_BYTES / 5;
     execute(HENGE_OP_PUT, 0, KEYS);
     execute(HENGE_OP_DELETE, 0, KEYS);
-    cr_assert_gt(henge_replica_shard(replicas.members[0].replica, 0)->floor.evictions, 0);
+    cr_assert_gt(henge_replica_shard(replicas.members[0].replica, 0)->gap.evictions, 0);
     REPLICAS_AWAIT(replicas_count(0) + replicas_count(1) + replicas_count(2) == 0);
 }
 

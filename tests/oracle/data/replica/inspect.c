@@ -7,7 +7,7 @@ enum { ENTRY_BYTES = 128, ALL_TURNS = 1 << 30 };
 struct list_summary inspect_list(const struct henge_shard *shard) {
     return (struct list_summary){shard->unsettled.count,
                                  (uint32_t)(shard->unsettled.bytes_max / ENTRY_BYTES),
-                                 shard->floor.is_complete, gap_is_open(shard)};
+                                 shard->gap.is_list_complete, gap_is_open(&shard->gap)};
 }
 
 void inspect_limit_list(struct henge_shard *shard, uint32_t entries) {
@@ -36,7 +36,7 @@ bool inspect_is_listed(const struct henge_shard *shard, const struct henge_recor
 }
 
 bool inspect_is_in_gap(const struct henge_shard *shard, struct henge_record_version version) {
-    return gap_has(shard, version);
+    return gap_has(&shard->gap, shard->floor.value, version);
 }
 
 /* A floor with another stamp is ignored. */
