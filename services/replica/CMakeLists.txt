@@ -21,6 +21,6 @@ henge_room(replica
         requests/forward.c requests/gather.c requests/handoff.c requests/handover.c requests/lag.c
         requests/lease.c requests/part.c requests/primary.c requests/queue.c requests/round.c
         requests/serve.c requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
-        rules/budgets.c rules/gap.c
+        rules/budgets.c rules/continuity.c rules/gap.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -466,9 +466,7 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
     const bool is_covered =
         copy->options.is_catch_up && catch_up_covers(shard, copy->cursor.hash, &copy->page.last);
     if (is_covered && copy->has_compared) {
-        if (shard->floor.comparison == COMPARISON_IF_SKIPPED) {
-            shard->floor.comparison = COMPARISON_DUE;
-        }
+        continuity_note_skipped_comparison(&shard->continuity);
         copy->is_listed = true;
         copy->bucket = 0;
         copy->mark = gap_mark(&shard->gap);

@@ -112,13 +112,11 @@ static void run(struct henge_shard *shard, struct task *task) {
 }
 
 static void take_saved_list(struct henge_shard *shard) {
-    struct floor *floor = &shard->floor;
     shard->rescan.has_begun = true;
     if (!list_file_load(shard)) {
         return;
     }
-    floor->is_continuous = true;
-    floor->comparison = COMPARISON_NONE;
+    continuity_note_saved_list(&shard->continuity);
     if (gap_is_open(&shard->gap)) {
         close_gap(shard, (struct gap_mark){0});
     }
@@ -126,12 +124,10 @@ static void take_saved_list(struct henge_shard *shard) {
 
 void rescan_step(struct henge_shard *shard) {
     struct rescan *rescan = &shard->rescan;
-    struct floor *floor = &shard->floor;
     if (!rescan->has_begun && shard->view->topology != NULL) {
         take_saved_list(shard);
     }
-    if (floor->comparison == COMPARISON_DUE) {
-        floor->comparison = COMPARISON_NONE;
+    if (continuity_take_comparison(&shard->continuity)) {
         scrub_repair_soon(shard, 0, UINT64_MAX);
     }
     counter_set(STAT(shard, rescans_pending), gap_is_open(&shard->gap));

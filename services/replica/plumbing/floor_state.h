@@ -39,22 +39,11 @@ struct floor {
     uint64_t epoch;      /* in which it was advertised */
     uint32_t next_link;  /* to advertise it on */
     bool is_unsynced;    /* no sync has been requested since the last save */
-    bool is_verified;    /* a peer has confirmed that the serial is not outdated */
     bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
     uint64_t closing_ns; /* when it began that save, or 0 */
 
     /* list_file.c */
     uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
-
-    /* The storage is no old copy: the previous process has left its list, a peer remembers its
-     * serial, or the member has been up since the start. */
-    bool is_continuous;
-    /* A peer remembers this serial, which is later than the storage's. 0 once the member is up. */
-    uint64_t lost_serial;
-    bool predates_tombstones; /* the floor was older than tombstone_age_s at the start */
-    /* After a crash, the serial says nothing about the last few seconds. So a comparison that the
-     * catch-up skips is made up for in the background. */
-    enum { COMPARISON_NONE = 0, COMPARISON_IF_SKIPPED, COMPARISON_DUE } comparison;
 };
 
 struct rescan {

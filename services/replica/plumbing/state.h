@@ -105,6 +105,7 @@
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/plumbing/wire.h"
 #include "services/replica/rules/budgets.h"
+#include "services/replica/rules/continuity.h"
 #include "services/replica/rules/floor.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/rules/sync_limit.h"
@@ -285,6 +286,7 @@ struct henge_shard {
 
     struct floor floor;
     struct gap gap;
+    struct continuity continuity;
     struct unsettled unsettled;
     struct notices notices;
     struct collection collection;

@@ -47,7 +47,7 @@ static uint64_t range_last(const struct henge_shard *shard, uint64_t hash) {
 }
 
 bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last) {
-    if (!shard->floor.is_continuous || shard->floor.lost_serial != 0 || !is_catching_up(shard)) {
+    if (!continuity_may_skip_comparison(&shard->continuity) || !is_catching_up(shard)) {
         return false;
     }
     uint64_t next = first;

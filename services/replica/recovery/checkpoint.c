@@ -2,14 +2,7 @@
  *
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
  * the saves, and only the checkpoint that finds no more writes has a sync of its own. The floor
- * stays a period behind, because a write below it would have to wait for an extra sync.
- *
- * A storage that was restored from a copy lacks writes that no list mentions. If a peer remembers a
- * later serial than a restarted shard has, or no peer remembers it after a crash, the member
- * therefore compares all keys before it is up. A copy that is older than tombstone_age_s could
- * bring back deleted keys, so the replica fails instead. The serial does not reveal a copy that
- * lacks only the last few seconds of writes, so after any crash, the member also compares all keys
- * in the background. */
+ * stays a period behind, because a write below it would have to wait for an extra sync. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/recovery/recovery.h"
 
@@ -19,14 +12,14 @@ enum { SERIAL_MS = 5000, WITNESSES = 8 };
 
 /* --- Serials --- */
 
-/* A catch-up asks all shards that share keys with this one, so a few of them are enough. An old
- * copy must not provide its own witness. */
-static bool must_advertise(const struct floor *floor) {
-    return floor->is_continuous &&
+static bool must_advertise(const struct henge_shard *shard) {
+    const struct floor *floor = &shard->floor;
+    return continuity_may_advertise(&shard->continuity) &&
            (MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial : floor->durable.serial) >
                floor->advertised;
 }
 
+/* A catch-up asks all shards that share keys with this one, so a few of them are enough. */
 static void advertise(struct henge_shard *shard) {
     struct floor *floor = &shard->floor;
     const struct request request = {.kind = REQUEST_SERIAL,
@@ -54,37 +47,20 @@ void serial_receive(struct henge_shard *shard, uint32_t sender, const struct req
     respond_with(shard, (struct respondent){.id = id}, ANSWER_DONE);
 }
 
-/* A comparison brings back the lost writes, but not deletions whose tombstones are gone. */
-static bool rollback_detected(struct henge_shard *shard, uint64_t remembered) {
-    struct floor *floor = &shard->floor;
-    if (floor->predates_tombstones) {
+bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
+    const enum continuity_action action =
+        continuity_note_witness(&shard->continuity, shard->floor.serial, remembered);
+    if (action == CONTINUITY_FAIL) {
         atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
         replica_wake_all(shard->replica);
-        return false;
-    }
-    if (floor->lost_serial == 0) {
+    } else if (action == CONTINUITY_COMPARE) {
         log_write(shard->replica->log, HENGE_LOG_WARN,
                   "%s: the storage of shard %u lacks writes that it had synced, so its keys are "
                   "compared with the other owners. Unless it was restored from a snapshot, check "
                   "that its disk honors syncs",
                   henge_node_name(shard->replica->node), shard->index);
     }
-    floor->lost_serial = time_later(floor->lost_serial, remembered);
-    return true;
-}
-
-bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
-    struct floor *floor = &shard->floor;
-    /* The counter starts over with each stamp. */
-    const bool is_comparable =
-        serial_stamp(remembered) == serial_stamp(floor->serial) || MUTANT(SERIAL_RESTARTS_AT_ZERO);
-    if (is_comparable && (uint32_t)remembered > (uint32_t)floor->serial &&
-        !MUTANT(RESTORE_UNDETECTED)) {
-        return rollback_detected(shard, remembered);
-    }
-    floor->is_verified = true;
-    floor->is_continuous |= is_comparable && floor->previous_run != 0;
-    return true;
+    return action != CONTINUITY_FAIL;
 }
 
 /* --- Checkpoints --- */
@@ -105,7 +81,7 @@ static void checkpoint(struct henge_shard *shard, struct task *task) {
     struct floor *floor = &shard->floor;
     const struct stored_words before = {floor->value, floor->serial};
     (void)task;
-    if (must_advertise(floor)) {
+    if (must_advertise(shard)) {
         advertise(shard);
     }
     /* A primary's clock may be behind this shard's, and `merged` allows for that. */
@@ -113,8 +89,7 @@ static void checkpoint(struct henge_shard *shard, struct task *task) {
         const uint64_t limit = time_earlier(floor->merged, floor_of(unsettled_oldest(shard)));
         floor->value = time_later(floor->value, time_earlier(floor->goal, limit));
     }
-    /* A restored copy must not make up the difference before a peer has seen its serial. */
-    if (floor->has_changes && (floor->is_verified || MUTANT(SERIAL_ADVANCES_EARLY)) &&
+    if (floor->has_changes && continuity_may_advance_serial(&shard->continuity) &&
         (uint32_t)floor->serial != UINT32_MAX) {
         floor->serial++;
     }
@@ -136,19 +111,14 @@ void checkpoint_step(struct henge_shard *shard) {
         floor->epoch = shard->epoch;
         floor->advertised = 0;
     }
-    if ((!floor->is_continuous || floor->comparison == COMPARISON_IF_SKIPPED ||
-         floor->lost_serial != 0) &&
-        fence_start_epoch(shard) != 0 && shard->epoch >= fence_start_epoch(shard) &&
-        roster_is_up(shard->view, shard->self)) {
-        floor->is_continuous = true;
-        floor->comparison = COMPARISON_NONE;
-        floor->is_verified |= floor->lost_serial != 0;
-        floor->has_changes |= floor->lost_serial != 0;
-        floor->serial = time_later(floor->serial, floor->lost_serial);
-        floor->lost_serial = 0;
+    if (continuity_awaits_up(&shard->continuity) && fence_start_epoch(shard) != 0 &&
+        shard->epoch >= fence_start_epoch(shard) && roster_is_up(shard->view, shard->self)) {
+        const uint64_t lost_serial = continuity_note_up(&shard->continuity);
+        floor->has_changes |= lost_serial != 0;
+        floor->serial = time_later(floor->serial, lost_serial);
     }
     if (!task_is_scheduled(&floor->task) && shard->is_open &&
-        (floor->has_changes || floor->is_unsynced || may_rise(shard) || must_advertise(floor))) {
+        (floor->has_changes || floor->is_unsynced || may_rise(shard) || must_advertise(shard))) {
         task_schedule(shard, &floor->task, shard->now_ns + PERIOD_NS);
     }
 }
@@ -161,11 +131,10 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
     floor_load(floor, is_inherited ? words[WORD_FLOOR] : 0,
                is_inherited ? words[WORD_SERIAL] : (uint64_t)stamp << 32);
     const uint64_t floor_ms = ((floor->value & UINT32_MAX) << FLOOR_SHIFT) / NS_PER_MS;
-    floor->predates_tombstones =
+    const bool predates_tombstones =
         floor_ms + shard->replica->options.tombstone_age_s * UINT64_C(1000) <=
         runtime_wall_ms(shard->replica->node->runtime);
-    floor->is_verified = !is_inherited;
-    floor->comparison = COMPARISON_IF_SKIPPED;
+    continuity_init(&shard->continuity, is_inherited, predates_tombstones);
     gap_init(&shard->gap, floor->value);
     task_init(&floor->task, checkpoint);
 }
