@@ -11,9 +11,9 @@ henge_room(replica
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         memory/blocks.c
-        plumbing/answers.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/floor.c
-        plumbing/legacy.c plumbing/listing.c plumbing/parcels.c plumbing/peers.c plumbing/relay.c
-        plumbing/routes.c plumbing/storage.c plumbing/tasks.c plumbing/throttle.c
+        plumbing/answers.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/legacy.c
+        plumbing/listing.c plumbing/parcels.c plumbing/peers.c plumbing/relay.c plumbing/routes.c
+        plumbing/storage.c plumbing/tasks.c plumbing/throttle.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/entries.c
         recovery/list_file.c recovery/notices.c recovery/trust.c recovery/unsettled.c
         recovery/watch.c
@@ -21,6 +21,6 @@ henge_room(replica
         requests/forward.c requests/gather.c requests/handoff.c requests/handover.c requests/lag.c
         requests/lease.c requests/part.c requests/primary.c requests/queue.c requests/round.c
         requests/serve.c requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
-        rules/budgets.c rules/continuity.c rules/gap.c
+        rules/budgets.c rules/continuity.c rules/floor.c rules/gap.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -18,7 +18,7 @@ static void pause_until(struct henge_shard *shard, uint64_t due_ns) {
 
 static void close_gap(struct henge_shard *shard, struct gap_mark mark) {
     if (gap_close(&shard->gap, mark)) {
-        shard->floor.has_changes = true;
+        floor_gap_closed(&shard->floor);
         shard->rescan.is_flushed = false;
     }
 }

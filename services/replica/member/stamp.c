@@ -33,7 +33,7 @@ void stamp_open(struct henge_replica *replica) {
     const struct henge_config *config = &replica->node->config;
     const struct data_file file = {
         .directory = config->data_dir, .name = config->name, .suffix = "stamp"};
-    const struct topology_runs runs = topology_runs_of(replica->member.topology);
+    struct topology_runs runs = topology_runs_of(replica->member.topology);
     uint32_t stamp = read_stamp(&file, runs.previous);
     bool is_inherited = stamp != 0;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
@@ -41,10 +41,9 @@ void stamp_open(struct henge_replica *replica) {
             serial_stamp(replica->shards[i]->storage.engine.state.unused[WORD_SERIAL]) == stamp;
     }
     stamp = is_inherited ? stamp : (uint32_t)runs.current | 1;
+    runs.previous = is_inherited ? runs.previous : 0;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
-        checkpoint_init(replica->shards[i], stamp, is_inherited);
-        replica->shards[i]->floor.run = runs.current;
-        replica->shards[i]->floor.previous_run = is_inherited ? runs.previous : 0;
+        checkpoint_init(replica->shards[i], stamp, runs);
     }
     if (config->data_dir[0] != '\0') {
         char text[TEXT_BYTES];

@@ -340,7 +340,7 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     commit->may_have_tombstones |= batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {
-        shard->floor.writing = FLOOR_INFINITE;
+        floor_write_failed(&shard->floor);
         fail_unsynced(shard, status);
         return;
     }
@@ -366,9 +366,10 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
         at += records[i].key_bytes + records[i].value_bytes;
     }
     shard->commit.limit.applied_bytes += batch->large_bytes == 0 ? batch->bytes.size : 0;
-    shard->floor.writing = batch->floor;
     if (batch->kind == BATCH_SAVE) {
         floor_save_began(&shard->floor, (void *)batch->bytes.bytes);
+    } else {
+        floor_write_began(&shard->floor, batch->floor);
     }
     call->argument = batch->kind == BATCH_SAVE ? (const void *)batch->bytes.bytes : records;
     call->count = count;
@@ -436,10 +437,10 @@ static bool has_expired(const struct henge_shard *shard, const struct batch *bat
            (shard->now_ns > batch->deadline_ns || fence_is_overdue(shard, batch->hold));
 }
 
-/* Puts a save and a sync ahead of the batch, or only a sync if the saved floor is low enough. */
-static bool lower_floor(struct henge_shard *shard, const struct batch *batch) {
+/* Puts a save and a sync ahead of the queue, or only a sync if the saved floor is low enough. */
+static bool lower_floor(struct henge_shard *shard, enum floor_admission admission) {
     struct commit *commit = &shard->commit;
-    if (shard->floor.visible.floor <= batch->floor) {
+    if (admission == FLOOR_NEEDS_SYNC) {
         commit->lowering = batch_create(shard, &commit->applied);
         commit->is_dirty = true;
     } else if ((commit->lowering = commit_save(shard, true)) != NULL) {
@@ -451,21 +452,18 @@ static bool lower_floor(struct henge_shard *shard, const struct batch *batch) {
 
 /* Returns HENGE_OK if the batch may be applied, HENGE_BUSY if it has to wait, or why it fails. */
 static enum henge_status admit(struct henge_shard *shard, const struct batch *batch) {
-    struct floor *floor = &shard->floor;
     const enum henge_status lowering_status = shard->commit.lowering_status;
     shard->commit.lowering_status = HENGE_OK;
     if (has_expired(shard, batch)) {
         return HENGE_NO_MEMORY;
     }
-    if (batch->floor < floor->value) { /* other primaries may be a little behind this one */
-        floor->value = batch->floor - ((uint32_t)batch->floor != 0);
-    }
-    if (batch->floor >= (MUTANT(LOWERED_WITHOUT_SYNC) ? floor->visible : floor->durable).floor) {
+    const enum floor_admission admission = floor_admit(&shard->floor, batch->floor);
+    if (admission == FLOOR_ADMITS) {
         return HENGE_OK;
     }
-    return lowering_status != HENGE_OK ? lowering_status
-           : lower_floor(shard, batch) ? HENGE_BUSY
-                                       : HENGE_NO_MEMORY;
+    return lowering_status != HENGE_OK     ? lowering_status
+           : lower_floor(shard, admission) ? HENGE_BUSY
+                                           : HENGE_NO_MEMORY;
 }
 
 static void apply_next(struct henge_shard *shard) {

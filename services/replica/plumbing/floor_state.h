@@ -1,11 +1,5 @@
 /* floor_state.h - what stands in for the part of a shard's list that is lost (rules 5 to 7 and 9 of
- * tests/model/recovery/README.md). Only the shard's thread may use it.
- *
- * Invariant: every stored record below the floor is settled, also by any floor that the next start
- * could find. The `unused` words of henge_storage_state are
- *
- *     floor    u32 epoch, u32 sequence >> 30, from the top bit down; all ones are infinite
- *     serial   u32 stamp (member/stamp.c), u32 counter */
+ * tests/model/recovery/README.md). Only the shard's thread may use it. */
 #ifndef SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 #define SERVICES_REPLICA_PLUMBING_FLOOR_STATE_H
 
@@ -14,27 +8,8 @@
 #include "services/replica/plumbing/task_state.h"
 #include "services/replica/rules/gap.h"
 
-/* Bounds on a stored state: its floor is no higher, and its serial no lower. */
-struct stored_words {
-    uint64_t floor, serial;
-};
-
-struct floor {
-    uint64_t value, serial;
-
-    /* floor.c */
-    struct stored_words saving;  /* the save in flight */
-    struct stored_words visible; /* what a start would find after a crash of the process */
-    struct stored_words syncing; /* ... after a power failure, once the sync in flight has ended */
-    struct stored_words durable; /* ... and before that */
-    /* The floors of the listed records: in the write in flight, in those that await a sync, in the
-     * sync in flight, and since the last checkpoint. */
-    uint64_t writing, unsynced, in_sync, merged;
-    bool has_changes; /* since that checkpoint */
-
-    /* checkpoint.c */
+struct checkpoint {
     struct task task;
-    uint64_t goal;       /* above the writes from before the last checkpoint */
     uint64_t advertised; /* a serial */
     uint64_t epoch;      /* in which it was advertised */
     uint32_t next_link;  /* to advertise it on */
@@ -42,7 +17,6 @@ struct floor {
     bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
     uint64_t closing_ns; /* when it began that save, or 0 */
 
-    /* list_file.c */
     uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
 };
 

@@ -326,20 +326,6 @@ static inline enum answer_status answer_of(enum henge_status status) {
                                        : ANSWER_STORAGE_ERROR;
 }
 
-/* --- floor.c --- */
-
-void floor_load(struct floor *floor, uint64_t value, uint64_t serial);
-/* commit.c reports its calls to the engine. The first also fills in the state's words, and the ends
- * are reported only after a success. */
-void floor_save_began(struct floor *floor, struct henge_storage_state *state);
-void floor_save_ended(struct floor *floor);
-void floor_write_ended(struct floor *floor); /* a merge or a removal */
-void floor_sync_began(struct floor *floor);
-void floor_sync_ended(struct floor *floor);
-void floor_roll_back(struct floor *floor);
-/* Returns false if a record that has been read with no failure since is durable, or settled. */
-bool floor_may_lose(const struct floor *floor, struct henge_record_version version);
-
 /* --- commit.c --- */
 
 enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };

@@ -17,7 +17,6 @@
  *                 damage.c      the ranges in which records may have been lost
  *                 listing.c     bounds the results of scans
  *                 storage.c     calls to the engine
- *                 floor.c       which floor the next start could find
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
  *   load/         *.c           measures latency, and finds hot keys and the number of keys
@@ -288,6 +287,7 @@ struct henge_shard {
     struct gap gap;
     struct continuity continuity;
     struct unsettled unsettled;
+    struct checkpoint checkpoint;
     struct notices notices;
     struct collection collection;
     struct catch_up catch_up;

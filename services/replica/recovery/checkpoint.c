@@ -1,8 +1,7 @@
 /* checkpoint.c - raises the floor and advances the serial (rules 5 and 9).
  *
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
- * the saves, and only the checkpoint that finds no more writes has a sync of its own. The floor
- * stays a period behind, because a write below it would have to wait for an extra sync. */
+ * the saves, and only the checkpoint that finds no more writes has a sync of its own. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/recovery/recovery.h"
 
@@ -12,29 +11,32 @@ enum { SERIAL_MS = 5000, WITNESSES = 8 };
 
 /* --- Serials --- */
 
+/* A power failure could take back a later serial, which would look like a restored copy. */
+static uint64_t synced_serial(const struct floor *floor) {
+    return MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial : floor->durable.serial;
+}
+
 static bool must_advertise(const struct henge_shard *shard) {
-    const struct floor *floor = &shard->floor;
     return continuity_may_advertise(&shard->continuity) &&
-           (MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial : floor->durable.serial) >
-               floor->advertised;
+           synced_serial(&shard->floor) > shard->checkpoint.advertised;
 }
 
 /* A catch-up asks all shards that share keys with this one, so a few of them are enough. */
 static void advertise(struct henge_shard *shard) {
-    struct floor *floor = &shard->floor;
+    struct checkpoint *checkpoint = &shard->checkpoint;
     const struct request request = {.kind = REQUEST_SERIAL,
-                                    .token = MUTANT(SERIAL_SENT_UNSYNCED) ? floor->serial
-                                                                          : floor->durable.serial,
+                                    .token = synced_serial(&shard->floor),
                                     .flags = shard->index,
                                     .timeout_ms = SERIAL_MS};
     for (uint32_t i = 0, sent = 0; i < shard->peers.links_count && sent < WITNESSES; i++) {
-        struct peer_link *link = shard->peers.links[floor->next_link++ % shard->peers.links_count];
+        struct peer_link *link =
+            shard->peers.links[checkpoint->next_link++ % shard->peers.links_count];
         sent += link->slot != shard->self &&
                 (link->served_ns != 0 || link->lists.answered_epoch != 0) &&
                 peer_understands(shard, link->slot, REQUEST_SERIAL) &&
                 call_send(shard, link, &request, NULL, NULL) != NULL;
     }
-    floor->advertised = request.token;
+    checkpoint->advertised = request.token;
 }
 
 void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
@@ -65,68 +67,55 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
 
 /* --- Checkpoints --- */
 
-static uint64_t floor_now(const struct henge_shard *shard) {
-    return floor_of(
-        (struct henge_record_version){VERSION_MANAGED | shard->epoch, shard_steady_ns(shard)});
-}
-
 /* A parked entry holds the floor down for long, and finding that out would take a walk. */
 static bool may_rise(const struct henge_shard *shard) {
-    return shard->floor.value < shard->floor.goal &&
-           list_is_empty(&shard->unsettled.lines[LINE_PARKED]) &&
-           (!gap_is_open(&shard->gap) || MUTANT(FLOOR_RISES_IN_GAP));
+    return floor_may_rise(&shard->floor, gap_is_open(&shard->gap)) &&
+           list_is_empty(&shard->unsettled.lines[LINE_PARKED]);
 }
 
-static void checkpoint(struct henge_shard *shard, struct task *task) {
+static void run(struct henge_shard *shard, struct task *task) {
+    struct checkpoint *checkpoint = LIST_ITEM(task, struct checkpoint, task);
     struct floor *floor = &shard->floor;
-    const struct stored_words before = {floor->value, floor->serial};
-    (void)task;
+    const struct henge_record_version now = {VERSION_MANAGED | shard->epoch,
+                                             shard_steady_ns(shard)};
     if (must_advertise(shard)) {
         advertise(shard);
     }
-    /* A primary's clock may be behind this shard's, and `merged` allows for that. */
-    if (may_rise(shard)) {
-        const uint64_t limit = time_earlier(floor->merged, floor_of(unsettled_oldest(shard)));
-        floor->value = time_later(floor->value, time_earlier(floor->goal, limit));
+    const bool has_risen = may_rise(shard) && floor_raise(floor, unsettled_oldest(shard));
+    const bool has_advanced =
+        continuity_may_advance_serial(&shard->continuity) && floor_advance_serial(floor);
+    if (has_risen || has_advanced) {
+        checkpoint->is_unsynced = commit_save(shard, false) != NULL;
     }
-    if (floor->has_changes && continuity_may_advance_serial(&shard->continuity) &&
-        (uint32_t)floor->serial != UINT32_MAX) {
-        floor->serial++;
+    if (checkpoint->is_unsynced && !floor->has_changes) {
+        checkpoint->is_unsynced = commit_open(shard, BATCH_WAIT, 0) == NULL;
     }
-    if (floor->value != before.floor || floor->serial != before.serial) {
-        floor->is_unsynced = commit_save(shard, false) != NULL;
-    }
-    if (floor->has_changes) {
-        floor->goal = floor_now(shard) + 1;
-    } else if (floor->is_unsynced) {
-        floor->is_unsynced = commit_open(shard, BATCH_WAIT, 0) == NULL;
-    }
-    floor->has_changes = false;
-    floor->merged = FLOOR_INFINITE;
+    floor_checkpoint_ended(floor, now);
 }
 
 void checkpoint_step(struct henge_shard *shard) {
-    struct floor *floor = &shard->floor;
-    if (floor->epoch != shard->epoch) { /* a peer may have restarted, and forgotten the serial */
-        floor->epoch = shard->epoch;
-        floor->advertised = 0;
+    struct checkpoint *checkpoint = &shard->checkpoint;
+    /* A peer may have restarted, and forgotten the serial. */
+    if (checkpoint->epoch != shard->epoch) {
+        checkpoint->epoch = shard->epoch;
+        checkpoint->advertised = 0;
     }
     if (continuity_awaits_up(&shard->continuity) && fence_start_epoch(shard) != 0 &&
         shard->epoch >= fence_start_epoch(shard) && roster_is_up(shard->view, shard->self)) {
-        const uint64_t lost_serial = continuity_note_up(&shard->continuity);
-        floor->has_changes |= lost_serial != 0;
-        floor->serial = time_later(floor->serial, lost_serial);
+        floor_restore_serial(&shard->floor, continuity_note_up(&shard->continuity));
     }
-    if (!task_is_scheduled(&floor->task) && shard->is_open &&
-        (floor->has_changes || floor->is_unsynced || may_rise(shard) || must_advertise(shard))) {
-        task_schedule(shard, &floor->task, shard->now_ns + PERIOD_NS);
+    if (!task_is_scheduled(&checkpoint->task) && shard->is_open &&
+        (shard->floor.has_changes || checkpoint->is_unsynced || may_rise(shard) ||
+         must_advertise(shard))) {
+        task_schedule(shard, &checkpoint->task, shard->now_ns + PERIOD_NS);
     }
 }
 
 /* --- Starting and stopping --- */
 
-void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherited) {
+void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_runs runs) {
     struct floor *floor = &shard->floor;
+    const bool is_inherited = runs.previous != 0;
     const uint64_t *words = shard->storage.engine.state.unused;
     floor_load(floor, is_inherited ? words[WORD_FLOOR] : 0,
                is_inherited ? words[WORD_SERIAL] : (uint64_t)stamp << 32);
@@ -136,26 +125,27 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherite
         runtime_wall_ms(shard->replica->node->runtime);
     continuity_init(&shard->continuity, is_inherited, predates_tombstones);
     gap_init(&shard->gap, floor->value);
-    task_init(&floor->task, checkpoint);
+    shard->checkpoint = (struct checkpoint){.run = runs.current, .previous_run = runs.previous};
+    task_init(&shard->checkpoint.task, run);
 }
 
 static void closed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     (void)owner;
     (void)answer; /* after a failure, the next start has a gap */
-    shard->floor.is_closed = true;
+    shard->checkpoint.is_closed = true;
 }
 
-/* A later write lowers the floor again, like any other. */
 bool checkpoint_close(struct henge_shard *shard) {
-    struct floor *floor = &shard->floor;
-    if (floor->closing_ns == 0) {
+    struct checkpoint *checkpoint = &shard->checkpoint;
+    if (checkpoint->closing_ns == 0) {
         if (gap_is_open(&shard->gap) ||
             (shard->unsettled.count > 0 && !MUTANT(STOP_IGNORES_LIST))) {
             return true;
         }
-        floor->value = FLOOR_INFINITE;
-        floor->closing_ns = shard->now_ns;
-        floor->is_closed = commit_call(shard, commit_save(shard, true), closed, floor) == NULL;
+        floor_close(&shard->floor);
+        checkpoint->closing_ns = shard->now_ns;
+        checkpoint->is_closed =
+            commit_call(shard, commit_save(shard, true), closed, checkpoint) == NULL;
     }
-    return floor->is_closed || shard->now_ns >= floor->closing_ns + CLOSE_WAIT_NS;
+    return checkpoint->is_closed || shard->now_ns >= checkpoint->closing_ns + CLOSE_WAIT_NS;
 }

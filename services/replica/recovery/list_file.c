@@ -60,7 +60,7 @@ void list_file_save(struct henge_shard *shard) {
         }
     } while (cursor != 0);
     is_ok = is_ok && put_word(shard, &buffer,
-                              checksum_of(shard, buffer.bytes, buffer.size, shard->floor.run));
+                              checksum_of(shard, buffer.bytes, buffer.size, shard->checkpoint.run));
     /* It has the application's keys. */
     const int fd =
         is_ok ? open(path_of(shard, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
@@ -93,17 +93,17 @@ static bool take_file(struct henge_shard *shard, struct byte_buffer *buffer) {
 }
 
 bool list_file_load(struct henge_shard *shard) {
-    const struct floor *floor = &shard->floor;
+    const uint64_t previous_run = shard->checkpoint.previous_run;
     struct byte_buffer buffer = {0};
     struct henge_record record;
-    bool is_valid = take_file(shard, &buffer) && floor->previous_run != 0;
+    bool is_valid = take_file(shard, &buffer) && previous_run != 0;
     if (is_valid) {
         const size_t size = buffer.size - WORD_BYTES;
         struct bytes_reader reader = bytes_reader_of(buffer.bytes, size);
         struct bytes_reader trailer = bytes_reader_of(buffer.bytes + size, WORD_BYTES);
-        is_valid = bytes_get_u64(&trailer) ==
-                       checksum_of(shard, buffer.bytes, size, floor->previous_run) &&
-                   bytes_get_u64(&reader) <= floor->serial;
+        is_valid =
+            bytes_get_u64(&trailer) == checksum_of(shard, buffer.bytes, size, previous_run) &&
+            bytes_get_u64(&reader) <= shard->floor.serial;
         while (is_valid && wire_get_record(&reader, &record)) {
             record.hash = key_hash(shard, &record);
             (void)unsettled_add(shard, &record, LINE_WAITING);

@@ -81,8 +81,9 @@ static inline struct henge_record entry_record(const struct entry *entry) {
 
 /* --- checkpoint.c --- */
 
-/* Takes the floor and the serial from the storage's state, or starts with a new stamp. */
-void checkpoint_init(struct henge_shard *shard, uint32_t stamp, bool is_inherited);
+/* Takes the floor and the serial from the storage's state. If runs.previous is 0, the stamp is new
+ * and both start at zero. */
+void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_runs runs);
 void checkpoint_step(struct henge_shard *shard);
 /* Saves an infinite floor if the list is empty. Returns false while a stop should wait for it. */
 bool checkpoint_close(struct henge_shard *shard);
