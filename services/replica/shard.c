@@ -89,7 +89,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     parcels_init(shard);
     memory_init(&shard->handoff.submissions_memory, &replica->memory.allocator);
     queues_init(&shard->queues);
-    unsettled_init(shard);
+    unsettled_init(&shard->unsettled, &shard->blocks, shard_has_groups(shard));
     notices_init(shard);
     collect_init(shard);
     catch_up_init(shard);
@@ -158,7 +158,7 @@ void shard_destroy(struct henge_shard *shard) {
     serve_free(shard);
     settle_free(shard);
     notices_free(shard);
-    unsettled_free(shard);
+    unsettled_free(&shard->unsettled);
     commit_free(shard);
     storage_free(shard);
     answers_expire(shard, TIME_NEVER);

@@ -224,7 +224,7 @@ static uint64_t floor_in(const struct answer *answer) {
 static bool merge(struct henge_shard *shard, struct batch *batch, const struct henge_record *record,
                   uint64_t floor) {
     if (!floor_is_above(floor, record->version) && !MUTANT(COPIES_NOT_LISTED)) {
-        (void)unsettled_add(shard, record, LINE_DUE);
+        (void)track_version(shard, record, LINE_DUE);
         commit_note_listed(batch, record->version);
     }
     return commit_add(shard, batch, record);
@@ -405,7 +405,8 @@ static void pull_listed(struct henge_shard *shard, struct copy *copy) {
     uint32_t buckets = 0;
     copy->next_bucket = copy->bucket;
     do {
-        for (const struct entry *entry = unsettled_next_bucket(shard, &copy->next_bucket);
+        for (const struct entry *entry =
+                 unsettled_next_bucket(&shard->unsettled, &copy->next_bucket);
              entry != NULL && is_ok; entry = entry->next_in_bucket) {
             const struct henge_record key = entry_record(entry);
             is_ok = !is_in_page(copy, key.hash) ||

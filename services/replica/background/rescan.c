@@ -61,8 +61,8 @@ static bool list_page(struct henge_shard *shard, struct rescan *rescan,
         }
         if (gap_has(&shard->gap, shard->floor.value, record.version) &&
             is_owned(shard, record.hash)) {
-            (void)unsettled_add(shard, &record, LINE_DUE);
-            is_full = !unsettled_has_capacity(shard);
+            (void)track_version(shard, &record, LINE_DUE);
+            is_full = !unsettled_has_capacity(&shard->unsettled);
         }
     }
     return true;
@@ -135,7 +135,8 @@ void rescan_step(struct henge_shard *shard) {
         shard->view->topology == NULL) {
         return;
     }
-    if (gap_note_start(&shard->gap, fence_start_epoch(shard)) && unsettled_has_capacity(shard)) {
+    if (gap_note_start(&shard->gap, fence_start_epoch(shard)) &&
+        unsettled_has_capacity(&shard->unsettled)) {
         rescan->is_busy = true;
         task_init(&rescan->task, run);
         task_schedule_paced(shard, &rescan->task, rescan->due_ns, &shard->receiving, 0);

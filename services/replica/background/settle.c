@@ -14,8 +14,6 @@
 #include "services/replica/plumbing/relay.h"
 
 enum { REVIEWS_PER_STEP = 256, TURNS_MAX = 256, CHECK_MS = 3000 };
-/* After this many attempts in an epoch, an entry is parked between attempts. */
-enum { PROMPT_ATTEMPTS = 3 };
 enum { COMMITS_PER_RETRY = 32 };
 #define BACKOFF_NS (3 * NS_PER_S)
 /* Gossip may report an owner's new release only after the last epoch of its restart. */
@@ -71,7 +69,7 @@ static struct henge_record record_of(const struct attempt *attempt) {
 
 static struct entry *entry_of(const struct henge_shard *shard, const struct attempt *attempt) {
     const struct henge_record key = record_of(attempt);
-    return unsettled_find(shard, &key);
+    return unsettled_find(&shard->unsettled, &key);
 }
 
 static void attempt_free(struct henge_shard *shard, struct attempt *attempt) {
@@ -82,9 +80,7 @@ static void attempt_free(struct henge_shard *shard, struct attempt *attempt) {
 }
 
 static void count_attempt(struct henge_shard *shard, struct entry *entry) {
-    entry->attempts = (uint8_t)time_earlier(entry->attempts + 1U, PROMPT_ATTEMPTS);
-    if (entry->attempts == PROMPT_ATTEMPTS) {
-        unsettled_move(shard, entry, LINE_PARKED);
+    if (unsettled_note_attempt(&shard->unsettled, entry)) {
         shard->settling.unpark_ns =
             time_earlier(shard->settling.unpark_ns, shard->now_ns + BACKOFF_NS);
     }
@@ -95,7 +91,7 @@ static void attempt_end(struct henge_shard *shard, struct attempt *attempt, bool
     struct entry *entry = entry_of(shard, attempt);
     if (entry != NULL) {
         entry->has_turn = false;
-        unsettled_move(shard, entry, LINE_WAITING);
+        unsettled_postpone(&shard->unsettled, entry, shard->now_ns);
         if (counts) {
             count_attempt(shard, entry);
         }
@@ -128,7 +124,7 @@ static void checked(struct henge_shard *shard, void *owner, struct round_result 
         record.version = version_newer(record.version, attempt->newest);
         notify_settled(shard, &record, attempt->quorum.slots, attempt->quorum.count);
         if (entry != NULL) {
-            unsettled_settle(shard, entry, record.version);
+            track_settled(shard, entry, record.version);
         }
         attempt_end(shard, attempt, false);
     } else if (entry != NULL && !henge_record_version_is_newer(entry->newest, attempt->newest)) {
@@ -136,16 +132,6 @@ static void checked(struct henge_shard *shard, void *owner, struct round_result 
     } else { /* a later write explains the difference */
         attempt_end(shard, attempt, false);
     }
-}
-
-/* Rule 3: a failed write of this shard may still be in flight, so agreement would prove nothing. */
-static bool may_check(const struct henge_shard *shard, const struct entry *entry,
-                      struct henge_record_version version, uint64_t token) {
-    const struct henge_record_version doubt = shard->unsettled.doubt;
-    const bool has_doubt =
-        version_epoch(doubt) >= token && !henge_record_version_is_newer(version, doubt);
-    return (entry->uncommitted == 0 || MUTANT(CHECK_IGNORES_FAILURE)) &&
-           (!has_doubt || MUTANT(CHECK_IGNORES_DOUBT));
 }
 
 static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
@@ -156,7 +142,7 @@ static void loaded(struct henge_shard *shard, struct turn *turn, const struct qu
         return;
     }
     const struct henge_record copy = queue_copy(queue);
-    if (!may_check(shard, entry, copy.version, queue->quorum.since_epoch)) {
+    if (!unsettled_may_check(&shard->unsettled, entry, copy.version, queue->quorum.since_epoch)) {
         rewrite(shard, attempt);
         return;
     }
@@ -229,12 +215,10 @@ static void review(struct henge_shard *shard, struct entry *entry) {
     const uint32_t primary = henge_view_primary(shard->view, entry->hash, NULL);
     /* A member that regains a range first drops what it has left of it. */
     if (!owners_have(&owners, shard->self)) {
-        unsettled_settle(shard, entry, entry->newest);
+        track_settled(shard, entry, entry->newest);
         return;
     }
-    unsettled_move(shard, entry, LINE_WAITING);
-    entry->attempts = entry->epoch == (uint8_t)shard->epoch ? entry->attempts : 0;
-    entry->epoch = (uint8_t)shard->epoch;
+    unsettled_note_review(&shard->unsettled, entry, shard->epoch, shard->now_ns);
     const struct henge_record key = entry_record(entry);
     const bool is_in_flight = entry->uncommitted != 0 && queue_exists(shard, &key);
     /* Attempts that will time out must leave turns for the others. */
@@ -253,24 +237,8 @@ static void review(struct henge_shard *shard, struct entry *entry) {
             attempt_begin(shard, entry, DUTY_REWRITE);
         }
     } else {
-        entry->is_sent = false; /* an owner that returns has caught up */
-        unsettled_move(shard, entry, LINE_PARKED);
+        unsettled_park(&shard->unsettled, entry);
     }
-}
-
-/* Returns the entry to review first, which may not be due yet, or NULL. A missed write goes before
- * the backlog of a rescan. */
-static struct entry *next_entry(const struct henge_shard *shard, uint64_t *due_ns_out) {
-    const struct list_link *waiting = &shard->unsettled.lines[LINE_WAITING];
-    const struct list_link *due = &shard->unsettled.lines[LINE_DUE];
-    struct entry *entry =
-        list_is_empty(waiting) ? NULL : LIST_ITEM(waiting->next, struct entry, link);
-    *due_ns_out = entry != NULL ? entry->due_ns : TIME_NEVER;
-    if (*due_ns_out > shard->now_ns && !list_is_empty(due)) {
-        *due_ns_out = 0;
-        return LIST_ITEM(due->next, struct entry, link);
-    }
-    return entry;
 }
 
 static void review_some(struct henge_shard *shard, struct task *task) {
@@ -278,12 +246,13 @@ static void review_some(struct henge_shard *shard, struct task *task) {
     uint64_t due_ns;
     (void)task;
     for (uint32_t i = 0; i < REVIEWS_PER_STEP && shard->settling.running < turns_max(shard); i++) {
-        struct entry *entry = next_entry(shard, &due_ns);
+        struct entry *entry = unsettled_next_due(&shard->unsettled, shard->now_ns, &due_ns);
         if (entry == NULL || due_ns > shard->now_ns || slice_is_over(shard, began_ns)) {
             return;
         }
         if (entry->due_ns > shard->now_ns && entry->due_ns != TIME_NEVER) {
-            unsettled_move(shard, entry, LINE_WAITING); /* an eviction has spared it */
+            /* An eviction has spared it. */
+            unsettled_postpone(&shard->unsettled, entry, shard->now_ns);
         } else {
             review(shard, entry);
         }
@@ -301,13 +270,14 @@ void settle_step(struct henge_shard *shard) {
     counter_set(STAT(shard, keys_unsettled), shard->unsettled.count);
     if (list_is_empty(&shard->unsettled.lines[LINE_PARKED]) || settling->epoch != shard->epoch ||
         shard->now_ns >= settling->unpark_ns) {
-        unsettled_unpark(shard);
+        unsettled_unpark(&shard->unsettled);
         settling->epoch = shard->epoch;
         settling->unpark_ns = shard->now_ns + PARKED_NS_MAX;
     } else {
         shard_wake_at(shard, settling->unpark_ns);
     }
-    if (shard->epoch != 0 && next_entry(shard, &due_ns) != NULL &&
+    if (shard->epoch != 0 &&
+        unsettled_next_due(&shard->unsettled, shard->now_ns, &due_ns) != NULL &&
         (settling->running == 0 || settling->running < turns_max(shard)) &&
         (!task_is_scheduled(&settling->task) ||
          settling->task.due_ns > time_later(due_ns, shard->now_ns))) {

@@ -1,46 +1,10 @@
-/* list_state.h - the state of a shard's list of unsettled keys, and of its exchange with other
- * shards. recovery/recovery.h has the functions. Only the shard's thread may use it. */
+/* list_state.h - the state of the files that exchange and settle a shard's list of unsettled keys.
+ * recovery/recovery.h has the functions. Only the shard's thread may use it. */
 #ifndef SERVICES_REPLICA_PLUMBING_LIST_STATE_H
 #define SERVICES_REPLICA_PLUMBING_LIST_STATE_H
 
 #include "services/replica/memory/blocks.h"
 #include "services/replica/plumbing/task_state.h"
-
-/* When settle.c next reviews an entry. Evictions take from the first line that has any. */
-enum line {
-    LINE_PARKED = 0, /* in the next epoch, or after a long time */
-    LINE_WAITING,    /* at its due time; normally it is settled before that */
-    LINE_DUE,        /* as soon as possible */
-    LINES_COUNT
-};
-
-struct entry {
-    struct list_link link; /* in its line */
-    struct entry *next_in_bucket;
-    uint64_t hash;
-    struct henge_record_version oldest, newest; /* of the versions that may be unsettled */
-    /* The sequence of the first version that this shard has sent since it last committed the key,
-     * or 0. */
-    uint64_t uncommitted;
-    uint64_t id; /* see entry_id */
-    uint64_t due_ns;
-    uint32_t key_bytes;
-    uint8_t epoch, attempts; /* the low bits of an epoch, and the attempts to settle it in that */
-    uint8_t acks;            /* of the last write that this shard has sent */
-    bool is_sent : 1;        /* this shard has sent a write since the entry was last parked */
-    bool has_turn : 1;       /* settle.c is working on it */
-    uint8_t key[];
-};
-
-struct unsettled {
-    struct entry **buckets; /* 1 << bits of them, or NULL */
-    uint32_t bits, count;
-    uint64_t bytes, bytes_max; /* of the entries; tests may lower the limit at any time */
-    uint32_t last_id;
-    struct list_link lines[LINES_COUNT];
-    /* The newest evicted version that may be an uncommitted write of this shard. */
-    struct henge_record_version doubt;
-};
 
 /* In a peer_link. */
 struct link_lists {

@@ -20,10 +20,9 @@
  *                 commit.c      the queue of writes, and the group commit
  *   space/        space*.c      disk space
  *   load/         *.c           measures latency, and finds hot keys and the number of keys
- *   recovery/     entries.c     finds the entries of the list
- *                 trust.c       when a primary may rely on its own copy
+ *   recovery/     trust.c       when a primary may rely on its own copy
  *                 watch.c       which keys are listed during a scan
- *                 unsettled.c   the list of keys that may be unsettled
+ *                 track.c       lists the versions that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
  *                 list_file.c   keeps it across a graceful stop
  *                 checkpoint.c  raises the floor, and advances the serial
@@ -88,6 +87,7 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
+#include "services/replica/memory/lists.h"
 #include "services/replica/plumbing/damage.h"
 #include "services/replica/plumbing/expiry.h"
 #include "services/replica/plumbing/floor_state.h"
@@ -108,6 +108,7 @@
 #include "services/replica/rules/floor.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/rules/sync_limit.h"
+#include "services/replica/rules/unsettled.h"
 #include "services/topology/member/extensions.h"
 
 enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13 };
@@ -414,10 +415,6 @@ struct henge_replica {
     (&(shard)->stats[offsetof(struct henge_replica_stats, field) / sizeof(uint64_t)])
 #define COUNT(shard, field, more) counter_add(STAT(shard, field), more)
 
-#define LIST_FOR_EACH(link, head)                                                                  \
-    for (struct list_link *link = (head)->next, *link##_next = link->next; link != (head);         \
-         link = link##_next, link##_next = link->next)
-
 /* Call this only during a poll. */
 static inline void shard_wake_at(struct henge_shard *shard, uint64_t ns) {
     shard->next_ns = time_earlier(shard->next_ns, ns);
@@ -455,13 +452,15 @@ static inline uint64_t key_hash(const struct henge_shard *shard,
     return shard->replica->options.hash(record->key, record->key_bytes);
 }
 
+static inline bool shard_has_groups(const struct henge_shard *shard) {
+    return shard->replica->options.hash_id != 0 && shard->storage.engine.scan_group != NULL;
+}
+
 /* Tables are indexed by this, because any number of keys may share the hash of a group. It does not
  * mix in the application's hash, which may have been derived from the same function. */
 static inline uint64_t key_spread(const struct henge_shard *shard, uint64_t hash, const void *key,
                                   size_t key_bytes) {
-    return shard->replica->options.hash_id != 0 && shard->storage.engine.scan_group != NULL
-               ? hash64(key, key_bytes)
-               : hash;
+    return shard_has_groups(shard) ? hash64(key, key_bytes) : hash;
 }
 
 static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {

@@ -81,7 +81,8 @@ static void run(struct henge_shard *shard, struct task *task) {
     if (must_advertise(shard)) {
         advertise(shard);
     }
-    const bool has_risen = may_rise(shard) && floor_raise(floor, unsettled_oldest(shard));
+    const bool has_risen =
+        may_rise(shard) && floor_raise(floor, unsettled_oldest(&shard->unsettled));
     const bool has_advanced =
         continuity_may_advance_serial(&shard->continuity) && floor_advance_serial(floor);
     if (has_risen || has_advanced) {

@@ -56,8 +56,8 @@ static bool put_entries(struct henge_shard *shard, const struct requester *reque
                         uint64_t *cursor, struct byte_buffer *body) {
     uint32_t buckets = 0;
     do {
-        for (const struct entry *entry = unsettled_next_bucket(shard, cursor); entry != NULL;
-             entry = entry->next_in_bucket) {
+        for (const struct entry *entry = unsettled_next_bucket(&shard->unsettled, cursor);
+             entry != NULL; entry = entry->next_in_bucket) {
             const struct henge_record record = entry_record(entry);
             if (is_wanted(shard, requester, entry->hash) &&
                 !wire_put_record(&shard->blocks, body, &record)) {
@@ -148,7 +148,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
         record.hash = key_hash(shard, &record);
         const bool is_own = henge_view_primary(shard->view, record.hash, NULL) == shard->self;
         if (shard_has(shard, record.hash)) {
-            (void)unsettled_add(shard, &record, is_own ? LINE_DUE : LINE_WAITING);
+            (void)track_version(shard, &record, is_own ? LINE_DUE : LINE_WAITING);
         }
     }
     /* Rule 6: the page may have evicted a part of the transfer. */

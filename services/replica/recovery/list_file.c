@@ -54,7 +54,7 @@ void list_file_save(struct henge_shard *shard) {
     }
     bool is_ok = put_word(shard, &buffer, shard->floor.durable.serial);
     do {
-        for (const struct entry *entry = unsettled_next_bucket(shard, &cursor);
+        for (const struct entry *entry = unsettled_next_bucket(&shard->unsettled, &cursor);
              entry != NULL && is_ok; entry = entry->next_in_bucket) {
             is_ok = MUTANT(STOP_IGNORES_LIST) || put_entry(shard, &buffer, entry);
         }
@@ -106,7 +106,7 @@ bool list_file_load(struct henge_shard *shard) {
             bytes_get_u64(&reader) <= shard->floor.serial;
         while (is_valid && wire_get_record(&reader, &record)) {
             record.hash = key_hash(shard, &record);
-            (void)unsettled_add(shard, &record, LINE_WAITING);
+            (void)track_version(shard, &record, LINE_WAITING);
         }
     }
     byte_buffer_free(&shard->blocks, &buffer);

@@ -74,10 +74,10 @@ static void take_notice(struct henge_shard *shard, enum request_kind kind,
     struct entry *entry;
     if (kind == REQUEST_REPORT) {
         if (may_list_report(shard, record->hash)) {
-            (void)unsettled_add(shard, record, LINE_DUE);
+            (void)track_version(shard, record, LINE_DUE);
         }
-    } else if ((entry = unsettled_find(shard, record)) != NULL) {
-        unsettled_settle(shard, entry, record->version);
+    } else if ((entry = unsettled_find(&shard->unsettled, record)) != NULL) {
+        track_settled(shard, entry, record->version);
     }
 }
 
@@ -90,11 +90,11 @@ void notices_receive(struct henge_shard *shard, const struct request *request, u
         for (count = 0; count < GROUP_RECORDS && wire_get_record(&reader, &records[count]);
              count++) {
             records[count].hash = key_hash(shard, &records[count]);
-            ids[count] = entry_id(shard, &records[count], 0);
-            unsettled_prefetch_bucket(shard, ids[count]);
+            ids[count] = entry_id(&shard->unsettled, &records[count], 0);
+            unsettled_prefetch_bucket(&shard->unsettled, ids[count]);
         }
         for (size_t i = 0; i < count; i++) {
-            unsettled_prefetch_entry(shard, ids[i]);
+            unsettled_prefetch_entry(&shard->unsettled, ids[i]);
         }
         for (size_t i = 0; i < count; i++) {
             take_notice(shard, request->kind, &records[i]);
@@ -122,18 +122,18 @@ static void tally_free(struct henge_shard *shard, struct tally *tally) {
 
 /* If the entry has been evicted, the owners will report theirs. */
 static void tally_update(struct henge_shard *shard, const struct tally *tally) {
-    struct entry *entry = unsettled_find_id(shard, tally->entry_id);
+    struct entry *entry = unsettled_find_id(&shard->unsettled, tally->entry_id);
     if (entry == NULL) {
         return;
     }
-    const bool is_newest = !henge_record_version_is_newer(entry->newest, tally->version);
-    entry->acks = is_newest ? tally->acks : entry->acks;
+    entry_note_acks(entry, tally->version, tally->acks);
     if (tally->may_settle && (tally->acks == tally->count || MUTANT(SETTLED_BY_QUORUM)) &&
-        (is_newest || !MUTANT(ACKS_OF_NEWEST_ONLY))) {
+        !(MUTANT(ACKS_OF_NEWEST_ONLY) &&
+          henge_record_version_is_newer(entry->newest, tally->version))) {
         struct henge_record record = entry_record(entry);
         record.version = tally->version;
         notify_settled(shard, &record, tally->owners, tally->count);
-        unsettled_settle(shard, entry, tally->version);
+        track_settled(shard, entry, tally->version);
     }
 }
 

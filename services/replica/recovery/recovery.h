@@ -25,59 +25,15 @@ static inline bool owners_have(const struct owners *owners, uint32_t slot) {
     return false;
 }
 
-/* --- entries.c --- */
+/* --- track.c --- */
 
-/* Ignores the version. Returns NULL if the key is not listed. */
-struct entry *unsettled_find(const struct henge_shard *shard, const struct henge_record *key);
-/* The top half of an ID locates the key's bucket, and the serial tells its entries apart. */
-uint64_t entry_id(const struct henge_shard *shard, const struct henge_record *key, uint32_t serial);
-/* Both have usually left the cache by the time that a key is settled. Call them in order. */
-void unsettled_prefetch_bucket(const struct henge_shard *shard, uint64_t id);
-void unsettled_prefetch_entry(const struct henge_shard *shard, uint64_t id);
-struct entry *unsettled_find_id(const struct henge_shard *shard, uint64_t id);
-/* Returns the chain of entries at the cursor, and advances it. It starts at 0, and is 0 again at
- * the end. Such a walk visits every entry that is listed throughout, however the list changes. */
-struct entry *unsettled_next_bucket(const struct henge_shard *shard, uint64_t *cursor);
-/* For unsettled.c. An entry may be inserted once entries_reserve has returned true. */
-bool entries_reserve(struct henge_shard *shard);
-void entries_insert(struct unsettled *list, struct entry *entry);
-void entries_remove(struct unsettled *list, const struct entry *entry);
-void entries_free(struct henge_shard *shard);
-
-/* --- unsettled.c --- */
-
-/* Most writes are settled long before this. */
-#define SETTLE_WAIT_NS NS_PER_S
-
-void unsettled_init(struct henge_shard *shard);
 /* Lists a version, and may evict other entries. LINE_WAITING is for a write in flight, and LINE_DUE
  * for any other. Without memory, the version counts as evicted, and NULL is returned. */
-struct entry *unsettled_add(struct henge_shard *shard, const struct henge_record *record,
+struct entry *track_version(struct henge_shard *shard, const struct henge_record *record,
                             enum line line);
-/* Drops the entry if it has no newer version, and otherwise raises its `oldest`. */
-void unsettled_settle(struct henge_shard *shard, struct entry *entry,
-                      struct henge_record_version version);
-/* Moves the entry to the end of a line. */
-void unsettled_move(struct henge_shard *shard, struct entry *entry, enum line line);
-/* Appends the parked entries to LINE_DUE in O(1) time. They keep their due time of TIME_NEVER. */
-void unsettled_unpark(struct henge_shard *shard);
-/* Returns VERSION_INFINITE if the list is empty. It takes O(entries) time. */
-struct henge_record_version unsettled_oldest(const struct henge_shard *shard);
-void unsettled_free(struct henge_shard *shard);
-
-/* Work that can wait, such as a rescan, adds entries only while this is true. */
-static inline bool unsettled_has_capacity(const struct henge_shard *shard) {
-    return shard->unsettled.bytes <= shard->unsettled.bytes_max / 4;
-}
-
-/* Returns the key with its newest version. It points into the entry. */
-static inline struct henge_record entry_record(const struct entry *entry) {
-    return (struct henge_record){.hash = entry->hash,
-                                 .version = entry->newest,
-                                 .key = entry->key,
-                                 .key_bytes = entry->key_bytes,
-                                 .is_deleted = true};
-}
+/* The key's versions up to this one are settled. Frees the entry unless it has a newer one. */
+void track_settled(struct henge_shard *shard, struct entry *entry,
+                   struct henge_record_version version);
 
 /* --- checkpoint.c --- */
 
@@ -116,7 +72,7 @@ enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum
 /* Returns whether evicting the entry would cost the shard its readiness. */
 bool trust_depends_on(const struct henge_shard *shard, const struct entry *entry);
 /* Rule 6: call this when such an entry is evicted. */
-void trust_forget(struct henge_shard *shard, struct henge_record_version newest);
+void trust_forget(struct henge_shard *shard);
 
 /* --- notices.c --- */
 

@@ -21,9 +21,7 @@ bool is_committed_here(const struct henge_shard *shard, const struct entry *entr
                        struct henge_record_version version, uint64_t token) {
     /* A restart changes the token, so the sequences of own versions are comparable. */
     const bool is_own = token <= version_epoch(version) && version_epoch(version) <= shard->epoch;
-    return is_own && henge_record_version_is_newer(version, shard->unsettled.doubt) &&
-           (entry == NULL || entry->uncommitted == 0 || version.low < entry->uncommitted ||
-            MUTANT(FAILED_WRITE_TRUSTED));
+    return is_own && unsettled_is_committed(&shard->unsettled, entry, version);
 }
 
 static bool has_listed(struct henge_shard *shard, uint32_t slot, uint64_t hash, uint64_t token) {
@@ -53,7 +51,7 @@ bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, 
 
 enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
                     const struct henge_record *copy) {
-    const struct entry *entry = unsettled_find(shard, copy);
+    const struct entry *entry = unsettled_find(&shard->unsettled, copy);
     const bool is_absent = copy->version.high == 0 && copy->version.low == 0;
     const bool is_committed = is_committed_here(shard, entry, copy->version, quorum->since_epoch);
     if (entry == NULL &&
@@ -74,10 +72,7 @@ bool trust_depends_on(const struct henge_shard *shard, const struct entry *entry
            !is_committed_here(shard, entry, entry->newest, token);
 }
 
-void trust_forget(struct henge_shard *shard, struct henge_record_version newest) {
-    if (!MUTANT(EVICTION_LEAVES_NO_DOUBT)) {
-        shard->unsettled.doubt = version_newer(shard->unsettled.doubt, newest);
-    }
+void trust_forget(struct henge_shard *shard) {
     if (MUTANT(EVICTION_KEEPS_READINESS)) {
         return;
     }

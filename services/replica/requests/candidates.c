@@ -52,8 +52,9 @@ static void add_stored(struct henge_shard *shard, struct candidates *candidates,
     struct bytes_reader reader = bytes_reader_of(candidates->stored.bytes, candidates->stored.size);
     struct henge_record record;
     while (listing_next(&reader, &record)) {
-        const bool is_settled = trust_of(shard, quorum, &record) == TRUST_SETTLED ||
-                                (MUTANT(PAGE_TRUSTS_GAP) && unsettled_find(shard, &record) == NULL);
+        const bool is_settled =
+            trust_of(shard, quorum, &record) == TRUST_SETTLED ||
+            (MUTANT(PAGE_TRUSTS_GAP) && unsettled_find(&shard->unsettled, &record) == NULL);
         if (is_settled && record.is_deleted && !MUTANT(PAGE_RETURNS_TOMBSTONES)) {
             continue;
         }

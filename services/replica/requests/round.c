@@ -60,7 +60,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     round->is_decided = true;
     blocks_prefetch(round->owner, sizeof(struct queue));
     if (round->entry_id != 0) {
-        unsettled_prefetch_bucket(shard, round->entry_id);
+        unsettled_prefetch_bucket(&shard->unsettled, round->entry_id);
     }
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
@@ -112,9 +112,9 @@ static bool may_repeat(const struct round *round) {
 
 /* Only for a mutant. */
 static void unlist_write(struct henge_shard *shard, const struct round *round) {
-    struct entry *entry = unsettled_find_id(shard, round->entry_id);
+    struct entry *entry = unsettled_find_id(&shard->unsettled, round->entry_id);
     if (entry != NULL) {
-        unsettled_settle(shard, entry, round->version);
+        track_settled(shard, entry, round->version);
     }
 }
 
@@ -306,14 +306,11 @@ static void list_write(struct henge_shard *shard, struct round *round,
     record.hash = round->hash;
     round->version = record.version;
     round->may_settle = may_settle(shard, &round->quorum);
-    struct entry *entry = unsettled_add(shard, &record, LINE_WAITING);
+    struct entry *entry = track_version(shard, &record, LINE_WAITING);
     if (entry != NULL) {
         round->entry_id = entry->id;
-        if (entry->uncommitted == 0 && !options->needs_all) { /* which resends a committed one */
-            entry->uncommitted = record.version.low;
-        }
-        entry->is_sent = true;
-        entry->acks = 0;
+        /* A round that needs all owners resends a committed version. */
+        entry_note_sent(entry, record.version, options->needs_all);
     }
 }
 
@@ -495,12 +492,9 @@ static void tally_write(struct henge_shard *shard, struct round *round) {
 
 /* Rule 3: only a committed write is tallied, since an owner that has a fork acknowledges it too. */
 static void commit_write_round(struct henge_shard *shard, struct round *round) {
-    struct entry *entry = unsettled_find_id(shard, round->entry_id);
+    struct entry *entry = unsettled_find_id(&shard->unsettled, round->entry_id);
     if (entry != NULL) {
-        /* The resent write of a tombstone may be followed by one that is still in flight. */
-        if (!henge_record_version_is_newer(entry->newest, round->version)) {
-            entry->uncommitted = 0;
-        }
+        entry_note_committed(entry, round->version);
         tally_write(shard, round);
     }
     round->entry_id = 0;
@@ -543,7 +537,8 @@ bool rounds_complete(struct henge_shard *shard) {
         struct round *round = LIST_ITEM(shard->ended_rounds.next, struct round, link);
         const struct list_link *next = round->link.next;
         if (round->entry_id != 0 && next != &shard->ended_rounds) {
-            unsettled_prefetch_entry(shard, LIST_ITEM(next, struct round, link)->entry_id);
+            unsettled_prefetch_entry(&shard->unsettled,
+                                     LIST_ITEM(next, struct round, link)->entry_id);
         }
         if (round->entry_id != 0 && round->result.status == HENGE_OK) {
             commit_write_round(shard, round);

@@ -167,7 +167,7 @@ static bool begin_write(struct henge_shard *shard, uint64_t epoch, const struct 
                         const struct henge_record *record, struct respondent respondent) {
     /* Rule 1: a version is listed before it can be stored. */
     if (!MUTANT(WRITES_NOT_LISTED)) {
-        (void)unsettled_add(shard, record, LINE_WAITING);
+        (void)track_version(shard, record, LINE_WAITING);
     }
     return commit_wait(shard, commit_write(shard, epoch, record, request->shared), respondent);
 }

@@ -48,7 +48,7 @@ static bool has_newer(uint32_t member, struct henge_record record) {
 
 static bool is_listed(uint32_t member, struct henge_record record) {
     const struct henge_shard *shard = shard_of(member);
-    const struct entry *entry = unsettled_find(shard, &record);
+    const struct entry *entry = unsettled_find(&shard->unsettled, &record);
     return entry != NULL && !henge_record_version_is_newer(entry->oldest, record.version);
 }
 
@@ -139,7 +139,7 @@ static uint32_t await_answer(void) {
 /* Lists a settled key again, as a late duplicate of its write would. */
 static void list_again(uint32_t member, uint32_t key) {
     const struct henge_record record = copy_of(member, key);
-    cr_assert_not_null(unsettled_add(shard_of(member), &record, LINE_WAITING));
+    cr_assert_not_null(track_version(shard_of(member), &record, LINE_WAITING));
 }
 
 static void evict_all(uint32_t member) {

@@ -31,7 +31,7 @@ void inspect_delay_rescan(struct henge_shard *shard, uint64_t until_ns) {
 }
 
 bool inspect_is_listed(const struct henge_shard *shard, const struct henge_record *record) {
-    const struct entry *entry = unsettled_find(shard, record);
+    const struct entry *entry = unsettled_find(&shard->unsettled, record);
     return entry != NULL && !henge_record_version_is_newer(entry->oldest, record->version);
 }
 
