@@ -154,7 +154,7 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
     copy->has_damaged_source |= is_incomplete;
     copy->call = NULL;
     pacer_settle(shard, &shard->receiving, &copy->task, bytes);
-    throttle_note_page(shard, copy->page.first, copy->options.is_restore);
+    pacer_note_page(shard, copy->page.first, copy->options.is_restore);
     counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
     if (answer->status == ANSWER_DONE && copy->options.received_bytes != NULL) {

@@ -29,7 +29,7 @@ static void removed(struct henge_shard *shard, void *owner, const struct answer 
     if (purge->began_ns != TIME_NEVER) {
         shard->purge_ns =
             shard->now_ns + time_earlier(slice_rest_ns(shard, purge->began_ns), REST_NS_MAX);
-        shard->throttle.worked_ns = shard->now_ns;
+        throttle_note_work(&shard->throttle, shard->now_ns);
     }
     if (answer->status == ANSWER_DONE && purge->failures == shard->commit.failures) {
         next_page(shard, purge);

@@ -30,7 +30,7 @@ struct attempt {
 
 /* The throttle applies, but not the budget of bytes, which a repair pass may have used up. */
 static uint32_t turns_max(const struct henge_shard *shard) {
-    return (uint32_t)(TURNS_MAX * throttle_share(shard));
+    return (uint32_t)(TURNS_MAX * background_share(shard));
 }
 
 struct outlook {
@@ -172,7 +172,7 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
     *attempt = (struct attempt){.hash = entry->hash};
     list_insert_last(&shard->settling.attempts, &attempt->link);
     shard->settling.running++;
-    shard->throttle.worked_ns = shard->now_ns;
+    throttle_note_work(&shard->throttle, shard->now_ns);
     entry->has_turn =
         wire_put_record(&shard->blocks, &attempt->record, &key) &&
         turn_take(shard, &attempt->turn, &key, duty, duty == DUTY_LOAD ? loaded : rewritten);

@@ -238,14 +238,14 @@ static void run(struct henge_shard *shard, struct task *task) {
     const struct scan scan = {.first = page->first,
                               .last = page->last,
                               .lane = page->lane,
-                              .records_max = is_unlimited && throttle_share(shard) < 1
+                              .records_max = is_unlimited && background_share(shard) < 1
                                                  ? page_scaled(shard, PAGE_RECORDS)
                                                  : SOURCE_RECORDS,
                               .splits_groups = serving->splits_groups,
                               .from = serving->from,
                               .until = serving->until};
     task_cancel(&serving->expiry);
-    throttle_note_page(shard, page->first, serving->is_restore);
+    pacer_note_page(shard, page->first, serving->is_restore);
     const bool is_wanted = is_awaited(shard, serving);
     if (is_wanted && serving->wants_values) {
         get_next(shard, serving);

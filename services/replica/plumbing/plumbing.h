@@ -7,21 +7,16 @@
 #include "services/replica/plumbing/listing.h"
 #include "services/replica/plumbing/state.h"
 
-/* --- throttle.c --- */
+/* --- tasks.c --- */
 
-/* Call this for each operation that is done, whether it was submitted here or forwarded. */
-void throttle_note(struct henge_shard *shard, bool is_read, uint64_t latency_ns);
-/* Call this for each page that is copied. The floor is higher while such a page lacks a copy. */
-void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore);
-/* Returns the part of its budgets that background work may use, which is above 0 and at most 1. */
-double throttle_share(const struct henge_shard *shard);
+static inline double background_share(const struct henge_shard *shard) {
+    return throttle_share(&shard->throttle, shard->now_ns);
+}
 
 /* A request can wait for a whole page, so pages shrink while the throttle is mostly closed. */
 static inline uint32_t page_scaled(const struct henge_shard *shard, uint32_t size) {
-    return (uint32_t)time_earlier((uint64_t)(4 * throttle_share(shard) * size), size);
+    return (uint32_t)time_earlier((uint64_t)(4 * background_share(shard) * size), size);
 }
-
-/* --- tasks.c --- */
 
 void tasks_init(struct henge_shard *shard);
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task));
@@ -65,6 +60,8 @@ void pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes
 /* Replaces what the task was charged by the actual size of its page. */
 void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *task,
                   uint64_t bytes);
+/* Call this for each page that is copied. It is throttled less while its keys lack a copy. */
+void pacer_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore);
 /* Ends the task's reservation, and refunds a page that was not settled. */
 void pacer_release(struct pacer *pacer, struct task *task);
 

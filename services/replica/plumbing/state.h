@@ -6,8 +6,7 @@
  *
  *   memory/       blocks.c      the shard's memory pool
  *   rules/        *.c           objects that decide, and never see the shard
- *   plumbing/     throttle.c    slows background work down while requests are slow
- *                 tasks.c       timers and budgets of background work
+ *   plumbing/     tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 legacy.c      translates to and from older protocols
  *                 peers.c       other shards, and the requests sent to them
@@ -108,6 +107,7 @@
 #include "services/replica/rules/floor.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/rules/sync_limit.h"
+#include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
 #include "services/topology/member/extensions.h"
 

@@ -1,5 +1,5 @@
-/* task_state.h - the state of tasks.c and throttle.c, which decide when background work runs. Their
- * functions are in plumbing.h. Only the shard's thread may use them. */
+/* task_state.h - the state of tasks.c, which decides when background work runs. Its functions are
+ * in plumbing.h. Only the shard's thread may use them. */
 #ifndef SERVICES_REPLICA_PLUMBING_TASK_STATE_H
 #define SERVICES_REPLICA_PLUMBING_TASK_STATE_H
 
@@ -25,23 +25,6 @@ struct task {
     uint64_t page_bytes; /* the expected size of the page that it transfers, or 0 */
     /* What that page holds of its pacer once the task has run. */
     uint64_t charged_bytes, reserved_bytes;
-};
-
-enum { LATENCY_LEVELS = 64 };
-
-/* The latencies of reads, or those of writes. */
-struct latencies {
-    double baseline; /* the level of the tail without background work; negative: unknown */
-
-    /* The current window. */
-    uint64_t began_ns;
-    uint32_t samples, counts[LATENCY_LEVELS];
-};
-
-struct throttle {
-    double share; /* of the budgets that background work may use, up to 1 */
-    uint64_t sampled_ns, adjusted_ns, worked_ns, urgent_ns; /* when each last happened */
-    struct latencies reads, writes;
 };
 
 #endif

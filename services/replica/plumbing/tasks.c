@@ -27,7 +27,7 @@ uint64_t slice_begin(const struct henge_shard *shard) {
 
 uint64_t slice_rest_ns(const struct henge_shard *shard, uint64_t began_ns) {
     const uint64_t elapsed_ns = runtime_now_ns(shard->replica->node->runtime) - began_ns;
-    return (uint64_t)((double)elapsed_ns * (1 / throttle_share(shard) - 1));
+    return (uint64_t)((double)elapsed_ns * (1 / background_share(shard) - 1));
 }
 
 void slice_end(struct henge_shard *shard, uint64_t began_ns) {
@@ -58,7 +58,7 @@ uint64_t pacer_ceiling(const struct henge_shard *shard) {
 uint64_t pacer_rate(const struct henge_shard *shard) {
     const uint64_t ceiling = pacer_ceiling(shard);
     const uint64_t floor = THROTTLED_BYTES_PER_S_MIN / shard->replica->options.shards;
-    return time_earlier(time_later((uint64_t)((double)ceiling * throttle_share(shard)), floor),
+    return time_earlier(time_later((uint64_t)((double)ceiling * background_share(shard)), floor),
                         ceiling);
 }
 
@@ -74,7 +74,7 @@ static void pay(const struct henge_shard *shard, struct pacer *pacer) {
 void pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes) {
     pay(shard, pacer);
     pacer->debt_bytes += (double)bytes;
-    shard->throttle.worked_ns = shard->now_ns;
+    throttle_note_work(&shard->throttle, shard->now_ns);
 }
 
 void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *task,
@@ -83,6 +83,17 @@ void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *t
     pacer->debt_bytes -= (double)task->charged_bytes;
     task->charged_bytes = 0;
     pacer->largest_bytes = time_later(bytes, pacer->largest_bytes - pacer->largest_bytes / 16);
+}
+
+void pacer_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore) {
+    const struct henge_route route = current_owners(shard->view, hash);
+    bool lacks_copy = is_restore;
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        lacks_copy |= !roster_is_up(shard->view, route.owners[i].slot);
+    }
+    if (lacks_copy) {
+        throttle_note_urgent(&shard->throttle, shard->now_ns);
+    }
 }
 
 void pacer_release(struct pacer *pacer, struct task *task) {
@@ -128,7 +139,7 @@ void tasks_init(struct henge_shard *shard) {
     list_init(&shard->receiving.waiting);
     list_init(&shard->sending.waiting);
     shard->sending.largest_bytes = shard->replica->options.value_bytes_max;
-    shard->throttle.reads.baseline = shard->throttle.writes.baseline = -1;
+    throttle_init(&shard->throttle);
 }
 
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task)) {
@@ -187,7 +198,7 @@ void tasks_run(struct henge_shard *shard) {
     for (size_t i = 0; i < 2; i++) {
         if (!list_is_empty(&pacers[i]->waiting) || pacers[i]->reserved_bytes > 0) {
             pay(shard, pacers[i]);
-            shard->throttle.worked_ns = shard->now_ns;
+            throttle_note_work(&shard->throttle, shard->now_ns);
         }
     }
     for (uint32_t count = 0; count < TASKS_PER_POLL;) {

@@ -225,8 +225,8 @@ static void report(struct henge_shard *shard, struct operation *operation,
     }
     budget_release(&shard->budgets, &operation->charge);
     if (result->outcome == HENGE_DONE) {
-        throttle_note(shard, operation_is_read(operation),
-                      shard->now_ns - time_earlier(operation->arrived_ns, shard->now_ns));
+        throttle_note_latency(&shard->throttle, shard->now_ns, operation_is_read(operation),
+                              shard->now_ns - time_earlier(operation->arrived_ns, shard->now_ns));
     }
     operation->done(operation->context, result);
 }

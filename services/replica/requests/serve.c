@@ -113,7 +113,7 @@ static void load_checks(struct henge_shard *shard, struct task *task) {
             read_fail(shard, read, ANSWER_REJECTED);
         }
     }
-    shard->throttle.worked_ns = shard->now_ns;
+    throttle_note_work(&shard->throttle, shard->now_ns);
     if (!list_is_empty(checks)) {
         task_schedule(shard, task, 0);
     }

@@ -1,5 +1,4 @@
-/* throttle.c - sets the share of its budgets that background work may use, from the latency of the
- * shard's operations.
+/* throttle.c - see throttle.h.
  *
  * The latency covers every resource that a request can wait for, on this member or another. So a
  * source also slows down when the pages that it sends delay a receiver's votes, and the receiver
@@ -17,7 +16,7 @@
  * operation for a second has all of it. It cannot prevent the stalls that an engine causes long
  * after a write, such as a checkpoint that flushes many megabytes in one sync, so an engine should
  * keep such steps small. */
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/rules/throttle.h"
 
 #define WINDOW_NS (100 * NS_PER_MS)
 enum { WINDOW_SAMPLES_MIN = 16 };
@@ -38,33 +37,26 @@ enum { LEVEL_0_BITS = 19, LEVELS_PER_DOUBLING = 4 };
 /* Slow windows count this many times, so that ordinary jitter does not look like interference. */
 enum { SLOW_WINDOW_WEIGHT = 3 };
 
-static bool is_recent(const struct henge_shard *shard, uint64_t ns) {
-    return ns != 0 && shard->now_ns - ns < IDLE_NS;
+void throttle_init(struct throttle *throttle) {
+    *throttle = (struct throttle){.reads.baseline = -1, .writes.baseline = -1};
 }
 
-static double share_min(const struct henge_shard *shard) {
-    return is_recent(shard, shard->throttle.urgent_ns) ? URGENT_SHARE_MIN : SHARE_MIN;
+static bool is_recent(uint64_t now_ns, uint64_t ns) {
+    return ns != 0 && now_ns - ns < IDLE_NS;
+}
+
+static double share_min(const struct throttle *throttle, uint64_t now_ns) {
+    return is_recent(now_ns, throttle->urgent_ns) ? URGENT_SHARE_MIN : SHARE_MIN;
 }
 
 static double clamp(double value, double low, double high) {
     return value < low ? low : value > high ? high : value;
 }
 
-double throttle_share(const struct henge_shard *shard) {
-    return is_recent(shard, shard->throttle.sampled_ns)
-               ? clamp(shard->throttle.share, share_min(shard), 1)
+double throttle_share(const struct throttle *throttle, uint64_t now_ns) {
+    return is_recent(now_ns, throttle->sampled_ns)
+               ? clamp(throttle->share, share_min(throttle, now_ns), 1)
                : 1;
-}
-
-void throttle_note_page(struct henge_shard *shard, uint64_t hash, bool is_restore) {
-    const struct henge_route route = current_owners(shard->view, hash);
-    bool lacks_copy = is_restore;
-    for (uint32_t i = 0; i < route.owners_count; i++) {
-        lacks_copy |= !roster_is_up(shard->view, route.owners[i].slot);
-    }
-    if (lacks_copy) {
-        shard->throttle.urgent_ns = shard->now_ns;
-    }
 }
 
 static uint32_t level_of(uint64_t latency_ns) {
@@ -83,10 +75,9 @@ static uint32_t tail_level(const struct latencies *latencies) {
     return level;
 }
 
-static void adjust(struct henge_shard *shard, struct latencies *latencies) {
-    struct throttle *throttle = &shard->throttle;
+static void adjust(struct throttle *throttle, uint64_t now_ns, struct latencies *latencies) {
     const double tail = tail_level(latencies);
-    const double share = throttle_share(shard);
+    const double share = throttle_share(throttle, now_ns);
     latencies->baseline = latencies->baseline < 0 ? tail : latencies->baseline;
     const double excess = tail - latencies->baseline;
     const double error =
@@ -94,27 +85,27 @@ static void adjust(struct henge_shard *shard, struct latencies *latencies) {
     /* A tail far below the baseline shows that the load has fallen since it was learned. */
     if (throttle->worked_ns < latencies->began_ns || excess < -2 * LEVELS_PER_DOUBLING) {
         latencies->baseline += QUIET_WEIGHT * error;
-    } else if (share <= share_min(shard)) {
+    } else if (share <= share_min(throttle, now_ns)) {
         latencies->baseline += FLOOR_WEIGHT * error;
     }
-    if (!is_recent(shard, throttle->worked_ns)) {
+    if (!is_recent(now_ns, throttle->worked_ns)) {
         throttle->share = SHARE_MIN; /* new work starts slowly */
     } else if (excess > LEVELS_PER_DOUBLING) {
         throttle->share = share * DECREASE;
     } else {
-        const double windows = (double)(shard->now_ns - throttle->adjusted_ns) / WINDOW_NS;
+        const double windows = (double)(now_ns - throttle->adjusted_ns) / WINDOW_NS;
         throttle->share = share * clamp(1 + INCREASE_PER_WINDOW * windows, 1, 2);
     }
-    throttle->adjusted_ns = shard->now_ns;
+    throttle->adjusted_ns = now_ns;
 }
 
-void throttle_note(struct henge_shard *shard, bool is_read, uint64_t latency_ns) {
-    struct latencies *latencies = is_read ? &shard->throttle.reads : &shard->throttle.writes;
-    shard->throttle.sampled_ns = shard->now_ns;
+void throttle_note_latency(struct throttle *throttle, uint64_t now_ns, bool is_read,
+                           uint64_t latency_ns) {
+    struct latencies *latencies = is_read ? &throttle->reads : &throttle->writes;
+    throttle->sampled_ns = now_ns;
     latencies->counts[level_of(latency_ns)]++;
-    if (++latencies->samples >= WINDOW_SAMPLES_MIN &&
-        shard->now_ns - latencies->began_ns >= WINDOW_NS) {
-        adjust(shard, latencies);
-        *latencies = (struct latencies){latencies->baseline, .began_ns = shard->now_ns};
+    if (++latencies->samples >= WINDOW_SAMPLES_MIN && now_ns - latencies->began_ns >= WINDOW_NS) {
+        adjust(throttle, now_ns, latencies);
+        *latencies = (struct latencies){latencies->baseline, .began_ns = now_ns};
     }
 }
