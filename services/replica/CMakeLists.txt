@@ -16,11 +16,11 @@ henge_room(replica
         plumbing/storage.c plumbing/tasks.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/notices.c recovery/track.c recovery/trust.c recovery/watch.c
-        requests/apply.c requests/candidates.c requests/dispatch.c requests/flows.c
-        requests/forward.c requests/gather.c requests/handoff.c requests/handover.c requests/lag.c
-        requests/lease.c requests/part.c requests/primary.c requests/queue.c requests/round.c
-        requests/serve.c requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
-        rules/budgets.c rules/continuity.c rules/floor.c rules/gap.c rules/throttle.c
+        requests/apply.c requests/candidates.c requests/dispatch.c requests/forward.c
+        requests/gather.c requests/handoff.c requests/handover.c requests/lag.c requests/lease.c
+        requests/part.c requests/primary.c requests/queue.c requests/round.c requests/serve.c
+        requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
+        rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/throttle.c
         rules/unsettled.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

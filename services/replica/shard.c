@@ -85,6 +85,8 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
     budgets_init(&shard->budgets, replica->options.memory_bytes_max,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
+    flows_init(&shard->flows, shard->budgets.of[BUDGET_SUBMITTED].shared / OPERATIONS_MAX,
+               replica->options.shards);
     lists_init(shard);
     parcels_init(shard);
     memory_init(&shard->handoff.submissions_memory, &replica->memory.allocator);

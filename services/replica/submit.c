@@ -2,7 +2,6 @@
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/intake.h"
-#include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
 enum { FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_operation, context) };
@@ -28,9 +27,10 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
         flow_charge(shard, hash, operation_traits(given->kind).may_write,
                     operations_bytes(1, given->key_bytes + given->value_bytes +
                                             (terms != NULL ? sizeof(struct terms) : 0)));
-    const enum henge_status status = flow_check(
-        shard, charge, flow_limit_ns(shard, charge, timeout_ns, 0, given->ticket_out != NULL),
-        delay_ns);
+    const uint64_t limit_ns = flow_limit_ns(&shard->flows, shard->submitted_ns, charge, timeout_ns,
+                                            0, given->ticket_out != NULL);
+    const enum henge_status status =
+        flow_check(&shard->flows, &shard->budgets, shard->submitted_ns, charge, limit_ns, delay_ns);
     /* A caller without a delay limit prefers waiting, and gets only backpressure. */
     const bool is_held = status == HENGE_BUSY && given->delay_ms_max == 0;
     if (status != HENGE_OK && !is_held) {
@@ -144,7 +144,8 @@ void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket) 
         return;
     }
     if (operation->charge.budget == BUDGET_SUBMITTED) { /* or holding would justify itself */
-        flow_note_cancellation(shard, operation->charge, operation->submitted_ns);
+        flow_note_cancellation(&shard->flows, runtime_now_ns(shard->replica->node->runtime),
+                               operation->charge, operation->submitted_ns);
     }
     operation->is_cancelled = true;
     if (operation_is_read(operation) && !operation->is_superseded) {

@@ -32,7 +32,6 @@
  *                 lag.c         notices an owner that is much slower than the others
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
- *                 flows.c       rejects operations that would wait too long
  *                 terms.c       conditions and expiry times of operations
  *                 queue.c       the operations on one key
  *                 waiting.c     keys that wait for memory or for a retry
@@ -105,6 +104,7 @@
 #include "services/replica/rules/budgets.h"
 #include "services/replica/rules/continuity.h"
 #include "services/replica/rules/floor.h"
+#include "services/replica/rules/flows.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
@@ -207,30 +207,6 @@ struct queues {
     struct queue *buckets[QUEUE_BUCKETS];
 };
 
-/* flows.c: the operations of a flow that have ended or were cancelled since began_ns. */
-struct interval {
-    uint64_t began_ns;
-    uint64_t done_ns, failed_ns; /* the lowest latency of each kind; 0: there was none */
-    uint32_t admitted, cancelled;
-    uint64_t waited_ns; /* in total, by those that were cancelled */
-};
-
-struct flow {
-    struct interval interval;
-    uint64_t latency_ns; /* as of the previous interval; 0: the flow has drained since */
-    uint64_t last_latency_ns, measured_ns; /* the same regardless, and when that interval ended */
-    uint64_t work, busy_ns;                /* decaying sums, whose ratio is the flow's rate */
-    uint64_t progress_ns;                  /* when it last completed work, or was idle */
-    uint64_t burst_ns, before_burst;       /* what it had outstanding when that burst began */
-    uint64_t shed_limit_ns; /* the highest limit that has caused a rejection lately */
-    uint64_t shed_until_ns;
-    uint64_t lowest_latency_ns; /* ever; 0: nothing has completed */
-    uint64_t timed_out_ns;      /* when an operation last did so in flight; 0: never */
-    uint64_t patience_ns,
-        impatient_ns; /* how long callers waited, and when; 0: they never gave up */
-    uint32_t futile_intervals;
-};
-
 /* A walk over the damaged ranges. */
 struct restore {
     struct task task;   /* must be first */
@@ -328,7 +304,7 @@ struct henge_shard {
 
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
     struct budgets budgets;
-    struct flow flows[BUDGET_USERS], all_flows;
+    struct flows flows;
     struct queues queues;
     struct shard_load load;
 

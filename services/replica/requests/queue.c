@@ -3,7 +3,6 @@
  * One batch per key is in flight. That keeps pipelined operations in order across retries and
  * failovers, and lets those that arrive meanwhile on a hot key share the next round. */
 #include "services/replica/load/load.h"
-#include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
 /* The high and the low bits of a hash are the same for many of a shard's keys. */
@@ -214,7 +213,8 @@ static void report(struct henge_shard *shard, struct operation *operation,
     measure(shard, operation, result);
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED) {
-        flow_note_end(shard, operation->charge, operation->submitted_ns, result->status,
+        flow_note_end(&shard->flows, &shard->budgets, shard->now_ns, operation->charge,
+                      operation->submitted_ns, result->status,
                       !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns);
     }
     if (!operation->is_forwarded) {

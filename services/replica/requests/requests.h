@@ -286,6 +286,8 @@ void queues_turn(struct queues *queues, uint64_t now_ns);
 
 /* --- waiting.c --- */
 
+/* Returns the charge for an operation that occupies this much memory. Its user is the flow. */
+struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes);
 /* Ends the attempt. The next one starts at the queue's next review. */
 void queue_retry(struct henge_shard *shard, struct queue *queue);
 /* Returns true if the budget admits the charge. Otherwise ends the attempt, and the next one starts

@@ -3,7 +3,6 @@
  * A key that lacks memory waits in line until its budget is released. Any other obstacle, such as a
  * missing primary or quorum, usually ends with a new epoch, which wakes all keys. For the rest, a
  * key is tried again at each review, and those become rarer the longer it waits. */
-#include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
 #define OVERLOAD_NS (100 * NS_PER_MS) /* lasts this long after a new operation was held */
@@ -54,6 +53,18 @@ bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge
     return true;
 }
 
+struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes) {
+    const uint32_t slot =
+        shard->view != NULL ? henge_view_primary(shard->view, hash, NULL) : HENGE_NO_SLOT;
+    const uint32_t index =
+        slot != HENGE_NO_SLOT ? lane_index(hash, peer_at(shard, slot)->shards) : 0;
+    return charge_of_class(BUDGET_SUBMITTED, link_id(slot, index),
+                           !may_write            ? WORK_READ
+                           : bytes < LARGE_BYTES ? WORK_SMALL
+                                                 : WORK_LARGE,
+                           time_later(bytes, shard->flows.unit_bytes));
+}
+
 static struct charge flow_of(struct henge_shard *shard, const struct operation *operation) {
     return flow_charge(shard, operation->queue->hash, !operation_is_read(operation),
                        operation->charge.bytes);
@@ -64,7 +75,7 @@ static bool is_held(const struct operation *operation) {
 }
 
 static uint64_t limit_of(const struct henge_shard *shard, const struct operation *operation) {
-    return flow_limit_ns(shard, operation->charge,
+    return flow_limit_ns(&shard->flows, shard->submitted_ns, operation->charge,
                          operation->deadline_ns -
                              time_earlier(operation->deadline_ns, operation->submitted_ns),
                          shard->now_ns - time_earlier(shard->now_ns, operation->submitted_ns),
@@ -74,7 +85,7 @@ static uint64_t limit_of(const struct henge_shard *shard, const struct operation
 /* While the overload lasts, only the operations that can still succeed compete. */
 static bool is_stale(const struct henge_shard *shard, const struct operation *operation) {
     return shard->now_ns < shard->queues.held_ns + OVERLOAD_NS &&
-           shard->flows[operation->charge.user].last_latency_ns > limit_of(shard, operation);
+           shard->flows.of[operation->charge.user].last_latency_ns > limit_of(shard, operation);
 }
 
 /* The newest operation decides. The oldest one of a busy key would always be stale. */
@@ -86,8 +97,9 @@ static bool may_start(struct henge_shard *shard, const struct queue *queue) {
         }
     }
     const struct operation *newest = queue->last;
-    return !is_stale(shard, newest) && flow_check(shard, flow_of(shard, newest),
-                                                  limit_of(shard, newest), TIME_NEVER) == HENGE_OK;
+    return !is_stale(shard, newest) &&
+           flow_check(&shard->flows, &shard->budgets, shard->submitted_ns, flow_of(shard, newest),
+                      limit_of(shard, newest), TIME_NEVER) == HENGE_OK;
 }
 
 /* A key's operations keep their order, so those that do not join its batch have to fail. */

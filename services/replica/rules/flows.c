@@ -1,4 +1,4 @@
-/* services/replica/requests/flows.c - see flows.h.
+/* services/replica/rules/flows.c - see flows.h.
  *
  * An operation is rejected if its expected latency exceeds the lowest of these limits:
  *
@@ -19,8 +19,9 @@
  *
  * The size of a read's result is unknown when it is submitted. So delay_ms_max does not bound large
  * reads that are mixed with many small ones, and they may time out as not executed. */
-#include "services/replica/requests/flows.h"
-#include "core/runtime/runtime_internal.h"
+#include "services/replica/rules/flows.h"
+#include "base/assert.h"
+#include "base/mutant.h"
 
 #define INTERVAL_NS (10 * NS_PER_MS) /* the shortest, unless the flow drains */
 enum { DECAY = 8 };                  /* each interval replaces 1 / DECAY of the measured rate */
@@ -40,21 +41,9 @@ enum { RISE_DIVISOR = 128 };
 enum { FUTILE_INTERVALS = 4 };
 #define PATIENCE_NS_MIN (100 * NS_PER_MS)
 
-/* The least that an operation is charged, which limits their number. */
-static uint64_t unit_bytes(const struct henge_shard *shard) {
-    return shard->budgets.of[BUDGET_SUBMITTED].shared / OPERATIONS_MAX;
-}
-
-struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes) {
-    const uint32_t slot =
-        shard->view != NULL ? henge_view_primary(shard->view, hash, NULL) : HENGE_NO_SLOT;
-    const uint32_t index =
-        slot != HENGE_NO_SLOT ? lane_index(hash, peer_at(shard, slot)->shards) : 0;
-    return charge_of_class(BUDGET_SUBMITTED, link_id(slot, index),
-                           !may_write            ? WORK_READ
-                           : bytes < LARGE_BYTES ? WORK_SMALL
-                                                 : WORK_LARGE,
-                           time_later(bytes, unit_bytes(shard)));
+void flows_init(struct flows *flows, uint64_t unit_bytes, uint32_t shards) {
+    *flows = (struct flows){.unit_bytes = unit_bytes,
+                            .spare_operations = MEMBER_SPARE_OPERATIONS / shards};
 }
 
 static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
@@ -62,10 +51,10 @@ static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
 }
 
 /* Returns whether the flow would need longer than the limit for this much work. */
-static bool exceeds(const struct henge_shard *shard, const struct flow *flow, uint64_t ahead,
-                    uint32_t spare_operations, uint64_t limit_ns) {
-    const uint64_t spare = spare_operations * unit_bytes(shard);
-    const uint64_t stalled_ns = since(shard->submitted_ns, flow->progress_ns);
+static bool exceeds(const struct flows *flows, uint64_t now_ns, const struct flow *flow,
+                    uint64_t ahead, uint32_t spare_operations, uint64_t limit_ns) {
+    const uint64_t spare = spare_operations * flows->unit_bytes;
+    const uint64_t stalled_ns = since(now_ns, flow->progress_ns);
     /* A stall that exceeds the limit shows that the rate is out of date. */
     const uint64_t busy_ns = flow->busy_ns + (stalled_ns > limit_ns ? stalled_ns : 0);
     return ahead > spare &&
@@ -76,10 +65,9 @@ static uint64_t limit_after_loss(uint64_t now_ns, uint64_t loss_ns, uint64_t rem
     return loss_ns == 0 ? TIME_NEVER : remaining_ns / 4 * 3 + since(now_ns, loss_ns) / RISE_DIVISOR;
 }
 
-uint64_t flow_limit_ns(const struct henge_shard *shard, struct charge charge, uint64_t timeout_ns,
-                       uint64_t waited_ns, bool may_be_cancelled) {
-    const struct flow *flow = &shard->flows[charge.user];
-    const uint64_t now_ns = shard->submitted_ns;
+uint64_t flow_limit_ns(const struct flows *flows, uint64_t now_ns, struct charge charge,
+                       uint64_t timeout_ns, uint64_t waited_ns, bool may_be_cancelled) {
+    const struct flow *flow = &flows->of[charge.user];
     const uint64_t limit_ns =
         limit_after_loss(now_ns, flow->timed_out_ns, since(timeout_ns, waited_ns));
     /* No limit could satisfy callers who wait for hardly longer than an idle flow takes. */
@@ -112,27 +100,26 @@ static enum henge_status shed(struct flow *flow, uint64_t now_ns, uint64_t limit
 }
 
 /* `latency_ns` is what even the flow's fastest operations take. */
-static bool is_flow_over(const struct henge_shard *shard, const struct flow *flow,
+static bool is_flow_over(const struct flows *flows, uint64_t now_ns, const struct flow *flow,
                          uint64_t outstanding, uint64_t latency_ns, uint64_t limit_ns) {
-    if (is_shedding(flow, shard->submitted_ns, limit_ns)) {
-        return exceeds(shard, flow, outstanding, SPARE_OPERATIONS, limit_ns);
+    if (is_shedding(flow, now_ns, limit_ns)) {
+        return exceeds(flows, now_ns, flow, outstanding, SPARE_OPERATIONS, limit_ns);
     }
     return latency_ns > limit_ns / 4 &&
-           exceeds(shard, flow, outstanding - burst_of(flow, outstanding), SPARE_OPERATIONS,
+           exceeds(flows, now_ns, flow, outstanding - burst_of(flow, outstanding), SPARE_OPERATIONS,
                    limit_ns);
 }
 
 /* Applies to a flow that has recently exceeded the limit, even if it has drained since. */
-static bool is_shard_over(const struct henge_shard *shard, const struct flow *flow,
-                          uint64_t outstanding, uint64_t limit_ns) {
-    const uint64_t now_ns = shard->submitted_ns;
+static bool is_shard_over(const struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                          const struct flow *flow, uint64_t outstanding, uint64_t limit_ns) {
     if (flow->last_latency_ns <= limit_ns || MUTANT(FLOWS_NOT_SUMMED) ||
         since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns) {
         return false;
     }
     const uint64_t burst = is_shedding(flow, now_ns, limit_ns) ? 0 : burst_of(flow, outstanding);
-    return exceeds(shard, &shard->all_flows, shard->budgets.of[BUDGET_SUBMITTED].used - burst,
-                   MEMBER_SPARE_OPERATIONS / shard->replica->options.shards, limit_ns);
+    return exceeds(flows, now_ns, &flows->all, budgets->of[BUDGET_SUBMITTED].used - burst,
+                   flows->spare_operations, limit_ns);
 }
 
 static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
@@ -144,33 +131,32 @@ static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
     flow->interval.admitted++;
 }
 
-enum henge_status flow_check(struct henge_shard *shard, struct charge charge, uint64_t limit_ns,
-                             uint64_t delay_ns) {
-    struct flow *flow = &shard->flows[charge.user];
-    const uint64_t now_ns = shard->submitted_ns; /* the same until the next poll */
-    const uint64_t outstanding = budget_held(&shard->budgets, charge);
+enum henge_status flow_check(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                             struct charge charge, uint64_t limit_ns, uint64_t delay_ns) {
+    struct flow *flow = &flows->of[charge.user];
+    const uint64_t outstanding = budget_held(budgets, charge);
     if (flow->burst_ns != now_ns) {
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
     }
     if (delay_ns < limit_ns &&
-        (is_flow_over(shard, flow, outstanding, flow->latency_ns, delay_ns) ||
-         is_shard_over(shard, flow, outstanding, delay_ns))) {
+        (is_flow_over(flows, now_ns, flow, outstanding, flow->latency_ns, delay_ns) ||
+         is_shard_over(flows, budgets, now_ns, flow, outstanding, delay_ns))) {
         return shed(flow, now_ns, delay_ns);
     }
     /* A flow that completes nothing may be waiting for one long sync, behind which any amount of
      * work could pile up. It may also be waiting for a failover, so that counts only here. */
     const uint64_t stalled_ns = outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
-    if (is_flow_over(shard, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
+    if (is_flow_over(flows, now_ns, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
                      limit_ns) ||
-        is_shard_over(shard, flow, outstanding, limit_ns / 2)) {
+        is_shard_over(flows, budgets, now_ns, flow, outstanding, limit_ns / 2)) {
         return shed(flow, now_ns, limit_ns);
     }
-    if (!budget_admits(&shard->budgets, charge)) {
+    if (!budget_admits(budgets, charge)) {
         return HENGE_FULL;
     }
     admit(flow, now_ns, outstanding);
-    admit(&shard->all_flows, now_ns, shard->budgets.of[BUDGET_SUBMITTED].used);
+    admit(&flows->all, now_ns, budgets->of[BUDGET_SUBMITTED].used);
     return HENGE_OK;
 }
 
@@ -225,22 +211,23 @@ static void note_end(struct flow *flow, uint64_t now_ns, uint64_t submitted_ns, 
     }
 }
 
-void flow_note_end(struct henge_shard *shard, struct charge charge, uint64_t submitted_ns,
-                   enum henge_status status, bool had_whole_timeout) {
-    struct flow *flow = &shard->flows[charge.user];
+void flow_note_end(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                   struct charge charge, uint64_t submitted_ns, enum henge_status status,
+                   bool had_whole_timeout) {
+    struct flow *flow = &flows->of[charge.user];
+    ASSERT(budget_held(budgets, charge) >= charge.bytes);
     if (status == HENGE_TIMEOUT && had_whole_timeout) {
-        flow->timed_out_ns = shard->now_ns;
+        flow->timed_out_ns = now_ns;
     }
-    note_end(flow, shard->now_ns, submitted_ns, charge.bytes, status,
-             budget_held(&shard->budgets, charge) == charge.bytes);
-    note_end(&shard->all_flows, shard->now_ns, submitted_ns, charge.bytes, status,
-             shard->budgets.of[BUDGET_SUBMITTED].used == charge.bytes);
+    note_end(flow, now_ns, submitted_ns, charge.bytes, status,
+             budget_held(budgets, charge) == charge.bytes);
+    note_end(&flows->all, now_ns, submitted_ns, charge.bytes, status,
+             budgets->of[BUDGET_SUBMITTED].used == charge.bytes);
 }
 
-void flow_note_cancellation(struct henge_shard *shard, struct charge charge,
+void flow_note_cancellation(struct flows *flows, uint64_t now_ns, struct charge charge,
                             uint64_t submitted_ns) {
-    struct flow *flow = &shard->flows[charge.user];
-    const uint64_t now_ns = runtime_now_ns(shard->replica->node->runtime);
+    struct flow *flow = &flows->of[charge.user];
     const uint64_t waited_ns = since(now_ns, submitted_ns);
     if (waited_ns >= PATIENCE_NS_MIN) { /* otherwise the caller has not given up on the queue */
         sample(flow, now_ns, waited_ns, false);
