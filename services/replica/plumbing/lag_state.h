@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "core/node/counters.h"
 #include "services/replica/plumbing/wire.h"
+#include "services/replica/rules/lag_judge.h"
 
 enum { LAG_GAUGES = 12, LAG_PROBES = 8 };
 /* A member's load is measured in bytes, of which a small operation counts as only a few. */
@@ -30,15 +31,8 @@ struct probe {
 /* The measurement of one member. It is free if `link` is NULL. */
 struct gauge {
     struct peer_link *link;
-    uint64_t suspected_ns; /* until then it is judged, rather than just used as a reference */
-    uint64_t sample_ns;    /* the longest delay since the last tick; 0: nothing was answered */
-    uint64_t delay_ns;     /* the last sample; TIME_NEVER: there has been none */
-    uint32_t score;        /* rises while it is late */
-    bool is_lagging;
-    bool was_quiet;     /* the last tick had no sample */
-    bool asks_back;     /* the next probe asks it to measure this member too */
-    bool is_busy;       /* its own load may explain the delay */
-    bool has_slow_disk; /* most of the delay is its commit */
+    struct lag_judge judge;
+    bool asks_back; /* the next probe asks it to measure this member too */
     struct probe probes[LAG_PROBES];
 };
 

@@ -16,26 +16,9 @@
  *
  * Earlier releases answer it as a plain barrier, which still measures their link and CPU.
  *
- * The margin is a ninth of topology.stall_ms, or health.slow_ms if that is longer. A member's delay
- * is the round trip of the probe plus the duration of its last commit, or the time that it takes to
- * confirm a write if that is longer.
- *
- * - It is late if its delay exceeds that of every other probed owner, and the observer's own
- *   commits, both by the margin and by a factor of five. So neither a cluster that is uniformly
- *   slow or overloaded, nor a slow observer, reports anyone. Only answers count, so one long pause
- *   is one late answer.
- * - Its own load excuses it if it handles one and a half times as much as the observer, and at
- *   least 4,096 operations or 64 KiB of large values and range copies per second. A hot key would
- *   only saturate its next primary. Such load does not excuse a slow disk behind a fast round trip,
- *   because the co-owners store the same writes.
- * - Its own reads excuse slow commits, because a primary reads for its keys and its commits queue
- *   behind those reads. It must complete one and a half times as many reads as the observer, have
- *   several in flight, and take at most five times as long for a commit as for a read. So slow
- *   syncs behind fast reads are not excused. A disk that is slow at everything is, as long as it
- *   still completes that many more reads than the others.
- * - Once it is set aside, it keeps lagging while its delay exceeds that of any other probed owner
- *   by the margin and that factor. The probes continue even without client traffic, and it tests
- *   its disk by saving its state again once a second.
+ * The margin is a ninth of topology.stall_ms, or health.slow_ms if that is longer.
+ * rules/lag_judge.h decides what the answers mean. Once a member is set aside, the probes continue
+ * even without client traffic, and it tests its disk by saving its state again once a second.
  *
  * A member that is joining or catching up does not begin to lag. Reads from a slow disk are not
  * measured, unless they block the shard's thread. */
@@ -52,10 +35,7 @@ enum probe_flag {
 };
 
 enum { TICKS_PER_STALL = 6, MARGINS_PER_STALL = 9, PROBE_STALLS = 3 };
-enum { RATIO = 5, GAUGES_MIN = 4 };
-/* A late sample adds one point per margin of delay, and a timely one takes some away. */
-enum { SCORE_LAGGING = 16, POINTS_MAX = 3, POINTS_FORGIVEN = 2 };
-enum { BUSY_LOAD_PER_S = 64 << 10, LOAD_TICKS = 8 };
+enum { GAUGES_MIN = 4, LOAD_TICKS = 8 };
 
 static struct evidence *evidence_of(const struct henge_shard *shard) {
     return &shard->replica->node->evidence;
@@ -75,13 +55,6 @@ static bool is_recent(const struct henge_shard *shard, uint64_t at_ns) {
     return at_ns != 0 && shard->now_ns < at_ns + evidence_of(shard)->stall_ns;
 }
 
-/* The shards of a member share its disk and its link, so these are about all of them. */
-struct strain {
-    uint64_t commit_ns; /* the longest of their latest commits, if it is recent */
-    uint64_t load_per_s;
-    uint64_t reads_per_min, reads_running; /* in the storage engine */
-};
-
 static struct strain own_strain(const struct henge_shard *shard) {
     struct strain strain = {0};
     for (uint32_t i = 0; i < shard->replica->options.shards; i++) {
@@ -94,14 +67,6 @@ static struct strain own_strain(const struct henge_shard *shard) {
         }
     }
     return strain;
-}
-
-/* A commit passes through the disk's queue several times, and Little's law gives the wait of each
- * pass. A single read is not a queue, and reads that a cache serves are too fast to explain a slow
- * commit. */
-static bool is_behind_reads(struct strain strain, uint64_t commit_ns) {
-    return strain.reads_running > 1 &&
-           commit_ns <= RATIO * strain.reads_running * 60 * NS_PER_S / (strain.reads_per_min + 1);
 }
 
 /* --- Gauges --- */
@@ -137,24 +102,22 @@ static struct gauge *gauge_open(struct henge_shard *shard, struct peer_link *lin
     if (unused == NULL || !is_comparable(shard, link->slot)) {
         return NULL;
     }
-    *unused = (struct gauge){.link = link, .delay_ns = TIME_NEVER};
+    *unused = (struct gauge){.link = link};
+    lag_judge_init(&unused->judge);
     shard->lag.gauges_count++;
     return unused;
 }
 
-static void set_lagging(struct henge_shard *shard, struct gauge *gauge, bool is_lagging) {
+static void withdraw_report(struct henge_shard *shard, uint32_t slot) {
     struct link_table *links = &evidence_of(shard)->links;
-    if (is_lagging) {
-        link_symptom_seen(links, gauge->link->slot, SYMPTOM_LAG);
-    } else if (gauge->is_lagging) {
-        link_symptom_gone(links, gauge->link->slot, SYMPTOM_LAG);
-        link_symptom_gone(links, gauge->link->slot, SYMPTOM_LOSSY); /* it had the same cause */
-    }
-    gauge->is_lagging = is_lagging;
+    link_symptom_gone(links, slot, SYMPTOM_LAG);
+    link_symptom_gone(links, slot, SYMPTOM_LOSSY); /* it had the same cause */
 }
 
 static void gauge_close(struct henge_shard *shard, struct gauge *gauge) {
-    set_lagging(shard, gauge, false);
+    if (gauge->judge.is_lagging) {
+        withdraw_report(shard, gauge->link->slot);
+    }
     for (uint32_t i = 0; i < LAG_PROBES; i++) {
         call_abandon(&gauge->probes[i].call);
     }
@@ -165,14 +128,10 @@ static void gauge_close(struct henge_shard *shard, struct gauge *gauge) {
 static void suspect(struct henge_shard *shard, struct peer_link *link, bool asks_back) {
     struct gauge *gauge = link != NULL ? gauge_open(shard, link) : NULL;
     if (gauge != NULL) {
-        gauge->link = gauge->score == 0 ? link : gauge->link; /* only one shard may be slow */
-        gauge->suspected_ns = shard->now_ns + evidence_of(shard)->stall_ns;
+        gauge->link = gauge->judge.score == 0 ? link : gauge->link; /* only one shard may be slow */
+        lag_judge_suspect(&gauge->judge, shard->now_ns + evidence_of(shard)->stall_ns);
         gauge->asks_back |= asks_back;
     }
-}
-
-static bool is_suspected(const struct henge_shard *shard, const struct gauge *gauge) {
-    return gauge->score > 0 || shard->now_ns < gauge->suspected_ns;
 }
 
 /* --- Probes --- */
@@ -185,19 +144,11 @@ static void probe_answered(struct henge_shard *shard, void *owner, const struct 
         return;
     }
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
-    const uint64_t trip_ns = shard->now_ns - probe->sent_ns;
-    const uint64_t commit_ns = time_earlier(bytes_get_u64(&reader), UINT64_MAX / 4 / RATIO);
-    const uint64_t load_per_s = bytes_get_u64(&reader);
-    const uint64_t reads_per_min = bytes_get_u64(&reader);
-    const struct strain own = own_strain(shard);
-    gauge->sample_ns = time_later(gauge->sample_ns, trip_ns + commit_ns + 1);
-    gauge->has_slow_disk = commit_ns > time_later(trip_ns, margin_ns(shard) / 2);
-    /* A hot key would saturate its next primary too. Operations explain a slow round trip, but
-     * only reads explain a slow disk, because the other owners store the same writes. */
-    const bool has_more_load = load_per_s >= time_later(BUSY_LOAD_PER_S, own.load_per_s * 3 / 2);
-    const bool has_more_reads = reads_per_min > own.reads_per_min * 3 / 2;
-    gauge->is_busy = (has_more_load && commit_ns <= RATIO * trip_ns && !MUTANT(HOT_KEY_MOVES)) ||
-                     (has_more_reads && commit_ns > trip_ns && !MUTANT(OWN_READS_IGNORED));
+    struct lag_sample sample = {.trip_ns = shard->now_ns - probe->sent_ns};
+    sample.commit_ns = bytes_get_u64(&reader);
+    sample.load_per_s = bytes_get_u64(&reader);
+    sample.reads_per_min = bytes_get_u64(&reader);
+    lag_judge_sample(&gauge->judge, sample, own_strain(shard), margin_ns(shard));
 }
 
 static struct call *probe_send(struct henge_shard *shard, struct peer_link *link, uint32_t flags,
@@ -212,8 +163,9 @@ static struct call *probe_send(struct henge_shard *shard, struct peer_link *link
 
 /* Probes overlap, so that even a very slow link yields a sample in each tick. */
 static void gauge_probe(struct henge_shard *shard, struct gauge *gauge) {
-    const uint32_t flags = (gauge->asks_back ? PROBE_MEASURE_ME : 0u) |
-                           (gauge->is_lagging && gauge->has_slow_disk ? PROBE_DISK_BLAMED : 0u);
+    const uint32_t flags =
+        (gauge->asks_back ? PROBE_MEASURE_ME : 0u) |
+        (gauge->judge.is_lagging && gauge->judge.has_slow_disk ? PROBE_DISK_BLAMED : 0u);
     for (struct probe *probe = gauge->probes; probe < gauge->probes + LAG_PROBES; probe++) {
         if (probe->call == NULL) {
             *probe = (struct probe){.gauge = gauge, .sent_ns = shard->now_ns};
@@ -240,7 +192,7 @@ void lag_receive(struct henge_shard *shard, uint32_t sender, const struct reques
     const uint64_t commit_ns = time_later(strain.commit_ns, counter_get(&shard->lag.commit_ns));
     const uint64_t body[] = {
         htole64(commit_ns), htole64(strain.load_per_s),
-        htole64(is_behind_reads(strain, commit_ns) ? strain.reads_per_min : 0)};
+        htole64(strain_is_behind_reads(strain, commit_ns) ? strain.reads_per_min : 0)};
     respond(shard, (struct respondent){.id = id},
             &(struct answer){.body = (const uint8_t *)body, .body_bytes = sizeof(body)});
     if (evidence_of(shard)->stall_ns == 0) {
@@ -262,48 +214,36 @@ void lag_receive(struct henge_shard *shard, uint32_t sender, const struct reques
 
 /* An overdue probe counts too, so that a reference which has stalled does not look fast. */
 static uint64_t reference_delay_ns(const struct henge_shard *shard, const struct gauge *gauge) {
-    uint64_t delay_ns = gauge->delay_ns;
+    uint64_t delay_ns = gauge->judge.delay_ns;
     for (const struct probe *probe = gauge->probes; probe < gauge->probes + LAG_PROBES; probe++) {
         delay_ns = time_later(delay_ns, probe->call != NULL ? shard->now_ns - probe->sent_ns : 0);
     }
     return delay_ns;
 }
 
-/* A member begins to lag only if it is far behind all others, including this one, which shows that
- * they have capacity to spare. Once it has been set aside, it keeps lagging while it is that far
- * behind any of them, so that a second slow member does not bring it back. */
-static bool is_late(struct henge_shard *shard, const struct gauge *gauge) {
-    uint64_t fastest_ns = TIME_NEVER, slowest_ns = own_strain(shard).commit_ns;
+static struct lag_references references_for(struct henge_shard *shard, const struct gauge *gauge) {
+    struct lag_references references = {.margin_ns = margin_ns(shard),
+                                        .fastest_ns = TIME_NEVER,
+                                        .slowest_ns = own_strain(shard).commit_ns};
     GAUGES_FOR_EACH(other, shard) {
         if (other != gauge && is_comparable(shard, other->link->slot)) {
-            fastest_ns = time_earlier(fastest_ns, reference_delay_ns(shard, other));
-            slowest_ns = time_later(slowest_ns, reference_delay_ns(shard, other));
+            const uint64_t delay_ns = reference_delay_ns(shard, other);
+            references.fastest_ns = time_earlier(references.fastest_ns, delay_ns);
+            references.slowest_ns = time_later(references.slowest_ns, delay_ns);
         }
     }
-    if (gauge->delay_ns < margin_ns(shard) || fastest_ns == TIME_NEVER) {
-        return false;
-    }
-    const uint64_t limit_ns =
-        time_earlier(gauge->delay_ns - margin_ns(shard), gauge->delay_ns / RATIO);
-    const bool is_aside = gauge->is_lagging && !roster_is_up(shard->view, gauge->link->slot);
-    return (is_aside || MUTANT(LAG_OF_ANY_REFERENCE) ? fastest_ns : slowest_ns) <= limit_ns;
+    return references;
 }
 
-/* Only answers count, so a pause or a partition is a single sample however long it lasts. A
- * slow member often answers in bursts, so a sample stands for up to two ticks. */
 static void judge(struct henge_shard *shard, struct gauge *gauge) {
-    if (gauge->sample_ns != 0 && is_suspected(shard, gauge)) {
-        if (!is_late(shard, gauge)) {
-            gauge->score -= (uint32_t)time_earlier(gauge->score, POINTS_FORGIVEN);
-        } else if (!gauge->is_busy) {
-            const uint64_t points = time_earlier(gauge->delay_ns / margin_ns(shard), POINTS_MAX)
-                                    << gauge->was_quiet;
-            gauge->score = (uint32_t)time_earlier(gauge->score + points, SCORE_LAGGING);
-        }
+    const uint32_t slot = gauge->link->slot;
+    const bool was_lagging = gauge->judge.is_lagging;
+    if (lag_judge_tick(&gauge->judge, shard->now_ns, references_for(shard, gauge),
+                       roster_is_up(shard->view, slot))) {
+        link_symptom_seen(&evidence_of(shard)->links, slot, SYMPTOM_LAG);
+    } else if (was_lagging) {
+        withdraw_report(shard, slot);
     }
-    gauge->was_quiet = gauge->sample_ns == 0;
-    gauge->sample_ns = 0;
-    set_lagging(shard, gauge, gauge->is_lagging ? gauge->score > 0 : gauge->score == SCORE_LAGGING);
 }
 
 /* --- Ticks --- */
@@ -335,8 +275,7 @@ static void take_link_times(struct henge_shard *shard) {
     const bool may_be_slow =
         own_strain(shard).commit_ns >= late_ns || is_recent(shard, shard->lag.complaint_ns);
     GAUGES_FOR_EACH(gauge, shard) {
-        gauge->sample_ns = time_later(gauge->sample_ns, gauge->link->times.write_ns);
-        gauge->delay_ns = gauge->sample_ns != 0 ? gauge->sample_ns : gauge->delay_ns;
+        lag_judge_end_samples(&gauge->judge, gauge->link->times.write_ns);
     }
     for (uint32_t i = 0; i < shard->peers.links_count; i++) {
         struct peer_link *link = shard->peers.links[i];
@@ -374,8 +313,9 @@ static bool is_worth_measuring(struct henge_shard *shard, const struct gauge *ga
     if (member == NULL || gauge->link->index >= peer_at(shard, slot)->shards) {
         return false;
     }
-    return is_comparable(shard, slot) || (gauge->score > 0 && member->status == TOPOLOGY_UP) ||
-           (gauge->is_lagging && !MUTANT(ASIDE_NOT_MEASURED));
+    return is_comparable(shard, slot) ||
+           (gauge->judge.score > 0 && member->status == TOPOLOGY_UP) ||
+           (gauge->judge.is_lagging && !MUTANT(ASIDE_NOT_MEASURED));
 }
 
 static void tick(struct henge_shard *shard) {
@@ -385,7 +325,7 @@ static void tick(struct henge_shard *shard) {
     GAUGES_FOR_EACH(gauge, shard) {
         if (is_worth_measuring(shard, gauge)) {
             judge(shard, gauge);
-            suspects += is_suspected(shard, gauge);
+            suspects += lag_judge_is_suspected(&gauge->judge, shard->now_ns);
         } else {
             gauge_close(shard, gauge);
         }
@@ -394,8 +334,8 @@ static void tick(struct henge_shard *shard) {
         add_references(shard);
     }
     GAUGES_FOR_EACH(gauge, shard) {
-        if (suspects == 0 ||
-            (shard->lag.gauges_count > GAUGES_MIN && !is_suspected(shard, gauge))) {
+        if (suspects == 0 || (shard->lag.gauges_count > GAUGES_MIN &&
+                              !lag_judge_is_suspected(&gauge->judge, shard->now_ns))) {
             gauge_close(shard, gauge);
         } else if (is_measurable(shard, gauge->link->slot)) {
             gauge_probe(shard, gauge);
