@@ -21,6 +21,6 @@ henge_room(replica
         requests/part.c requests/primary.c requests/queue.c requests/round.c requests/serve.c
         requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
-        rules/throttle.c rules/unsettled.c
+        rules/pieces.c rules/throttle.c rules/unsettled.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -81,10 +81,6 @@ static void schedule(struct henge_shard *shard, struct copy *copy, uint64_t esti
     task_schedule_paced(shard, &copy->task, 0, &shard->receiving, estimate);
 }
 
-static struct lane own_lane(const struct henge_shard *shard) {
-    return lane_of(shard->index, shard->replica->options.shards);
-}
-
 static void next_page(struct henge_shard *shard, struct copy *copy) {
     const uint64_t last = copy->page.last;
     /* Only a comparison shows which keys are tombstones, which is all that a full disk takes. */
@@ -99,7 +95,7 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
         copy->cursor.hash = copy->page.first; /* the range or the group continues, or starts over */
     } else if (last != copy->options.last) {
         copy->cursor.hash = last + 1;
-    } else if (copy->source_shard < lane_index(own_lane(shard).last, copy->source_shards)) {
+    } else if (copy->source_shard < lane_span(shard_lane(shard), copy->source_shards).last) {
         copy->source_shard++;
         copy->cursor.hash = copy->options.first;
     } else {
@@ -443,14 +439,14 @@ static void scan_page(struct henge_shard *shard, struct copy *copy) {
 static void page_begin(struct henge_shard *shard, struct task *task) {
     struct copy *copy = (struct copy *)task;
     const uint32_t shards = peer_at(shard, copy->options.source)->shards;
-    const struct lane own = own_lane(shard);
+    const struct lane own = shard_lane(shard);
     if (shards == 0 || has_lost_range(shard, copy)) {
         end(shard, copy, false);
         return;
     }
     if (shards != copy->source_shards) {
         copy->source_shards = shards;
-        copy->source_shard = lane_index(own.first, shards);
+        copy->source_shard = lane_span(own, shards).first;
         cursor_set(&shard->blocks, &copy->cursor, copy->options.first);
         copy->is_listed = false;
     }
@@ -458,11 +454,9 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
         pull_listed(shard, copy);
         return;
     }
-    const struct lane other = lane_of(copy->source_shard, shards);
     copy->page = (struct page){.first = copy->cursor.hash,
                                .last = copy->options.last,
-                               .lane = {own.first > other.first ? own.first : other.first,
-                                        own.last < other.last ? own.last : other.last},
+                               .lane = lane_part(own, copy->source_shard, shards),
                                .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
     const bool is_covered =
         copy->options.is_catch_up && catch_up_covers(shard, copy->cursor.hash, &copy->page.last);

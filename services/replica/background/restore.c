@@ -136,8 +136,8 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
 /* Returns whether this member owns the piece in that ring, and ends it where its owners change. */
 static bool fit_piece(const struct henge_shard *shard, enum henge_ring_which which,
                       struct hash_range *piece) {
-    piece->last = time_earlier(piece->last,
-                               ring_range_last(henge_view_ring(shard->view, which), piece->first));
+    const struct pieces pieces = {.ring = henge_view_ring(shard->view, which)};
+    piece->last = time_earlier(piece->last, pieces_last(pieces, piece->first));
     return ring_has_owner(shard->view, which, piece->first, shard->self);
 }
 

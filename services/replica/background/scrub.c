@@ -203,12 +203,12 @@ static bool list_piece(struct henge_shard *shard) {
 /* Skips the ranges of other members. Returns false if it has begun no scan. */
 static bool list_next(struct henge_shard *shard) {
     struct piece *piece = &shard->scrub.piece;
-    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
+    const struct pieces pieces = current_pieces(shard->view);
     struct walk *walk;
     for (uint32_t i = 0; i < RANGES_PER_STEP && (walk = due_walk(shard)) != NULL; i++) {
         const uint64_t first = walk->now.first;
         *piece = (struct piece){.walk = walk,
-                                .last = time_earlier(ring_range_last(ring, first), walk->now.last),
+                                .last = time_earlier(pieces_last(pieces, first), walk->now.last),
                                 .route = current_owners(shard->view, first),
                                 .rings_epoch = rings_epoch(shard)};
         if (henge_route_has(&piece->route, shard->self)) {

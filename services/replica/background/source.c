@@ -220,8 +220,7 @@ static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     const uint64_t epoch =
         time_later(is_new ? shard->view->topology->record.change_epoch : 0, member->status_epoch);
     /* Replication will need the connection to this shard anyway. */
-    struct peer_link *link =
-        link_for(shard, slot, lane_of(shard->index, shard->replica->options.shards).first);
+    struct peer_link *link = link_for(shard, slot, shard_lane(shard).first);
     if (link != NULL && link->reached_epoch != epoch &&
         messenger_reaches(shard->messenger, slot,
                           (uint16_t)(peer_at(shard, slot)->service + link->index))) {

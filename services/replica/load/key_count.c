@@ -42,14 +42,13 @@ static uint64_t ring_of(const struct henge_shard *shard) {
 }
 
 static uint64_t piece_last(const struct henge_shard *shard, uint64_t hash) {
-    return time_earlier(ring_range_last(henge_view_ring(shard->view, HENGE_RING_CURRENT), hash),
-                        hash | PIECE_MASK);
+    return time_earlier(pieces_last(current_pieces(shard->view), hash), hash | PIECE_MASK);
 }
 
 /* Returns how many of the hashes in (after, last] belong to this shard. The low 32 bits select it,
  * so its keys come in bursts, and in a large storage a page spans only a few of those. */
 static double hashes_between(const struct henge_shard *shard, uint64_t after, uint64_t last) {
-    const struct lane lane = lane_of(shard->index, shard->replica->options.shards);
+    const struct lane lane = shard_lane(shard);
     const uint64_t from = time_earlier(time_later((uint32_t)after, lane.first), lane.last);
     const uint64_t until = time_earlier(time_later((uint32_t)last, lane.first), lane.last);
     return (double)((last >> 32) - (after >> 32)) * ((double)(lane.last - lane.first) + 1) +

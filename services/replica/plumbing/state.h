@@ -439,6 +439,10 @@ static inline uint64_t key_spread(const struct henge_shard *shard, uint64_t hash
     return shard_has_groups(shard) ? hash64(key, key_bytes) : hash;
 }
 
+static inline struct lane shard_lane(const struct henge_shard *shard) {
+    return lane_of(shard->index, shard->replica->options.shards);
+}
+
 static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {
     return lane_index(hash, shard->replica->options.shards) == shard->index;
 }
@@ -457,25 +461,23 @@ static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
     return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
 }
 
-/* Returns the last hash from this one on that is sure to have the same owners in the ring. */
-static inline uint64_t ring_range_last(const struct henge_ring *ring, uint64_t hash) {
-    struct henge_ring_range range;
-    return henge_ring_range_at(ring, henge_ring_range_of(ring, hash), &range) == HENGE_OK &&
-                   range.until >= hash
-               ? range.until
-               : UINT64_MAX;
+/* The hashes of such a piece have the same current owners. */
+static inline struct pieces current_pieces(const struct henge_view *view) {
+    return (struct pieces){.ring = henge_view_ring(view, HENGE_RING_CURRENT)};
 }
 
-/* The same for the owners in both rings, and for the token. The view must have a topology. */
-static inline uint64_t view_piece_last(const struct henge_view *view, uint64_t hash) {
-    const struct topology_record *record = &view->topology->record;
-    const uint32_t fence = record->fences_count > 0 ? topology_record_fence_of(record, hash) : 0;
-    const uint64_t last =
-        time_earlier(ring_range_last(henge_view_ring(view, HENGE_RING_CURRENT), hash),
-                     ring_range_last(henge_view_ring(view, HENGE_RING_NEXT), hash));
-    return fence < record->fences_count && record->fences[fence].until >= hash
-               ? time_earlier(last, record->fences[fence].until)
-               : last;
+/* They also have the same next owners. */
+static inline struct pieces joint_pieces(const struct henge_view *view) {
+    struct pieces pieces = current_pieces(view);
+    pieces.next_ring = henge_view_ring(view, HENGE_RING_NEXT);
+    return pieces;
+}
+
+/* They also have the same token. The view must have a topology. */
+static inline struct pieces fenced_pieces(const struct henge_view *view) {
+    struct pieces pieces = joint_pieces(view);
+    pieces.record = &view->topology->record;
+    return pieces;
 }
 
 /* The view must have a topology. */

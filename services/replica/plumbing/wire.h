@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "henge/storage.h"
 #include "services/replica/memory/blocks.h"
+#include "services/replica/rules/pieces.h"
 #include "services/replica/rules/record.h"
 
 enum { WIRE_HEADER_BYTES = 16, WIRE_RECORD_HEADER_BYTES = 24, WIRE_ENVELOPE_BYTES = 72 };
@@ -153,27 +154,6 @@ static inline struct henge_record record_in(const struct byte_buffer *buffer) {
     struct henge_record record = {.is_deleted = true};
     (void)wire_get_record(&reader, &record);
     return record;
-}
-
-/* A shard stores the hashes whose low 32 bits lie in its lane. So every range of the ring is spread
- * over all shards, and a shard shares keys with only a few shards of another member. */
-struct lane {
-    uint32_t first, last;
-};
-
-#define LANE_ALL ((struct lane){0, UINT32_MAX})
-
-static inline uint32_t lane_index(uint64_t hash, uint32_t shards) {
-    return (uint32_t)((hash & UINT32_MAX) * shards >> 32);
-}
-
-static inline struct lane lane_of(uint32_t index, uint32_t shards) {
-    return (struct lane){(uint32_t)((((uint64_t)index << 32) + shards - 1) / shards),
-                         (uint32_t)(((((uint64_t)index + 1) << 32) - 1) / shards)};
-}
-
-static inline bool lane_has(struct lane lane, uint64_t hash) {
-    return (uint32_t)hash >= lane.first && (uint32_t)hash <= lane.last;
 }
 
 /* The page that a COMPARE or COPY refers to. Their bodies start with it:

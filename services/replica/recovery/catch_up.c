@@ -3,7 +3,6 @@
  * A write that it has missed cannot have been settled. So a primary that is ready, and whose own
  * list is complete, lists every such key, and copy.c need not compare the others. Once all of its
  * primaries have sent such a list, the shard's own is complete too, even before its rescan ends. */
-#include "ring/partitioned.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { RANGES_PER_STEP = 4096 };
@@ -19,13 +18,13 @@ static bool is_catching_up(const struct henge_shard *shard) {
 /* Returns whether this shard still has the list of each of the primary's shards that shares keys
  * with it, as of this epoch. If `asks`, it requests the missing ones. */
 static bool has_lists(struct henge_shard *shard, uint32_t primary, bool asks) {
-    const struct lane own = lane_of(shard->index, shard->replica->options.shards);
     const uint32_t shards = peer_at(shard, primary)->shards;
     if (shards == 0 || primary == shard->self || !peer_understands(shard, primary, REQUEST_LIST)) {
         return false;
     }
     bool has_all = true;
-    for (uint32_t i = lane_index(own.first, shards); i <= lane_index(own.last, shards); i++) {
+    const struct shard_span span = lane_span(shard_lane(shard), shards);
+    for (uint32_t i = span.first; i <= span.last; i++) {
         struct peer_link *link = link_at(shard, primary, i);
         const bool has_list =
             link != NULL && link->lists.authoritative_epoch == shard->epoch &&
@@ -40,12 +39,6 @@ static bool has_lists(struct henge_shard *shard, uint32_t primary, bool asks) {
     return has_all;
 }
 
-/* All keys up to this one have the same owners in both rings, and so the same primary. */
-static uint64_t range_last(const struct henge_shard *shard, uint64_t hash) {
-    return time_earlier(ring_range_last(henge_view_ring(shard->view, HENGE_RING_CURRENT), hash),
-                        ring_range_last(henge_view_ring(shard->view, HENGE_RING_NEXT), hash));
-}
-
 bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last) {
     if (!continuity_may_skip_comparison(&shard->continuity) || !is_catching_up(shard)) {
         return false;
@@ -57,25 +50,14 @@ bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last) 
                                    : !has_lists(shard, primary, false)) {
             break;
         }
-        if (range_last(shard, next) >= *last) {
+        const uint64_t piece_last = pieces_last(joint_pieces(shard->view), next);
+        if (piece_last >= *last) {
             return true;
         }
-        next = range_last(shard, next) + 1;
+        next = piece_last + 1;
     }
     *last = next != first ? next - 1 : *last;
     return next != first;
-}
-
-/* Returns the first hash from this one on that the member may own in a ring, or else the last. */
-static uint64_t skip_others(const struct henge_shard *shard, uint64_t from) {
-    uint64_t first = UINT64_MAX;
-    for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
-        uint64_t hash = from;
-        if (ring_skip_to_owner(henge_view_ring(shard->view, which), shard->self, &hash)) {
-            first = time_earlier(first, hash);
-        }
-    }
-    return first;
 }
 
 static void walk(struct henge_shard *shard, struct task *task) {
@@ -89,14 +71,15 @@ static void walk(struct henge_shard *shard, struct task *task) {
         catch_up->mark = gap_mark(&shard->gap);
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
-        const uint64_t first = skip_others(shard, catch_up->cursor);
+        const uint64_t first =
+            pieces_skip_others(joint_pieces(shard->view), shard->self, catch_up->cursor);
         const struct owners owners = all_owners(shard->view, first);
         if (owners_have(&owners, shard->self)) {
             const bool has = has_lists(shard, henge_view_primary(shard->view, first, NULL), true);
             catch_up->has_all &= has;
             catch_up->has_any |= has;
         }
-        catch_up->cursor = range_last(shard, first) + 1;
+        catch_up->cursor = pieces_last(joint_pieces(shard->view), first) + 1;
         if (catch_up->cursor == 0) {
             if (MUTANT(LIST_OF_ONE_PRIMARY) ? catch_up->has_any : catch_up->has_all) {
                 gap_lists_arrived(&shard->gap, catch_up->mark);

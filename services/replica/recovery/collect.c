@@ -9,7 +9,6 @@
  *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor
  *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
  *              target remembers of the sender, and records without values */
-#include "ring/partitioned.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { PAGE_IS_COMPLETE = 1 << 0, PAGE_IS_AUTHORITATIVE = 1 << 1 };
@@ -175,10 +174,10 @@ void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_cat
  * the token. If `asks`, it requests the others, which are optional once the shard is ready. */
 static bool visit_owner(struct henge_shard *shard, uint32_t slot, uint64_t token, bool asks,
                         bool is_ready) {
-    const struct lane own = lane_of(shard->index, shard->replica->options.shards);
     const uint32_t shards = peer_at(shard, slot)->shards;
     bool has_all = shards > 0;
-    for (uint32_t i = lane_index(own.first, shards); i <= lane_index(own.last, shards); i++) {
+    const struct shard_span span = lane_span(shard_lane(shard), shards);
+    for (uint32_t i = span.first; i <= span.last; i++) {
         struct peer_link *link = link_at(shard, slot, i);
         if (link != NULL &&
             link->lists.listed_epoch >= (MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token)) {
@@ -220,31 +219,20 @@ static bool visit_range(struct henge_shard *shard, uint64_t hash) {
     return is_ready;
 }
 
-/* The next owners and the token can change within a range. `fence` only moves forward. */
-static uint64_t piece_last(const struct henge_shard *shard, uint64_t first, uint32_t *fence) {
-    const struct topology_record *record = &shard->view->topology->record;
-    while (*fence < record->fences_count && record->fences[*fence].until < first) {
-        ++*fence;
-    }
-    return time_earlier(*fence < record->fences_count ? record->fences[*fence].until : UINT64_MAX,
-                        ring_range_last(henge_view_ring(shard->view, HENGE_RING_NEXT), first));
-}
-
 static void walk(struct henge_shard *shard, struct task *task) {
     struct collection *collection = &shard->collection;
     const struct topology_member *self = roster_at(shard->view, shard->self);
-    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
-    uint32_t fence = 0;
+    const struct pieces ranges = current_pieces(shard->view);
     if (collection->cursor == 0) {
         collection->is_ready = self != NULL && !member_is_empty(self);
         collection->is_done = true;
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
-        uint64_t first = collection->cursor;
-        const bool may_own = ring_skip_to_owner(ring, shard->self, &first);
-        uint64_t last = may_own ? ring_range_last(ring, first) : UINT64_MAX;
-        if (may_own && henge_view_primary(shard->view, first, NULL) == shard->self) {
-            last = time_earlier(last, piece_last(shard, first, &fence));
+        const uint64_t first = pieces_skip_others(ranges, shard->self, collection->cursor);
+        const bool is_own = henge_view_primary(shard->view, first, NULL) == shard->self;
+        /* The next owners and the token can change within a range. */
+        const uint64_t last = pieces_last(is_own ? fenced_pieces(shard->view) : ranges, first);
+        if (is_own) {
             const bool is_ready = visit_range(shard, first);
             collection->is_ready &= is_ready;
             collection->is_done &= is_ready;

@@ -331,8 +331,9 @@ static bool request_parts(struct henge_shard *shard, struct gather *gather) {
     }
     /* A bound applies to one hash. The rest of that hash is read first, on its own. */
     const bool is_one_hash = is_group(gather) || gather->from.size > 0;
-    gather->last =
-        is_one_hash ? hash : time_earlier(last_hash(gather), view_piece_last(shard->view, hash));
+    gather->last = is_one_hash ? hash
+                               : time_earlier(last_hash(gather),
+                                              pieces_last(fenced_pieces(shard->view), hash));
     if (MUTANT(PAGE_CROSSES_RANGES) && !is_one_hash) {
         gather->last = last_hash(gather);
     }
@@ -357,9 +358,9 @@ static bool has_topology(const struct henge_shard *shard) {
 static void skip_other_primaries(struct henge_shard *shard, struct gather *gather) {
     while (gather->scan.is_local && has_topology(shard) && !gather->is_at_end &&
            henge_view_primary(shard->view, gather->scan.hash, NULL) != shard->self) {
-        const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
+        const struct pieces pieces = current_pieces(shard->view);
         pass_hash(shard, gather,
-                  time_earlier(ring_range_last(ring, gather->scan.hash), last_hash(gather)));
+                  time_earlier(pieces_last(pieces, gather->scan.hash), last_hash(gather)));
     }
 }
 

@@ -314,8 +314,8 @@ static bool is_ready(struct henge_shard *shard, const struct queue *queue, struc
     bool is_ready = is_ready_for(shard, &queue->quorum, high | lane.first);
     for (uint32_t i = 0; i < queue->quorum.count; i++) {
         const uint32_t shards = peer_at(shard, queue->quorum.slots[i])->shards;
-        for (uint32_t index = lane_index(lane.first, shards) + 1;
-             is_ready && index <= lane_index(lane.last, shards); index++) {
+        const struct shard_span span = lane_span(lane, shards);
+        for (uint32_t index = span.first + 1; is_ready && index <= span.last; index++) {
             is_ready = is_ready_for(shard, &queue->quorum, high | lane_of(index, shards).first);
         }
     }
@@ -332,9 +332,10 @@ static void scan(struct henge_shard *shard, struct task *task) {
     }
     part->is_ready = is_ready(shard, queue, part->request.lane);
     if (part->is_ready || shard->now_ns >= shard->collection.began_ns + LISTS_NS) {
-        struct scan scan = part_scan(
-            &part->request,
-            MUTANT(PAGE_CROSSES_RANGES) ? UINT64_MAX : view_piece_last(shard->view, queue->hash));
+        struct scan scan =
+            part_scan(&part->request, MUTANT(PAGE_CROSSES_RANGES)
+                                          ? UINT64_MAX
+                                          : pieces_last(fenced_pieces(shard->view), queue->hash));
         if (!has_flag(part, PART_IS_GROUP)) {
             scan.records_max = page_scaled(shard, scan.records_max);
         }

@@ -84,14 +84,12 @@ static bool ask_owner(struct henge_shard *shard, struct survey *survey, uint32_t
     const struct part_request *whole = &survey->options.request;
     const uint32_t slot = survey->quorum.slots[owner], shards = peer_at(shard, slot)->shards;
     bool is_ok = shards > 0;
-    for (uint32_t index = lane_index(whole->lane.first, shards);
-         is_ok && index <= lane_index(whole->lane.last, shards); index++) {
-        const struct lane other = lane_of(index, shards);
+    const struct shard_span span = lane_span(whole->lane, shards);
+    for (uint32_t index = span.first; is_ok && index <= span.last; index++) {
         struct part_request part = *whole;
         part.flags &= ~(uint32_t)PART_WANTS_VALUES;
         part.last = survey->options.listing->covered;
-        part.lane = (struct lane){(uint32_t)time_later(other.first, whole->lane.first),
-                                  (uint32_t)time_earlier(other.last, whole->lane.last)};
+        part.lane = lane_part(whole->lane, index, shards);
         if (!first_in_lane(part.lane, whole->hash, part.last, &part.hash)) {
             continue;
         }
@@ -192,7 +190,8 @@ void survey_receive(struct henge_shard *shard, uint32_t sender, const struct req
                                     ? blocks_alloc(&shard->blocks, sizeof(*surveyed))
                                     : NULL;
     if (surveyed != NULL) {
-        const struct scan scan = part_scan(&part, view_piece_last(shard->view, part.hash));
+        const struct scan scan =
+            part_scan(&part, pieces_last(fenced_pieces(shard->view), part.hash));
         respondent.charge = budget_take(&shard->budgets, charge);
         surveyed->respondent = respondent;
         list_insert_last(&shard->scans.surveyed, &surveyed->link);
