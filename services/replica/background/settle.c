@@ -14,7 +14,6 @@
 #include "services/replica/plumbing/relay.h"
 
 enum { REVIEWS_PER_STEP = 256, TURNS_MAX = 256, CHECK_MS = 3000 };
-enum { COMMITS_PER_RETRY = 32 };
 #define BACKOFF_NS (3 * NS_PER_S)
 /* Gossip may report an owner's new release only after the last epoch of its restart. */
 #define PARKED_NS_MAX (60 * NS_PER_S)
@@ -185,20 +184,8 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
 
 /* --- Reviews --- */
 
-/* Writes also fail or miss owners because of an overload, and repairing all of them would sustain
- * it. So while that goes on, or attempts are overdue, there is a retry budget: a small share of the
- * writes that commit. */
 static bool may_retry(struct henge_shard *shard) {
-    struct settling *settling = &shard->settling;
-    const bool has_budget = settling->commits >= COMMITS_PER_RETRY;
-    if (has_budget) {
-        settling->commits =
-            time_earlier(settling->commits, (uint64_t)TURNS_MAX * COMMITS_PER_RETRY) -
-            COMMITS_PER_RETRY;
-    }
-    return has_budget ||
-           shard->now_ns >=
-               time_later(settling->missed_ns, counter_get(&shard->overdue_ns)) + BACKOFF_NS;
+    return retry_budget_take(&shard->retry_budget, shard->now_ns, counter_get(&shard->overdue_ns));
 }
 
 static void report(struct henge_shard *shard, struct entry *entry, uint32_t primary) {

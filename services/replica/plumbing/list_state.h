@@ -38,11 +38,12 @@ struct settling {
     struct list_link attempts;
     uint32_t running; /* of those */
     uint64_t epoch, unpark_ns;
-    uint64_t missed_ns; /* when a write of this shard last failed, or missed an owner */
-    uint64_t commits;   /* the retry budget: commits that no repair of such a write has used */
-    /* serve.c: the CHECKs that wait to read the storage. */
-    struct task check_task;
-    struct list_link checks;
+};
+
+/* serve.c: the CHECKs that wait to read the storage. */
+struct checks {
+    struct task task;
+    struct list_link waiting;
 };
 
 #endif

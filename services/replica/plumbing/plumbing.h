@@ -203,7 +203,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        void *owner);
 static inline void note_missed_write(struct henge_shard *shard, uint64_t sent_ns) {
     COUNT(shard, writes_missed, 1);
-    shard->settling.missed_ns = time_later(shard->settling.missed_ns, sent_ns);
+    retry_budget_note_miss(&shard->retry_budget, sent_ns);
 }
 /* Frees the call, and then runs its callback. */
 void call_end(struct henge_shard *shard, struct call *call, const struct answer *answer);

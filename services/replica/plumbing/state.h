@@ -106,6 +106,7 @@
 #include "services/replica/rules/floor.h"
 #include "services/replica/rules/flows.h"
 #include "services/replica/rules/gap.h"
+#include "services/replica/rules/retry_budget.h"
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
@@ -269,7 +270,9 @@ struct henge_shard {
     struct collection collection;
     struct catch_up catch_up;
     struct settling settling;
+    struct retry_budget retry_budget;
 
+    struct checks checks;
     struct list_link reads;                /* serve.c */
     struct list_link rounds, ended_rounds; /* round.c; oldest first */
     struct list_link barrier_links;        /* those with a barrier to send */

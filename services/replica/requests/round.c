@@ -498,12 +498,12 @@ static void commit_write_round(struct henge_shard *shard, struct round *round) {
         tally_write(shard, round);
     }
     round->entry_id = 0;
-    shard->settling.commits++;
+    retry_budget_note_commit(&shard->retry_budget);
 }
 
 void round_abandon(struct henge_shard *shard, struct round *round) {
     if (round->entry_id != 0) { /* the write has not committed */
-        shard->settling.missed_ns = shard->now_ns;
+        retry_budget_note_miss(&shard->retry_budget, shard->now_ns);
         if (MUTANT(ABANDONED_WRITE_SETTLES)) {
             tally_write(shard, round);
         }

@@ -101,7 +101,7 @@ static bool load(struct henge_shard *shard, struct read *read, struct henge_reco
 
 /* No client waits for a CHECK, so it reads the storage as background work. */
 static void load_checks(struct henge_shard *shard, struct task *task) {
-    const struct list_link *checks = &shard->settling.checks;
+    const struct list_link *checks = &shard->checks.waiting;
     const uint64_t began_ns = slice_begin(shard);
     while (!list_is_empty(checks) && !slice_is_over(shard, began_ns)) {
         struct read *read = LIST_ITEM(checks->next, struct read, link);
@@ -126,9 +126,9 @@ static void flushed(struct henge_shard *shard, void *owner, const struct answer 
         return;
     }
     list_remove(&read->link);
-    list_insert_last(&shard->settling.checks, &read->link);
-    if (!task_is_scheduled(&shard->settling.check_task)) {
-        task_schedule(shard, &shard->settling.check_task, 0);
+    list_insert_last(&shard->checks.waiting, &read->link);
+    if (!task_is_scheduled(&shard->checks.task)) {
+        task_schedule(shard, &shard->checks.task, 0);
     }
 }
 
@@ -231,12 +231,12 @@ void serve_received(struct henge_shard *shard, uint32_t sender, const struct req
 }
 
 void serve_init(struct henge_shard *shard) {
-    task_init(&shard->settling.check_task, load_checks);
-    list_init(&shard->settling.checks);
+    task_init(&shard->checks.task, load_checks);
+    list_init(&shard->checks.waiting);
 }
 
 void serve_free(struct henge_shard *shard) {
-    LIST_FOR_EACH(link, &shard->settling.checks) {
+    LIST_FOR_EACH(link, &shard->checks.waiting) {
         read_free(shard, LIST_ITEM(link, struct read, link));
     }
     LIST_FOR_EACH(link, &shard->reads) {
