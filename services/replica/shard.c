@@ -5,6 +5,7 @@
 #include "services/replica/load/load.h"
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/recovery/list_file.h"
+#include "services/replica/recovery/watch.h"
 #include "services/replica/requests/gather.h"
 #include "services/replica/requests/survey.h"
 #include "services/replica/requests/handoff.h"
@@ -21,45 +22,49 @@ _Thread_local bool is_polling_shard;
 
 /* --- Creation --- */
 
-static void lists_init(struct henge_shard *shard) {
-    struct list_link *lists[] = {&shard->tasks,
-                                 &shard->peers.calls,
-                                 &shard->peers.unsent,
-                                 &shard->relaying.calls,
-                                 &shard->storage.running,
-                                 &shard->storage.completed,
-                                 &shard->commit.queued,
-                                 &shard->commit.applied,
-                                 &shard->commit.syncing,
-                                 &shard->commit.spare,
-                                 &shard->reads,
-                                 &shard->rounds,
-                                 &shard->ended_rounds,
-                                 &shard->barrier_links,
-                                 &shard->handover.questions,
-                                 &shard->origins,
-                                 &shard->servings,
-                                 &shard->pulls,
-                                 &shard->jobs,
-                                 &shard->peers.unblocked,
-                                 &shard->storage.parked,
-                                 &shard->scans.requested,
-                                 &shard->scans.parts,
-                                 &shard->scans.surveyed,
-                                 &shard->scans.watches};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        list_init(lists[i]);
-    }
-}
-
 /* A member that was taken out gets no writes at all. So each failed write or sync is followed by a
  * save and a sync, whose failure renews the fault and schedules the next one. */
 static void probe_writes(struct henge_shard *shard, struct task *task) {
-    if (shard->is_stopping || (shard->is_open && commit_save(shard, true) != NULL)) {
-        shard->storage.awaits_write_probe = false;
-    } else {
+    if (!shard->is_stopping && (!shard->is_open || commit_save(shard, true) == NULL)) {
         task_schedule(shard, task, shard->now_ns + BACKGROUND_RETRY_NS);
     }
+}
+
+/* From the bottom up. None of these can fail. */
+static void modules_init(struct henge_shard *shard, const struct henge_storage *storage) {
+    tasks_init(shard);
+    links_init(shard);
+    parcels_init(shard);
+    answers_init(shard);
+    relay_init(shard);
+    storage_init(shard, storage);
+    task_init(&shard->storage.write_probe, probe_writes);
+    commit_init(shard);
+
+    unsettled_init(&shard->unsettled, &shard->blocks, shard_has_groups(shard));
+    watches_init(shard);
+    notices_init(shard);
+    collect_init(shard);
+    catch_up_init(shard);
+
+    serve_init(shard);
+    rounds_init(shard);
+    handover_init(shard);
+    queues_init(&shard->queues);
+    surveyed_init(shard);
+    parts_init(shard);
+    gathers_init(shard);
+    forward_init(shard);
+
+    source_init(shard);
+    copies_init(shard);
+    jobs_init(shard);
+    settle_init(shard);
+    scrub_init(shard);
+    sweep_init(shard);
+    expiry_sweep_init(shard);
+    key_count_init(shard);
+    memory_init(&shard->handoff.submissions_memory, &shard->replica->memory.allocator);
 }
 
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
@@ -74,38 +79,14 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->replica = replica;
     shard->index = index;
     shard->fd = -1;
-    shard->storage.engine = *storage;
-    shard->storage.listed_records_max = UINT32_MAX;
-    /* The storage may still have unsynced writes of an earlier process. */
-    shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
-    shard->page_bytes = PAGE_BYTES_MAX / 8;
     shard->messenger = replica->options.messenger;
     shard->leases.duration_ms = replica->node->config.topology_lease_ms;
     blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);
-    shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
     budgets_init(&shard->budgets, replica->options.memory_bytes_max,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
     flows_init(&shard->flows, shard->budgets.of[BUDGET_SUBMITTED].shared / OPERATIONS_MAX,
                replica->options.shards);
-    lists_init(shard);
-    parcels_init(shard);
-    memory_init(&shard->handoff.submissions_memory, &replica->memory.allocator);
-    queues_init(&shard->queues);
-    unsettled_init(&shard->unsettled, &shard->blocks, shard_has_groups(shard));
-    notices_init(shard);
-    collect_init(shard);
-    catch_up_init(shard);
-    serve_init(shard);
-    settle_init(shard);
-    tasks_init(shard);
-    task_init(&shard->storage.write_probe, probe_writes);
-    shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
-    scrub_init(shard);
-    sweep_init(shard);
-    expiry_sweep_init(shard);
-    key_count_init(shard);
-    shard->storage.damage_file =
-        (struct damage_file){.config = &replica->node->config, .shard = index};
+    modules_init(shard, storage);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
         return HENGE_NO_MEMORY;
     }
@@ -356,7 +337,7 @@ static bool is_poll_late(const struct henge_shard *shard) {
 /* A member that was paused during this poll may have been deposed before it sent its writes. They
  * can be withdrawn until they reach the storage, so it gives the owners time to reject them. */
 static void commit(struct henge_shard *shard) {
-    uint64_t *withheld_ns = &shard->commit.withheld_ns;
+    uint64_t *withheld_ns = &shard->withheld_ns;
     for (uint32_t i = 0;
          i < ADVANCE_PASSES && commit_is_due(shard) && shard->polled_ns >= *withheld_ns; i++) {
         if (*withheld_ns == 0 && is_poll_late(shard)) {

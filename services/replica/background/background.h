@@ -29,6 +29,7 @@ static inline uint32_t page_records_paced(const struct henge_shard *shard) {
 
 /* --- source.c --- */
 
+void source_init(struct henge_shard *shard);
 /* Handles a COMPARE, COMPARE_SLICE or COPY. */
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
@@ -51,6 +52,7 @@ struct copy_options {
     void *owner;
 };
 
+void copies_init(struct henge_shard *shard);
 /* Returns NULL if out of memory. */
 struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options);
 /* Starts the copy, or resumes it where the last run failed. `ended` is called once, by a later
@@ -110,6 +112,7 @@ struct order {
 bool digest_add_page(const struct henge_shard *shard, struct order *order,
                      const struct byte_buffer *page);
 
+void jobs_init(struct henge_shard *shard);
 /* Takes new orders and cancellations, and begins the jobs that may run. */
 void jobs_step(struct henge_shard *shard);
 void jobs_free(struct henge_shard *shard);

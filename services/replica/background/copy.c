@@ -475,6 +475,11 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
 
 /* --- The object --- */
 
+void copies_init(struct henge_shard *shard) {
+    shard->page_bytes = PAGE_BYTES_MAX / 8;
+    list_init(&shard->pulls);
+}
+
 struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options) {
     struct copy *copy = blocks_alloc(&shard->blocks, sizeof(*copy));
     if (copy != NULL) {

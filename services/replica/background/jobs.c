@@ -401,6 +401,10 @@ void jobs_step(struct henge_shard *shard) {
     shard->has_job_changes = false;
 }
 
+void jobs_init(struct henge_shard *shard) {
+    list_init(&shard->jobs);
+}
+
 void jobs_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->jobs) {
         job_free(shard, LIST_ITEM(link, struct job, link));

@@ -161,7 +161,7 @@ static void piece_begin(struct henge_shard *shard, struct hash_range piece) {
     restore->owner = 0;
     restore->are_all_intact = true;
     restore->has_intact = restore->has_current = false;
-    shard->storage.restoring = piece;
+    storage_begin_restore(&shard->storage, piece);
     if (!is_current_owner && !is_next_owner) {
         mark_restored(shard); /* a member that gains a range fetches all of it */
         piece_end(shard);

@@ -336,6 +336,10 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
     task_schedule(shard, &serving->expiry, serving->respondent.deadline_ns);
 }
 
+void source_init(struct henge_shard *shard) {
+    list_init(&shard->servings);
+}
+
 void source_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->servings) {
         serving_free(shard, LIST_ITEM(link, struct serving, link));

@@ -95,6 +95,10 @@ static void unsent_free(struct henge_shard *shard, struct unsent_answer *unsent)
     blocks_release(&shard->blocks, unsent, sizeof(*unsent) + unsent->size);
 }
 
+void answers_init(struct henge_shard *shard) {
+    list_init(&shard->peers.unsent);
+}
+
 void answers_resend(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->peers.unsent) {
         struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);

@@ -515,9 +515,8 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
     const uint64_t ended_ns = runtime_now_ns(shard->replica->node->runtime);
     COUNT(shard, sync_ns, ended_ns - commit->sync_began_ns);
     if (!list_is_empty(&commit->syncing)) {
-        counter_set(&shard->lag.commit_ns,
-                    ended_ns - LIST_ITEM(commit->syncing.next, struct batch, link)->opened_ns);
-        counter_set(&shard->lag.committed_ns, shard->now_ns);
+        const struct batch *oldest = LIST_ITEM(commit->syncing.next, struct batch, link);
+        lag_note_commit(&shard->lag, shard->now_ns, ended_ns - oldest->opened_ns);
     }
     if (call->status != HENGE_OK) {
         fail_unsynced(shard, call->status);
@@ -571,6 +570,16 @@ void commit_step(struct henge_shard *shard) {
         apply_next(shard);
     }
     sync_next(shard);
+}
+
+void commit_init(struct henge_shard *shard) {
+    /* The storage may still have unsynced writes of an earlier process. */
+    shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
+    shard->commit.limit.bytes_max = SYNC_BYTES_FIRST;
+    list_init(&shard->commit.queued);
+    list_init(&shard->commit.applied);
+    list_init(&shard->commit.syncing);
+    list_init(&shard->commit.spare);
 }
 
 void commit_free(struct henge_shard *shard) {

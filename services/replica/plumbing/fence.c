@@ -58,6 +58,17 @@ void fence_release(struct henge_shard *shard, uint64_t hold) {
     }
 }
 
+uint64_t fence_begin_handover(struct henge_shard *shard) {
+    ASSERT(!shard->fence.is_lenient);
+    shard->fence.is_lenient = true;
+    return fence_hold(shard, shard->epoch);
+}
+
+void fence_end_handover(struct henge_shard *shard, uint64_t hold) {
+    shard->fence.is_lenient = false;
+    fence_release(shard, hold);
+}
+
 bool fence_is_overdue(const struct henge_shard *shard, uint64_t hold) {
     const uint64_t limit_ns = shard->replica->node->evidence.stall_ns / 3;
     return hold != 0 && hold != shard->epoch && limit_ns != 0 &&

@@ -39,7 +39,7 @@ struct catch_up {
     uint64_t cursor;
     struct gap_mark mark;  /* when it began */
     bool has_all, has_any; /* of those lists, for the ranges so far */
-    bool is_due;           /* one has arrived */
+    uint64_t lists_seen;   /* collection.authoritative_lists, when it was last scheduled */
 };
 
 /* In a peer_link. */

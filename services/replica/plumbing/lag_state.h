@@ -80,4 +80,13 @@ static inline void lag_note_operation(struct lag *lag, size_t bytes) {
     lag->load += bytes < LAG_SMALL_BYTES ? LAG_SMALL_LOAD : bytes;
 }
 
+static inline void lag_note_read(struct lag *lag) {
+    lag->reads++;
+}
+
+static inline void lag_note_commit(struct lag *lag, uint64_t now_ns, uint64_t took_ns) {
+    counter_set(&lag->commit_ns, took_ns);
+    counter_set(&lag->committed_ns, now_ns);
+}
+
 #endif

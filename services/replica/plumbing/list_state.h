@@ -23,14 +23,20 @@ struct notices {
     struct list_link tallies; /* of the committed writes that await acknowledgments */
 };
 
+/* trust.c, which also writes each link's listed_epoch. */
+struct readiness {
+    uint64_t epoch;  /* in which the shard was ready for all of its keys */
+    uint64_t resets; /* by evictions */
+};
+
 /* A walk over the ring that requests the lists which the shard lacks as a primary. */
 struct collection {
     struct task task;
     uint64_t began_ns; /* when the epoch last changed */
-    uint64_t resets;   /* of the readiness, by evictions */
+    uint64_t resets;   /* of the readiness, when the walk began */
     uint64_t cursor;
-    bool is_ready, is_done; /* for the ranges so far */
-    uint64_t ready_epoch;   /* in which the shard was ready for all of its keys */
+    uint64_t authoritative_lists; /* that have arrived with no eviction since their request */
+    bool is_ready, is_done;       /* for the ranges so far */
 };
 
 struct settling {

@@ -293,6 +293,12 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
     return true;
 }
 
+void links_init(struct henge_shard *shard) {
+    shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
+    list_init(&shard->peers.calls);
+    list_init(&shard->peers.unblocked);
+}
+
 void peers_free(struct henge_shard *shard) {
     struct peers *peers = &shard->peers;
     struct memory *memory = &shard->blocks.memory;

@@ -76,6 +76,9 @@ const struct henge_view *fence_next_view(struct henge_shard *shard);
 void fence_switch(struct henge_shard *shard, const struct henge_view *view);
 uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
 void fence_release(struct henge_shard *shard, uint64_t hold);
+/* Holds the current epoch, and keeps admitting writes under it until fence_end_handover. */
+uint64_t fence_begin_handover(struct henge_shard *shard);
+void fence_end_handover(struct henge_shard *shard, uint64_t hold);
 /* Returns whether the hold has kept an old view pinned for a good part of topology.stall_ms. */
 bool fence_is_overdue(const struct henge_shard *shard, uint64_t hold);
 /* Returns the epoch under which a fenced request is admitted, or 0. Hold that epoch until the
@@ -178,6 +181,7 @@ static inline uint64_t deadline_of(const struct henge_shard *shard, const struct
     return shard->now_ns + request->timeout_ms * NS_PER_MS;
 }
 
+void links_init(struct henge_shard *shard);
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
 /* Returns whether a member that is marked down will not answer. It may instead be stopping or have
  * been set aside, and then its answers are worth waiting for. */
@@ -221,6 +225,7 @@ void peers_free(struct henge_shard *shard);
 
 /* --- answers.c --- */
 
+void answers_init(struct henge_shard *shard);
 /* Returns false if the sender of this request has yet to read too many large answers. */
 bool answers_admit(const struct henge_shard *shard, uint32_t sender, size_t bytes);
 void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer);
@@ -314,6 +319,9 @@ bool storage_complete(struct henge_shard *shard);
 bool storage_has_completions(const struct henge_shard *shard);
 /* Call this at the end of each poll. */
 void storage_watch(struct henge_shard *shard);
+/* storage->restoring is this piece until more damage is reported within it. */
+void storage_begin_restore(struct storage *storage, struct hash_range piece);
+void storage_init(struct henge_shard *shard, const struct henge_storage *engine);
 void storage_free(struct henge_shard *shard);
 
 static inline enum answer_status answer_of(enum henge_status status) {
@@ -327,6 +335,7 @@ static inline enum answer_status answer_of(enum henge_status status) {
 
 enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
 
+void commit_init(struct henge_shard *shard);
 /* Returns a batch that is applied after all earlier ones, or NULL if out of memory. Add to it
  * immediately, before any other call. A nonzero `epoch` is held until it has been applied. */
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);

@@ -39,6 +39,16 @@ static void relay_call_free(struct henge_shard *shard, struct relay_call *call) 
     blocks_release(&shard->blocks, call, sizeof(*call));
 }
 
+void relay_note_forget(struct henge_shard *shard, uint32_t sender,
+                       struct henge_record_version tombstone) {
+    struct henge_record_version *forgotten = &shard->relaying.forgotten[sender % BUDGET_IDS];
+    *forgotten = version_newer(*forgotten, tombstone);
+}
+
+void relay_init(struct henge_shard *shard) {
+    list_init(&shard->relaying.calls);
+}
+
 void relay_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->relaying.calls) {
         relay_call_free(shard, LIST_ITEM(link, struct relay_call, link));

@@ -33,6 +33,10 @@ bool relay_has_better_path(struct henge_shard *shard, const struct call *call);
 
 void relay_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                    uint64_t id);
+/* The sender is collecting a tombstone, so its older relayed writes are rejected from now on. */
+void relay_note_forget(struct henge_shard *shard, uint32_t sender,
+                       struct henge_record_version tombstone);
+void relay_init(struct henge_shard *shard);
 void relay_free(struct henge_shard *shard);
 
 /* --- The target --- */

@@ -23,7 +23,7 @@
  *                 watch.c       which keys are listed during a scan
  *                 track.c       lists the versions that may be unsettled
  *                 notices.c     settles acknowledged writes, and notifies the other owners
- *                 list_file.c   keeps it across a graceful stop
+ *                 list_file.c   keeps the list across a graceful stop
  *                 checkpoint.c  raises the floor, and advances the serial
  *                 collect.c     a new primary collects the owners' lists
  *                 catch_up.c    a returning member collects the primaries' lists
@@ -156,7 +156,6 @@ struct storage {
     struct log_pace error_log, damage_log;
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
-    bool awaits_write_probe;
     struct task write_probe;
 
     /* Damage is discarded one range at a time, while the calls that have found some are parked. */
@@ -165,7 +164,7 @@ struct storage {
     uint64_t discard_steps;      /* advances when a discard begins, and when it ends */
     struct list_link parked;
     bool is_writing;             /* the engine has a write in flight */
-    struct hash_range restoring; /* set by restore.c, and emptied by a report within it */
+    struct hash_range restoring; /* see storage_begin_restore */
     uint64_t damage_sequence;    /* shard->sequence at the last report */
     struct damage damage;
     struct damage_file damage_file;
@@ -181,8 +180,7 @@ struct commit {
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
     struct sync_limit limit;
-    uint64_t withheld_ns; /* until when nothing is applied after a pause; 0: there was none */
-    uint64_t failures;    /* each may have lost the unsynced writes */
+    uint64_t failures; /* each may have lost the unsynced writes */
     bool may_have_tombstones;
 };
 
@@ -259,12 +257,14 @@ struct henge_shard {
     struct relaying relaying;
     struct storage storage;
     struct commit commit;
+    uint64_t withheld_ns; /* until when nothing is applied after a pause; 0: there was none */
     struct shard_space space;
 
     struct floor floor;
     struct gap gap;
     struct continuity continuity;
     struct unsettled unsettled;
+    struct readiness readiness;
     struct checkpoint checkpoint;
     struct notices notices;
     struct collection collection;

@@ -273,8 +273,7 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
 /* The task is in shard.c. */
 static void write_probe_begin(struct henge_shard *shard) {
     struct storage *storage = &shard->storage;
-    if (!storage->awaits_write_probe) {
-        storage->awaits_write_probe = true;
+    if (!task_is_scheduled(&storage->write_probe)) {
         task_schedule(shard, &storage->write_probe, shard->now_ns + PROBE_NS);
     }
 }
@@ -351,7 +350,7 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
         listing_end(call->listing);
     }
     if (call->kind == STORAGE_GET) {
-        shard->lag.reads++;
+        lag_note_read(&shard->lag);
         adjust_loads(shard, call);
     }
     if (call->owner != NULL) {
@@ -508,6 +507,20 @@ void storage_watch(struct henge_shard *shard) {
         storage->watched_call = oldest;
     }
     henge_watchdog_progress(storage->watchdog); /* the thread is not blocked in that call */
+}
+
+void storage_begin_restore(struct storage *storage, struct hash_range piece) {
+    storage->restoring = piece;
+}
+
+void storage_init(struct henge_shard *shard, const struct henge_storage *engine) {
+    shard->storage.engine = *engine;
+    shard->storage.listed_records_max = UINT32_MAX;
+    shard->storage.damage_file =
+        (struct damage_file){.config = &shard->replica->node->config, .shard = shard->index};
+    list_init(&shard->storage.running);
+    list_init(&shard->storage.completed);
+    list_init(&shard->storage.parked);
 }
 
 void storage_free(struct henge_shard *shard) {

@@ -136,6 +136,7 @@ static uint64_t pacer_due_ns(const struct henge_shard *shard, const struct pacer
 /* --- Tasks --- */
 
 void tasks_init(struct henge_shard *shard) {
+    list_init(&shard->tasks);
     list_init(&shard->receiving.waiting);
     list_init(&shard->sending.waiting);
     shard->sending.largest_bytes = shard->replica->options.value_bytes_max;

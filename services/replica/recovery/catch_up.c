@@ -46,7 +46,7 @@ bool catch_up_covers(struct henge_shard *shard, uint64_t first, uint64_t *last) 
     uint64_t next = first;
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint32_t primary = henge_view_primary(shard->view, next, NULL);
-        if (primary == shard->self ? shard->collection.ready_epoch != shard->epoch
+        if (primary == shard->self ? shard->readiness.epoch != shard->epoch
                                    : !has_lists(shard, primary, false)) {
             break;
         }
@@ -99,14 +99,14 @@ void catch_up_step(struct henge_shard *shard) {
     if (!is_catching_up(shard)) {
         return;
     }
-    if (catch_up->epoch != shard->epoch) {
+    const bool is_new_epoch = catch_up->epoch != shard->epoch;
+    if (is_new_epoch) {
         catch_up->epoch = shard->epoch;
         catch_up->began_ns = shard->now_ns;
         catch_up->cursor = 0;
-        catch_up->is_due = true;
     }
-    if (catch_up->is_due) {
-        catch_up->is_due = false;
+    if (is_new_epoch || catch_up->lists_seen != shard->collection.authoritative_lists) {
+        catch_up->lists_seen = shard->collection.authoritative_lists;
         task_schedule(shard, &catch_up->task, 0);
     } else if (!task_is_scheduled(&catch_up->task) &&
                (!catch_up->has_all || gap_has_grown(&shard->gap, catch_up->mark))) {

@@ -43,7 +43,7 @@ static uint64_t page_flags(const struct henge_shard *shard) {
         (shard->gap.is_list_complete || MUTANT(INCOMPLETE_LIST_COUNTS)) && self != NULL &&
         !member_is_empty(self) &&
         (damage_count(&shard->storage.damage) == 0 || MUTANT(DAMAGED_LIST_COUNTS));
-    const bool is_ready = shard->collection.ready_epoch == shard->epoch;
+    const bool is_ready = shard->readiness.epoch == shard->epoch;
     if (MUTANT(LIST_OF_ANY_PRIMARY)) {
         return (is_complete ? PAGE_IS_COMPLETE : 0) | PAGE_IS_AUTHORITATIVE;
     }
@@ -117,16 +117,22 @@ static void request_page(struct henge_shard *shard, struct peer_link *link, uint
     link->lists.transfer = call_send(shard, link, &request, page_received, link);
 }
 
+/* An eviction may have voided the lists that the last walk has found. */
+static bool is_done(const struct henge_shard *shard) {
+    return shard->collection.is_done && shard->collection.resets == shard->readiness.resets;
+}
+
 static void transfer_ended(struct henge_shard *shard, struct peer_link *link, bool is_complete) {
     struct collection *collection = &shard->collection;
     link->lists.answered_epoch = shard->epoch;
-    link->lists.listed_epoch = is_complete ? shard->epoch : link->lists.listed_epoch;
+    if (is_complete) {
+        trust_note_list(shard, link);
+    }
     link->lists.authoritative_epoch =
         link->lists.is_authoritative ? shard->epoch : link->lists.authoritative_epoch;
-    shard->catch_up.is_due |=
+    collection->authoritative_lists +=
         link->lists.is_authoritative && !gap_has_grown(&shard->gap, link->floor.mark);
-    if (is_complete && !collection->is_done &&
-        collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
+    if (is_complete && !is_done(shard) && collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
         task_schedule(shard, &collection->task, shard->now_ns + RETRY_NS_MIN);
     }
 }
@@ -137,7 +143,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     struct henge_record record;
     const uint64_t flags = bytes_get_u64(&reader);
     const uint64_t serial = bytes_get_u64(&reader);
-    const uint64_t resets = shard->collection.resets;
+    const uint64_t resets = shard->readiness.resets;
     link->lists.transfer = NULL;
     if (answer->status != ANSWER_DONE || reader.failed || !serial_verify(shard, serial)) {
         return;
@@ -151,7 +157,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
         }
     }
     /* Rule 6: the page may have evicted a part of the transfer. */
-    if (resets != shard->collection.resets && !MUTANT(EVICTION_KEEPS_TRANSFER)) {
+    if (resets != shard->readiness.resets && !MUTANT(EVICTION_KEEPS_TRANSFER)) {
         return;
     }
     if (answer->next != 0) {
@@ -204,7 +210,7 @@ static bool visit_range(struct henge_shard *shard, uint64_t hash) {
     if (henge_quorum_begin(shard->view, hash, &quorum) != HENGE_OK) {
         return false;
     }
-    bool is_ready = quorum.since_epoch <= shard->collection.ready_epoch;
+    bool is_ready = quorum.since_epoch <= shard->readiness.epoch;
     for (uint32_t i = 0; i < quorum.count; i++) {
         const uint32_t slot = quorum.slots[i];
         if (slot == shard->self || visit_owner(shard, slot, quorum.since_epoch, false, false)) {
@@ -226,6 +232,7 @@ static void walk(struct henge_shard *shard, struct task *task) {
     if (collection->cursor == 0) {
         collection->is_ready = self != NULL && !member_is_empty(self);
         collection->is_done = true;
+        collection->resets = shard->readiness.resets;
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint64_t first = pieces_skip_others(ranges, shard->self, collection->cursor);
@@ -239,7 +246,9 @@ static void walk(struct henge_shard *shard, struct task *task) {
         }
         collection->cursor = last + 1;
         if (last == UINT64_MAX) {
-            collection->ready_epoch = collection->is_ready ? shard->epoch : collection->ready_epoch;
+            if (collection->is_ready) {
+                trust_note_all_lists(shard, collection->resets);
+            }
             return;
         }
     }
@@ -263,7 +272,7 @@ void collect_end_epoch(struct henge_shard *shard) {
 
 void collect_step(struct henge_shard *shard) {
     struct collection *collection = &shard->collection;
-    if (!collection->is_done && shard->epoch != 0 && !task_is_scheduled(&collection->task)) {
+    if (!is_done(shard) && shard->epoch != 0 && !task_is_scheduled(&collection->task)) {
         const uint64_t pause_ns = RETRY_NS_MIN + (shard->now_ns - collection->began_ns) / 4;
         task_schedule(shard, &collection->task,
                       shard->now_ns + time_earlier(pause_ns, RETRY_NS_MAX));

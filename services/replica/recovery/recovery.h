@@ -57,6 +57,10 @@ struct owners all_owners(const struct henge_view *view, uint64_t hash);
  * it has committed. `entry` is the key's, or NULL. */
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
                        struct henge_record_version version, uint64_t token);
+/* The peer has sent its complete list in this epoch. */
+void trust_note_list(const struct henge_shard *shard, struct peer_link *link);
+/* A quorum has done so for every key. That counts only if readiness.resets is still `resets`. */
+void trust_note_all_lists(struct henge_shard *shard, uint64_t resets);
 /* Rule 4: returns whether the list has every write of this key that was committed under an earlier
  * token, and that this shard may lack. */
 bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash);

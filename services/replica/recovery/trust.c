@@ -24,6 +24,16 @@ bool is_committed_here(const struct henge_shard *shard, const struct entry *entr
     return is_own && unsettled_is_committed(&shard->unsettled, entry, version);
 }
 
+void trust_note_list(const struct henge_shard *shard, struct peer_link *link) {
+    link->lists.listed_epoch = shard->epoch;
+}
+
+void trust_note_all_lists(struct henge_shard *shard, uint64_t resets) {
+    if (resets == shard->readiness.resets) {
+        shard->readiness.epoch = shard->epoch;
+    }
+}
+
 static bool has_listed(struct henge_shard *shard, uint32_t slot, uint64_t hash, uint64_t token) {
     const struct peer_link *link = link_for(shard, slot, hash);
     if (link != NULL && MUTANT(READY_PER_MEMBER)) {
@@ -33,7 +43,7 @@ static bool has_listed(struct henge_shard *shard, uint32_t slot, uint64_t hash, 
 }
 
 bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash) {
-    if (quorum->since_epoch <= shard->collection.ready_epoch || MUTANT(READY_WITHOUT_LISTS)) {
+    if (quorum->since_epoch <= shard->readiness.epoch || MUTANT(READY_WITHOUT_LISTS)) {
         return true;
     }
     /* A member that is being refilled lacks settled records, which are in no list. */
@@ -83,7 +93,6 @@ void trust_forget(struct henge_shard *shard) {
             call_abandon(&lists->transfer);
         }
     }
-    shard->collection.resets++;
-    shard->collection.ready_epoch = 0;
-    shard->collection.is_ready = shard->collection.is_done = false;
+    shard->readiness.resets++;
+    shard->readiness.epoch = 0;
 }

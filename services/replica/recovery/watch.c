@@ -21,6 +21,10 @@ static void add(struct henge_shard *shard, struct watch *watch, const struct ent
                         !wire_put_record(&shard->blocks, &watch->keys, &key);
 }
 
+void watches_init(struct henge_shard *shard) {
+    list_init(&shard->scans.watches);
+}
+
 void watch_begin(struct henge_shard *shard, struct watch *watch, struct hash_range range) {
     *watch = (struct watch){.range = range};
     list_insert_last(&shard->scans.watches, &watch->link);

@@ -15,6 +15,7 @@ struct watch {
     bool has_failed;         /* for lack of memory */
 };
 
+void watches_init(struct henge_shard *shard);
 void watch_begin(struct henge_shard *shard, struct watch *watch, struct hash_range range);
 /* Adds the keys that are still listed and that the listing covers. It takes O(entries) time. */
 void watch_end(struct henge_shard *shard, struct watch *watch, const struct listing *listing);

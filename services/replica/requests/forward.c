@@ -448,6 +448,10 @@ void forward_receive(struct henge_shard *shard, const struct request *request,
     respond_with(shard, respondent, ANSWER_REJECTED);
 }
 
+void forward_init(struct henge_shard *shard) {
+    list_init(&shard->origins);
+}
+
 void forward_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->origins) {
         origin_free(shard, LIST_ITEM(link, struct origin, link));

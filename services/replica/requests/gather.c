@@ -421,6 +421,10 @@ bool gather_begin(struct henge_shard *shard, const struct henge_scan *scan, uint
     return true;
 }
 
+void gathers_init(struct henge_shard *shard) {
+    list_init(&shard->scans.requested);
+}
+
 void gathers_end_all(struct henge_shard *shard, enum henge_status status) {
     LIST_FOR_EACH(link, &shard->scans.requested) {
         struct gather *gather = LIST_ITEM(link, struct gather, link);

@@ -5,6 +5,7 @@
 
 #include "henge/scan.h"
 
+void gathers_init(struct henge_shard *shard);
 /* The scan is valid, and has its defaults. Returns false if there is no capacity for it. */
 bool gather_begin(struct henge_shard *shard, const struct henge_scan *scan, uint64_t now_ns);
 /* Call this after dispatch_end_all, with the same status. */

@@ -89,8 +89,7 @@ void handover_begin(struct henge_shard *shard, const struct henge_view *view) {
         }
     }
     if (handover->awaited > 0) {
-        handover->hold = fence_hold(shard, shard->epoch);
-        shard->fence.is_lenient = true;
+        handover->hold = fence_begin_handover(shard);
     }
 }
 
@@ -129,8 +128,7 @@ void handover_step(struct henge_shard *shard) {
     uint64_t checked_epoch = 0;
     bool is_finished = false;
     if (handover->hold != 0 && handover->awaited == 0) {
-        shard->fence.is_lenient = false;
-        fence_release(shard, handover->hold);
+        fence_end_handover(shard, handover->hold);
         handover->hold = 0;
     }
     LIST_FOR_EACH(link, &handover->questions) {
@@ -147,6 +145,10 @@ void handover_step(struct henge_shard *shard) {
             shard_wake_at(shard, question->deadline_ns);
         }
     }
+}
+
+void handover_init(struct henge_shard *shard) {
+    list_init(&shard->handover.questions);
 }
 
 void handover_free(struct henge_shard *shard) {

@@ -288,7 +288,7 @@ static void survey(struct henge_shard *shard, struct part *part, bool has_own_vo
  * shard its readiness. */
 static bool is_void(const struct henge_shard *shard, const struct part *part) {
     return part->failures != shard->commit.failures || part->epoch != shard->epoch ||
-           (part->is_ready && part->resets != shard->collection.resets) || part->watch.has_failed;
+           (part->is_ready && part->resets != shard->readiness.resets) || part->watch.has_failed;
 }
 
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -340,7 +340,7 @@ static void scan(struct henge_shard *shard, struct task *task) {
             scan.records_max = page_scaled(shard, scan.records_max);
         }
         part->failures = shard->commit.failures;
-        part->resets = shard->collection.resets;
+        part->resets = shard->readiness.resets;
         part->epoch = shard->epoch;
         watch_begin(shard, &part->watch, (struct hash_range){scan.first, scan.last});
         queue->load = storage_scan(shard, &scan, shard->epoch, scanned, part);
@@ -399,6 +399,10 @@ void part_begin(struct henge_shard *shard, struct queue *queue) {
     } else {
         task_schedule_paced(shard, &part->task, 0, &shard->sending, request.bytes_max);
     }
+}
+
+void parts_init(struct henge_shard *shard) {
+    list_init(&shard->scans.parts);
 }
 
 void parts_free(struct henge_shard *shard) {

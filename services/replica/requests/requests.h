@@ -61,6 +61,7 @@ struct round_options {
     void *owner;
 };
 
+void rounds_init(struct henge_shard *shard);
 /* Starts a round, whose `ended` is called by a later rounds_complete. Returns NULL if out of
  * memory. */
 struct round *round_start(struct henge_shard *shard, const struct round_options *options);
@@ -98,6 +99,7 @@ bool lag_is_reported(const struct henge_view *view, const char *name);
 
 /* --- handover.c --- */
 
+void handover_init(struct henge_shard *shard);
 /* Call this before the shard switches to a view with another epoch. */
 void handover_begin(struct henge_shard *shard, const struct henge_view *view);
 void handover_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
@@ -369,12 +371,14 @@ void primary_begin(struct henge_shard *shard, struct queue *queue);
 
 /* --- part.c --- */
 
+void parts_init(struct henge_shard *shard);
 /* Like primary_begin, for a queue with is_part. */
 void part_begin(struct henge_shard *shard, struct queue *queue);
 void parts_free(struct henge_shard *shard);
 
 /* --- forward.c --- */
 
+void forward_init(struct henge_shard *shard);
 /* Chooses a batch, and sends it to queue->primary. */
 void forward_begin(struct henge_shard *shard, struct queue *queue);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */

@@ -562,6 +562,12 @@ bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch) {
     return false;
 }
 
+void rounds_init(struct henge_shard *shard) {
+    list_init(&shard->rounds);
+    list_init(&shard->ended_rounds);
+    list_init(&shard->barrier_links);
+}
+
 void rounds_free(struct henge_shard *shard) {
     struct list_link *lists[] = {&shard->rounds, &shard->ended_rounds};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {

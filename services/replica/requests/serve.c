@@ -1,5 +1,6 @@
 /* serve.c - an owner's side of a round: checks the fence, and reads or writes the
  * local copy. */
+#include "services/replica/plumbing/relay.h"
 #include "services/replica/requests/requests.h"
 
 /* A READ or a CHECK. */
@@ -201,8 +202,7 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
         is_begun = space_accept_write(shard, sender, &hashed) &&
                    begin_write(shard, epoch, request, &hashed, respondent);
     } else if (epoch != 0 && (!is_being_pulled(shard, hash) || MUTANT(FORGETS_DURING_COPY))) {
-        struct henge_record_version *forgotten = &shard->relaying.forgotten[sender % BUDGET_IDS];
-        *forgotten = version_newer(*forgotten, record->version);
+        relay_note_forget(shard, sender, record->version);
         struct batch *batch = commit_open(shard, BATCH_REMOVE, epoch);
         is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
                    commit_wait(shard, batch, respondent);
@@ -232,6 +232,7 @@ void serve_received(struct henge_shard *shard, uint32_t sender, const struct req
 
 void serve_init(struct henge_shard *shard) {
     task_init(&shard->checks.task, load_checks);
+    list_init(&shard->reads);
     list_init(&shard->checks.waiting);
 }
 

@@ -203,6 +203,10 @@ void survey_receive(struct henge_shard *shard, uint32_t sender, const struct req
     respond_with(shard, respondent, ANSWER_REJECTED);
 }
 
+void surveyed_init(struct henge_shard *shard) {
+    list_init(&shard->scans.surveyed);
+}
+
 void surveyed_free(struct henge_shard *shard) {
     LIST_FOR_EACH(link, &shard->scans.surveyed) {
         surveyed_end(shard, LIST_ITEM(link, struct surveyed, link));

@@ -36,6 +36,7 @@ void survey_free(struct henge_shard *shard, struct survey *survey);
 /* An owner's side. */
 void survey_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
+void surveyed_init(struct henge_shard *shard);
 void surveyed_free(struct henge_shard *shard);
 
 #endif
