@@ -1,7 +1,7 @@
 # Replication on top of the managed topology: henge/replica.h and henge/storage.h.
 henge_room(replica
     SOURCES
-        execute.c intake.c replica.c scan.c shard.c submit.c
+        execute.c intake.c replica.c scan.c shard.c submit.c verify.c
         background/copy.c background/digest.c background/expiry_sweep.c background/jobs.c
         background/purge.c background/rescan.c background/restore.c background/scrub.c
         background/settle.c background/source.c background/tombstones.c

@@ -1,6 +1,7 @@
 /* tests/support/replicas.c - see replicas.h. */
 #include "tests/support/replicas.h"
 #include "base/clock.h"
+#include "services/replica/verify.h"
 #include "services/simulation/network.h"
 #include "services/simulation/store.h"
 #include "tests/support/nodes.h"
@@ -480,6 +481,7 @@ static uint64_t poll_member(struct replica_member *member) {
         member->status =
             henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(), &next_ns);
         replicas_require(member->status == HENGE_OK || member->may_end, "the replica runs");
+        replica_verify(henge_replica_shard(member->replica, i));
         due_ns = time_earlier(due_ns, next_ns);
     }
     return member->runtime != NULL ? time_earlier(due_ns, poll_runtime(member->runtime)) : due_ns;

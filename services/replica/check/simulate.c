@@ -7,6 +7,7 @@
 #include "henge/henge.h"
 #include "services/replica/check/clients.h"
 #include "services/replica/check/disk.h"
+#include "services/replica/verify.h"
 #include "services/simulation/network.h"
 #include "services/simulation/store.h"
 #include <errno.h>
@@ -211,6 +212,7 @@ static void member_run(struct cluster *cluster, struct member *member) {
         for (int polls = 0; polls < POLLS_MAX && next_ns <= now_ns && status == HENGE_OK; polls++) {
             disk_run(&member->disks[i]);
             status = henge_shard_poll(henge_replica_shard(member->replica, i), now_ns, &next_ns);
+            replica_verify(henge_replica_shard(member->replica, i));
         }
     }
     if (status == HENGE_OK && world_draw(world, MAINTAIN_MS / TICK_MS) == 0) {

@@ -64,6 +64,7 @@
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
  *                 member.c      drives the topology
+ *   verify.c                    checks the shard in simulations
  *   Public        scan.c, submit.c, intake.c, shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */
@@ -304,6 +305,8 @@ struct henge_shard {
     bool is_stopping, is_closed;
     uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */
     _Atomic uint32_t stop_step; /* enum stop_step; relaxed, and followed by a wake-up */
+
+    uint64_t walks_to_skip; /* verify.c */
 
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
     struct budgets budgets;

@@ -1,5 +1,6 @@
 /* tests/oracle/data/replica/application.c - see application.h. */
 #include "tests/oracle/data/replica/application.h"
+#include "services/replica/verify.h"
 #include "tests/oracle/data/managed/application.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"
@@ -193,7 +194,11 @@ static enum henge_status poll_shards(struct member *member, uint32_t woken) {
         if (process->stalled_until_ms[i] > world.now_ms) {
             *due_ns = now_ns + 1;
         } else if (set_has(woken, i) || *due_ns <= now_ns) {
-            status = henge_shard_poll(henge_replica_shard(process->replica, i), now_ns, due_ns);
+            struct henge_shard *shard = henge_replica_shard(process->replica, i);
+            status = henge_shard_poll(shard, now_ns, due_ns);
+            if (!older_owns(shard)) {
+                replica_verify(shard);
+            }
         }
         member->poll_due_ns = *due_ns < member->poll_due_ns ? *due_ns : member->poll_due_ns;
     }
