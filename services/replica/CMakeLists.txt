@@ -11,9 +11,8 @@ henge_room(replica
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         memory/blocks.c
-        plumbing/answers.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/legacy.c
-        plumbing/listing.c plumbing/parcels.c plumbing/peers.c plumbing/relay.c plumbing/routes.c
-        plumbing/storage.c plumbing/tasks.c
+        network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
+        records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/notices.c recovery/track.c recovery/trust.c recovery/watch.c
         requests/apply.c requests/candidates.c requests/dispatch.c requests/forward.c
@@ -23,4 +22,8 @@ henge_room(replica
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
         rules/pieces.c rules/throttle.c rules/unsettled.c
         space/space.c space/space_level.c space/space_meter.c
+        state/fence.c
+        storage/commit.c storage/engine.c
+        tasks/tasks.c
+        wire/legacy.c
     LINK simulation topology messenger runtime node io record ring base)

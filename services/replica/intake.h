@@ -4,7 +4,7 @@
 #define SERVICES_REPLICA_INTAKE_H
 
 #include "henge/scan.h"
-#include "services/replica/plumbing/state.h"
+#include "services/replica/state/state.h"
 
 /* Starts them, or completes them if they are rejected. */
 void intake_step(struct henge_shard *shard);

@@ -3,12 +3,12 @@
 #include "services/replica/background/background.h"
 #include "services/replica/intake.h"
 #include "services/replica/load/load.h"
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/network/relay.h"
 #include "services/replica/recovery/list_file.h"
 #include "services/replica/recovery/watch.h"
 #include "services/replica/requests/gather.h"
-#include "services/replica/requests/survey.h"
 #include "services/replica/requests/handoff.h"
+#include "services/replica/requests/survey.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */

@@ -1,6 +1,6 @@
 /* verify.c - see verify.h. */
 #include "services/replica/verify.h"
-#include "services/replica/plumbing/parcels.h"
+#include "services/replica/network/parcels.h"
 #include "services/replica/requests/requests.h"
 
 /* A call pays for visiting this many operations, entries, links or requests. */

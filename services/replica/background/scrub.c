@@ -4,7 +4,7 @@
  *
  *     list      scan a page of local keys, which sets the end of the piece
  *     compare   copy what this shard lacks from each other owner
- *     verify    read each value, so that the engine checks it; storage.c handles its reports
+ *     verify    read each value, so that the engine checks it; engine.c handles its reports
  *
  * A large group is one piece, whose values are verified a slice at a time.
  *

@@ -11,7 +11,7 @@
  * a rewrite if an owner that is up has missed this shard's last write. */
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/network/relay.h"
 
 enum { REVIEWS_PER_STEP = 256, TURNS_MAX = 256, CHECK_MS = 3000 };
 #define BACKOFF_NS (3 * NS_PER_S)

@@ -2,7 +2,7 @@
 #include "services/replica/check/driver.h"
 #include "base/assert.h"
 #include "base/caller_struct.h"
-#include "services/replica/plumbing/expiry.h"
+#include "services/replica/records/expiry.h"
 #include "base/clock.h"
 #include <errno.h>
 #include <ftw.h>

@@ -7,7 +7,7 @@
 #define SERVICES_REPLICA_CHECK_DRIVER_H
 
 #include "henge/storage_check.h"
-#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/storage/call_handler.h"
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>

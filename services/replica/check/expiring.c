@@ -1,10 +1,10 @@
 /* services/replica/check/expiring.c - see expiring.h.
  *
- * A record with an expiry time is an ordinary one with a longer value (plumbing/expiry.h). The
+ * A record with an expiry time is an ordinary one with a longer value (records/expiry.h). The
  * engine must return it unchanged, even after that time, because only the primary may delete it. */
 #include "services/replica/check/expiring.h"
 #include "services/replica/check/expect.h"
-#include "services/replica/plumbing/expiry.h"
+#include "services/replica/records/expiry.h"
 
 void stores_expiring(struct driver *driver) {
     static const uint64_t times_ms[] = {1, UINT64_MAX, UINT64_C(1600000000000)};

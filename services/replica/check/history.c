@@ -1,7 +1,7 @@
 /* services/replica/check/history.c - see history.h. */
 #include "services/replica/check/history.h"
 #include "services/replica/check/expect.h"
-#include "services/replica/plumbing/expiry.h"
+#include "services/replica/records/expiry.h"
 #include "services/simulation/array.h"
 #include "services/simulation/linearizability.h"
 #include <inttypes.h>

@@ -7,7 +7,9 @@
 #ifndef SERVICES_REPLICA_LOAD_LOAD_H
 #define SERVICES_REPLICA_LOAD_LOAD_H
 
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/state/fence.h"
+#include "services/replica/storage/engine.h"
+#include "services/replica/tasks/tasks.h"
 
 /* --- latency.c --- */
 

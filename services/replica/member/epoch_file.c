@@ -1,7 +1,7 @@
 /* services/replica/member/epoch_file.c - see epoch_file.h. */
 #include "services/replica/member/epoch_file.h"
 #include "core/storage/data_file.h"
-#include "services/replica/plumbing/offloading.h"
+#include "services/replica/tasks/offloading.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>

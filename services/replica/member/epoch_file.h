@@ -8,7 +8,7 @@
 #ifndef SERVICES_REPLICA_MEMBER_EPOCH_FILE_H
 #define SERVICES_REPLICA_MEMBER_EPOCH_FILE_H
 
-#include "services/replica/plumbing/state.h"
+#include "services/replica/state/state.h"
 
 /* Returns 0 if there is no valid file for this disk. Blocks. */
 uint64_t epoch_file_read(const struct henge_config *config, uint64_t disk_id);

@@ -10,7 +10,7 @@
  * promise. */
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
-#include "services/replica/plumbing/offloading.h"
+#include "services/replica/tasks/offloading.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,10 @@
 #ifndef SERVICES_REPLICA_RECOVERY_RECOVERY_H
 #define SERVICES_REPLICA_RECOVERY_RECOVERY_H
 
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/state/fence.h"
+#include "services/replica/storage/commit.h"
+#include "services/replica/storage/engine.h"
+#include "services/replica/tasks/tasks.h"
 
 /* The owners of a key in both rings. */
 struct owners {

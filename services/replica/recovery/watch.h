@@ -6,7 +6,7 @@
 #ifndef SERVICES_REPLICA_RECOVERY_WATCH_H
 #define SERVICES_REPLICA_RECOVERY_WATCH_H
 
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/state/state.h"
 
 struct watch {
     struct list_link link;

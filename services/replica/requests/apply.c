@@ -3,8 +3,8 @@
  *
  * An expired base counts as absent, but the batch then has to write a version, even under a lease.
  * So no result shows an expiry that a primary with a slower clock could undo. */
-#include "services/replica/plumbing/call_handler.h"
 #include "services/replica/requests/requests.h"
+#include "services/replica/storage/call_handler.h"
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };

@@ -4,7 +4,7 @@
  * An operation must start before the last eighth of its timeout, or the last 250 ms if that is
  * shorter. Otherwise it fails as not executed. That margin lets one that has started report its
  * exact outcome. */
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/network/relay.h"
 #include "services/replica/requests/requests.h"
 
 /* A key is reviewed after this fraction of the time that its batch has been waiting. So a long

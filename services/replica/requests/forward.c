@@ -19,7 +19,7 @@
  * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
  * tombstone, and the records of an answer have no key. With KIND_HAS_TERMS, the values of an
  * operation and of its result end as terms.h describes, and neither is a tombstone. */
-#include "services/replica/plumbing/routes.h"
+#include "services/replica/network/routes.h"
 #include "services/replica/requests/requests.h"
 
 enum {

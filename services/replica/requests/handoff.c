@@ -1,6 +1,6 @@
 /* handoff.c - see handoff.h. */
 #include "services/replica/requests/handoff.h"
-#include "services/replica/plumbing/routes.h"
+#include "services/replica/network/routes.h"
 #include "services/replica/requests/requests.h"
 
 static void serve_parcel(struct henge_shard *shard, struct parcel *parcel) {

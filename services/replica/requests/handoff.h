@@ -1,9 +1,9 @@
-/* handoff.h - handles the parcels that reach a shard (plumbing/parcels.h). Only the shard's thread
+/* handoff.h - handles the parcels that reach a shard (network/parcels.h). Only the shard's thread
  * may call these functions. */
 #ifndef SERVICES_REPLICA_REQUESTS_HANDOFF_H
 #define SERVICES_REPLICA_REQUESTS_HANDOFF_H
 
-#include "services/replica/plumbing/parcels.h"
+#include "services/replica/network/parcels.h"
 
 /* Executes or sends on the requests of other shards, and delivers the answers to this one's. */
 void handoff_receive(struct henge_shard *shard);

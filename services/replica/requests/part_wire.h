@@ -14,7 +14,7 @@
 #define SERVICES_REPLICA_REQUESTS_PART_WIRE_H
 
 #include "henge/scan.h"
-#include "services/replica/plumbing/listing.h"
+#include "services/replica/records/listing.h"
 
 enum part_flag {
     PART_IS_GROUP = 1 << 0,

@@ -2,9 +2,8 @@
 #ifndef SERVICES_REPLICA_REQUESTS_REQUESTS_H
 #define SERVICES_REPLICA_REQUESTS_REQUESTS_H
 
-#include "services/replica/requests/operation_kinds.h"
-#include "services/replica/plumbing/plumbing.h"
 #include "services/replica/recovery/recovery.h"
+#include "services/replica/requests/operation_kinds.h"
 #include "services/replica/requests/terms.h"
 #include "services/replica/space/space.h"
 

@@ -10,7 +10,7 @@
  * A barrier is a round that involves no storage, like Raft's ReadIndex (Ongaro's dissertation,
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/network/relay.h"
 #include "services/replica/requests/requests.h"
 
 enum { BARRIER_MS = 2000 };

@@ -1,6 +1,6 @@
 /* serve.c - an owner's side of a round: checks the fence, and reads or writes the
  * local copy. */
-#include "services/replica/plumbing/relay.h"
+#include "services/replica/network/relay.h"
 #include "services/replica/requests/requests.h"
 
 /* A READ or a CHECK. */

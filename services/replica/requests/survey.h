@@ -12,8 +12,11 @@
 #ifndef SERVICES_REPLICA_REQUESTS_SURVEY_H
 #define SERVICES_REPLICA_REQUESTS_SURVEY_H
 
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/network/answers.h"
 #include "services/replica/requests/part_wire.h"
+#include "services/replica/state/fence.h"
+#include "services/replica/storage/engine.h"
+#include "services/replica/tasks/tasks.h"
 
 struct survey;
 

@@ -9,7 +9,7 @@
 #ifndef SERVICES_REPLICA_REQUESTS_TERMS_H
 #define SERVICES_REPLICA_REQUESTS_TERMS_H
 
-#include "services/replica/plumbing/state.h"
+#include "services/replica/state/state.h"
 
 enum { TERMS_BYTES = 40, INFO_BYTES = 32 };
 

@@ -17,7 +17,7 @@ enum budget_kind {
     BUDGET_ATTEMPTS = 0, /* what a primary has loaded and is writing, by the key's owners */
     BUDGET_FORWARDING,   /* what other primaries hold for this shard, by link */
     BUDGET_SERVED,       /* the requests of rounds, until they are answered, by sender */
-    BUDGET_LOADS,        /* a primary's gets in the engine, counted in calls: see storage.c */
+    BUDGET_LOADS,        /* a primary's gets in the engine, counted in calls: see engine.c */
     BUDGETS_AWAITED,
     /* These reject what they do not admit. */
     BUDGET_SUBMITTED = BUDGETS_AWAITED, /* the application's operations, by flow */

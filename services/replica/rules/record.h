@@ -12,7 +12,7 @@ static inline uint64_t version_epoch(struct henge_record_version version) {
     return version.high >= VERSION_MANAGED ? version.high - VERSION_MANAGED : 0;
 }
 
-/* See plumbing/expiry.h for the layout of a marked version. */
+/* See records/expiry.h for the layout of a marked version. */
 #define VERSION_MARKED (UINT64_C(1) << 63)
 #define LIFETIME_MASK UINT64_C(0xff)
 

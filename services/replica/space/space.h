@@ -21,7 +21,7 @@
 #ifndef SERVICES_REPLICA_SPACE_SPACE_H
 #define SERVICES_REPLICA_SPACE_SPACE_H
 
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/network/peers.h"
 
 /* --- space.c --- */
 

@@ -3,9 +3,9 @@
 #include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
-#include "services/replica/plumbing/offloading.h"
 #include "services/replica/space/space.h"
 #include "services/replica/space/space_meter.h"
+#include "services/replica/tasks/offloading.h"
 
 #define BUSY_PERIOD_NS (100 * NS_PER_MS)
 #define IDLE_PERIOD_NS NS_PER_S

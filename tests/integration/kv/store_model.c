@@ -4,7 +4,7 @@
  * closes the store or crashes. The map is small, so a checkpoint is usually in progress. Writes to
  * the log fail at random, and LMDB's commits can be made to fail or to hang. */
 #include "examples/kv/disk.h"
-#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/storage/call_handler.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* Damages the files of examples/rocks's storage, and plays henge's part: it discards each reported
  * range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
 #include "examples/rocks/storage.h"
-#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/storage/call_handler.h"
 
 #include <fcntl.h>
 #include <glob.h>

@@ -1,7 +1,7 @@
 /* On a full disk, examples/rocks must reclaim garbage however small a part of the shard it is,
  * because henge stops writing until some space returns. */
 #include "examples/rocks/storage.h"
-#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/storage/call_handler.h"
 
 #include <semaphore.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The storage of examples/rocks must do no I/O and copy no large value on the thread that calls it.
  * The kernel counts that thread's reads and writes. */
 #include "examples/rocks/storage.h"
-#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/storage/call_handler.h"
 
 #include <fcntl.h>
 #include <malloc.h>

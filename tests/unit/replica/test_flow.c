@@ -1,5 +1,5 @@
 /* Flow control under a sustained load: batching, admission, and recovery from a fault. */
-#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/state/fence.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 

@@ -1,6 +1,6 @@
 /* The list of unsettled keys where a check of all owners is impossible: next to a member of an
  * older release, while an owner is down, and when the list overflows. */
-#include "services/replica/plumbing/state.h"
+#include "services/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <stdio.h>
 

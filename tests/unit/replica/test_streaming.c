@@ -1,5 +1,5 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
-#include "services/replica/plumbing/state.h"
+#include "services/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <inttypes.h>

@@ -1,0 +1,51 @@
+/* recovery_state.h - the state of checkpoints, rescans and catch-ups, which make up for a
+ * lost list. Only the shard's thread may use it. */
+#ifndef SERVICES_REPLICA_STATE_RECOVERY_STATE_H
+#define SERVICES_REPLICA_STATE_RECOVERY_STATE_H
+
+#include "base/clock.h"
+#include "services/replica/records/listing.h"
+#include "services/replica/rules/gap.h"
+#include "services/replica/state/task_state.h"
+
+struct checkpoint {
+    struct task task;
+    uint64_t advertised; /* a serial */
+    uint64_t epoch;      /* in which it was advertised */
+    uint32_t next_link;  /* to advertise it on */
+    bool is_unsynced;    /* no sync has been requested since the last save */
+    bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
+    uint64_t closing_ns; /* when it began that save, or 0 */
+
+    uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
+};
+
+struct rescan {
+    struct task task; /* must be first */
+    bool has_begun, is_busy, is_flushed;
+    struct gap_mark mark; /* when it began */
+    struct cursor cursor;
+    uint64_t due_ns;
+    /* Of the current page. */
+    struct cursor next;
+    bool has_next;
+    uint64_t failures;
+};
+
+/* A walk over the ring that requests the primaries' lists. */
+struct catch_up {
+    struct task task; /* must be first */
+    uint64_t epoch, began_ns;
+    uint64_t cursor;
+    struct gap_mark mark;  /* when it began */
+    bool has_all, has_any; /* of those lists, for the ranges so far */
+    uint64_t lists_seen;   /* collection.authoritative_lists, when it was last scheduled */
+};
+
+/* In a peer_link. */
+struct link_floor {
+    uint64_t serial;      /* the latest that the peer has advertised */
+    struct gap_mark mark; /* when this shard last requested the list of the peer's keys */
+};
+
+#endif

@@ -1,0 +1,16 @@
+/* scan_state.h - the state of a shard's scans. Only the shard's thread may use it. */
+#ifndef SERVICES_REPLICA_STATE_SCAN_STATE_H
+#define SERVICES_REPLICA_STATE_SCAN_STATE_H
+
+#include "base/list.h"
+
+struct scans {
+    struct list_link
+        requested; /* requests/gather.c: the pages that the application is waiting for */
+    uint64_t requested_bytes;
+    struct list_link parts;    /* requests/part.c: those that this shard is reading as a primary */
+    struct list_link surveyed; /* requests/survey.c: other primaries' requests */
+    struct list_link watches;  /* recovery/watch.c */
+};
+
+#endif

@@ -1,0 +1,16 @@
+/* offloading.h - makes a shard the owner of the jobs that must not run on its thread. */
+#ifndef SERVICES_REPLICA_TASKS_OFFLOADING_H
+#define SERVICES_REPLICA_TASKS_OFFLOADING_H
+
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/state/state.h"
+
+static inline void offloading_wake(void *messenger) {
+    messenger_wake(messenger);
+}
+
+static inline struct offload_owner shard_offloading(const struct henge_shard *shard) {
+    return (struct offload_owner){shard->replica->node->runtime, offloading_wake, shard->messenger};
+}
+
+#endif
