@@ -7,6 +7,7 @@ henge_room(replica
         background/settle.c background/source.c background/tombstones.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
+        dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c
         load/hot_keys.c load/key_count.c load/latency.c load/load.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
@@ -15,12 +16,12 @@ henge_room(replica
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/notices.c recovery/track.c recovery/trust.c recovery/watch.c
-        requests/apply.c requests/candidates.c requests/dispatch.c requests/forward.c
-        requests/gather.c requests/handoff.c requests/handover.c requests/lag.c requests/lease.c
-        requests/part.c requests/primary.c requests/queue.c requests/round.c requests/serve.c
-        requests/survey.c requests/terms.c requests/turns.c requests/waiting.c
+        requests/apply.c requests/background_turns.c requests/handover.c requests/lag.c
+        requests/lease.c requests/operation_terms.c requests/primary.c requests/queue.c
+        requests/round.c requests/serve.c requests/waiting.c
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
         rules/pieces.c rules/throttle.c rules/unsettled.c
+        scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
         space/space.c space/space_level.c space/space_meter.c
         state/fence.c
         storage/commit.c storage/engine.c

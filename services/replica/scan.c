@@ -3,7 +3,7 @@
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/intake.h"
-#include "services/replica/requests/gather.h"
+#include "services/replica/scans/gather.h"
 
 enum { FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_scan, context), PAGE_KEYS = 100 };
 

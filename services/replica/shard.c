@@ -1,14 +1,16 @@
 /* services/replica/shard.c - a shard's creation and its poll. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
+#include "services/replica/dispatch/forward.h"
+#include "services/replica/dispatch/parcel_handler.h"
 #include "services/replica/intake.h"
 #include "services/replica/load/load.h"
 #include "services/replica/network/relay.h"
 #include "services/replica/recovery/list_file.h"
 #include "services/replica/recovery/watch.h"
-#include "services/replica/requests/gather.h"
-#include "services/replica/requests/handoff.h"
-#include "services/replica/requests/survey.h"
+#include "services/replica/scans/gather.h"
+#include "services/replica/scans/read_part.h"
+#include "services/replica/scans/survey.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */

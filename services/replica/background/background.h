@@ -3,7 +3,7 @@
 #ifndef SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 #define SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 
-#include "services/replica/requests/requests.h"
+#include "services/replica/dispatch/dispatch.h"
 
 enum {
     PAGE_RECORDS = 1024, /* examined per local scan; bounds the delay of requests */

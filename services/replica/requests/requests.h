@@ -4,7 +4,7 @@
 
 #include "services/replica/recovery/recovery.h"
 #include "services/replica/requests/operation_kinds.h"
-#include "services/replica/requests/terms.h"
+#include "services/replica/requests/operation_terms.h"
 #include "services/replica/space/space.h"
 
 /* --- serve.c --- */
@@ -159,7 +159,7 @@ enum queue_state {
     QUEUE_WRITING
 };
 
-/* The start of a struct part (part.c), which the queue releases with its attempt. */
+/* The start of a struct part (read_part.c), which the queue releases with its attempt. */
 struct part_handle {
     void (*release)(struct henge_shard *shard, struct part_handle *handle);
 };
@@ -305,7 +305,7 @@ static inline bool queues_may_unblock(const struct henge_shard *shard) {
 bool queues_unblock(struct henge_shard *shard,
                     void (*begin)(struct henge_shard *shard, struct queue *queue));
 
-/* --- turns.c --- */
+/* --- background_turns.c --- */
 
 struct turn;
 /* `queue` is NULL if the turn has failed. After a load, it has the copy and the quorum. */
@@ -367,45 +367,5 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
 
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct queue *queue);
-
-/* --- part.c --- */
-
-void parts_init(struct henge_shard *shard);
-/* Like primary_begin, for a queue with is_part. */
-void part_begin(struct henge_shard *shard, struct queue *queue);
-void parts_free(struct henge_shard *shard);
-
-/* --- forward.c --- */
-
-void forward_init(struct henge_shard *shard);
-/* Chooses a batch, and sends it to queue->primary. */
-void forward_begin(struct henge_shard *shard, struct queue *queue);
-/* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
-void forward_abandon(struct henge_shard *shard, struct queue *queue);
-/* Returns false if the member runs a replica that cannot be sent this operation. */
-bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
-                          const struct operation *operation);
-/* Returns whether the member executes a forwarded write only under the sender's token. */
-bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
-/* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
-bool forward_supersede(struct henge_shard *shard, struct queue *queue);
-void forward_receive(struct henge_shard *shard, const struct request *request,
-                     struct respondent respondent);
-void forward_free(struct henge_shard *shard);
-
-/* --- dispatch.c --- */
-
-/* Starts the scheduled batches. Returns false if there were none. */
-bool dispatch_scheduled(struct henge_shard *shard);
-/* Starts the turn now if it is the first in its queue, which may end it. */
-void dispatch_turn(struct henge_shard *shard, const struct turn *turn);
-/* Reviews the keys that are due: retries them, expires operations and ends obsolete attempts. */
-void dispatch_tick(struct henge_shard *shard);
-/* Makes all keys due. Call it when the epoch changes. */
-void dispatch_wake_all(struct henge_shard *shard);
-/* Returns true if this shard, as a primary, has a write whose outcome is undecided. */
-bool dispatch_is_writing(const struct henge_shard *shard);
-/* Fails all operations. With HENGE_OK, frees them without running their callbacks. */
-void dispatch_end_all(struct henge_shard *shard, enum henge_status status);
 
 #endif

@@ -5,11 +5,10 @@
 #include "base/list.h"
 
 struct scans {
-    struct list_link
-        requested; /* requests/gather.c: the pages that the application is waiting for */
+    struct list_link requested; /* scans/gather.c: the pages that the application is waiting for */
     uint64_t requested_bytes;
-    struct list_link parts;    /* requests/part.c: those that this shard is reading as a primary */
-    struct list_link surveyed; /* requests/survey.c: other primaries' requests */
+    struct list_link parts; /* scans/read_part.c: those that this shard is reading as a primary */
+    struct list_link surveyed; /* scans/survey.c: other primaries' requests */
     struct list_link watches;  /* recovery/watch.c */
 };
 

@@ -4,68 +4,68 @@
  * henge_replica and struct handoff, and share no lock on the request path. Each file calls only
  * those listed before it:
  *
- *   memory/       blocks.c      the shard's memory pool
- *   rules/        *.c           objects that decide, and never see the shard
- *   wire/         legacy.c      translates to and from older protocols
- *   records/      damage.c      the ranges in which records may have been lost
- *                 listing.c     bounds the results of scans
- *   state/        fence.c       pinned views, and admission
- *   tasks/        tasks.c       timers and budgets of background work
- *   network/      peers.c       other shards, and the requests sent to them
- *                 parcels.c     requests to the other shards of this member
- *                 answers.c     the answers to their requests
- *                 relay.c       detours around a failing link
- *                 routes.c      which connection a forwarded request uses
- *   storage/      engine.c      calls to the engine
- *                 commit.c      the queue of writes, and the group commit
- *   space/        space*.c      disk space
- *   load/         *.c           measures latency, and finds hot keys and the number of keys
- *   recovery/     trust.c       when a primary may rely on its own copy
- *                 watch.c       which keys are listed during a scan
- *                 track.c       lists the versions that may be unsettled
- *                 notices.c     settles acknowledged writes, and notifies the other owners
- *                 list_file.c   keeps the list across a graceful stop
- *                 checkpoint.c  raises the floor, and advances the serial
- *                 collect.c     a new primary collects the owners' lists
- *                 catch_up.c    a returning member collects the primaries' lists
- *   requests/     serve.c       an owner's side of a round
- *                 round.c       one request to all owners of a key
- *                 lag.c         notices an owner that is much slower than the others
- *                 handover.c    lets a former primary finish its writes
- *                 lease.c       lets a primary read without a round
- *                 terms.c       conditions and expiry times of operations
- *                 queue.c       the operations on one key
- *                 waiting.c     keys that wait for memory or for a retry
- *                 turns.c       lets background work use a key's queue
- *                 apply.c       applies operations to a value
- *                 primary.c     executes them: the linearizability protocol
- *                 candidates.c  the keys that a page of a scan may return
- *                 survey.c      asks the other owners for theirs
- *                 part.c        reads them on their primary
- *                 gather.c      assembles a page from such parts
- *                 forward.c     sends them to another primary
- *                 dispatch.c    chooses between the two, and enforces deadlines
- *                 handoff.c     handles the parcels that arrive
- *   background/   source.c      serves pages of a range
- *                 copy.c        copies what this shard lacks in a range
- *                 purge.c       removes the old versions in a range
- *                 digest.c      sums up the records from before replication
- *                 jobs.c        carries out this shard's part of an order
- *                 rescan.c      lists the records that the list has lost
- *                 restore.c     restores the damaged ranges
- *                 scrub.c       periodic and requested repair passes
- *                 settle.c      settles the other entries, which repairs missed writes
- *                 tombstones.c  collects tombstones
- *                 expiry_sweep.c deletes expired keys
- *   member/       orders.c      work that shard 0 hands to all shards
- *                 epoch_file.c  an epoch that all storages have saved
- *                 lease_file.c  keeps the promises of leases across a restart
- *                 stamp.c       voids the floors after a downgrade
- *                 identity.c    ties the storages to the member's disk
- *                 stop.c        the graceful stop
- *                 monitor.c     statistics, metrics and conditions
- *                 member.c      drives the topology
- *   verify.c                    checks the shard in simulations
+ *   memory/       blocks.c            the shard's memory pool
+ *   rules/        *.c                 objects that decide, and never see the shard
+ *   wire/         legacy.c            translates to and from older protocols
+ *   records/      damage.c            the ranges in which records may have been lost
+ *                 listing.c           bounds the results of scans
+ *   state/        fence.c             pinned views, and admission
+ *   tasks/        tasks.c             timers and budgets of background work
+ *   network/      peers.c             other shards, and the requests sent to them
+ *                 parcels.c           requests to the other shards of this member
+ *                 answers.c           the answers to their requests
+ *                 relay.c             detours around a failing link
+ *                 routes.c            which connection a forwarded request uses
+ *   storage/      engine.c            calls to the engine
+ *                 commit.c            the queue of writes, and the group commit
+ *   space/        space*.c            disk space
+ *   load/         *.c                 measures latency, and finds hot keys and the number of keys
+ *   recovery/     trust.c             when a primary may rely on its own copy
+ *                 watch.c             which keys are listed during a scan
+ *                 track.c             lists the versions that may be unsettled
+ *                 notices.c           settles acknowledged writes, and notifies the other owners
+ *                 list_file.c         keeps the list across a graceful stop
+ *                 checkpoint.c        raises the floor, and advances the serial
+ *                 collect.c           a new primary collects the owners' lists
+ *                 catch_up.c          a returning member collects the primaries' lists
+ *   requests/     serve.c             an owner's side of a round
+ *                 round.c             one request to all owners of a key
+ *                 lag.c               notices an owner that is much slower than the others
+ *                 handover.c          lets a former primary finish its writes
+ *                 lease.c             lets a primary read without a round
+ *                 operation_terms.c   conditions and expiry times of operations
+ *                 queue.c             the operations on one key
+ *                 waiting.c           keys that wait for memory or for a retry
+ *                 background_turns.c  lets background work use a key's queue
+ *                 apply.c             applies operations to a value
+ *                 primary.c           executes them: the linearizability protocol
+ *   scans/        candidates.c        the keys that a page of a scan may return
+ *                 survey.c            asks the other owners for theirs
+ *                 read_part.c         reads them on their primary
+ *                 gather.c            assembles a page from such parts
+ *   dispatch/     forward.c           sends operations to another primary
+ *                 dispatch.c          chooses where they execute, and enforces deadlines
+ *                 parcel_handler.c    handles the parcels that arrive
+ *   background/   source.c            serves pages of a range
+ *                 copy.c              copies what this shard lacks in a range
+ *                 purge.c             removes the old versions in a range
+ *                 digest.c            sums up the records from before replication
+ *                 jobs.c              carries out this shard's part of an order
+ *                 rescan.c            lists the records that the list has lost
+ *                 restore.c           restores the damaged ranges
+ *                 scrub.c             periodic and requested repair passes
+ *                 settle.c            settles the other entries, which repairs missed writes
+ *                 tombstones.c        collects tombstones
+ *                 expiry_sweep.c      deletes expired keys
+ *   member/       orders.c            work that shard 0 hands to all shards
+ *                 epoch_file.c        an epoch that all storages have saved
+ *                 lease_file.c        keeps the promises of leases across a restart
+ *                 stamp.c             voids the floors after a downgrade
+ *                 identity.c          ties the storages to the member's disk
+ *                 stop.c              the graceful stop
+ *                 monitor.c           statistics, metrics and conditions
+ *                 member.c            drives the topology
+ *   Simulations   verify.c            checks the shard after each poll
  *   Public        scan.c, submit.c, intake.c, shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */

@@ -1,7 +1,7 @@
-/* handoff.c - see handoff.h. */
-#include "services/replica/requests/handoff.h"
+/* parcel_handler.c - see parcel_handler.h. */
+#include "services/replica/dispatch/parcel_handler.h"
+#include "services/replica/dispatch/forward.h"
 #include "services/replica/network/routes.h"
-#include "services/replica/requests/requests.h"
 
 static void serve_parcel(struct henge_shard *shard, struct parcel *parcel) {
     const struct respondent respondent = parcel_respondent(parcel);

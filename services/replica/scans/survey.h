@@ -9,11 +9,11 @@
  *     answer   `next` is the last hash that it covers; a key, as in listing.rest; a listing
  *
  * Only the shard's thread may call these functions. */
-#ifndef SERVICES_REPLICA_REQUESTS_SURVEY_H
-#define SERVICES_REPLICA_REQUESTS_SURVEY_H
+#ifndef SERVICES_REPLICA_SCANS_SURVEY_H
+#define SERVICES_REPLICA_SCANS_SURVEY_H
 
 #include "services/replica/network/answers.h"
-#include "services/replica/requests/part_wire.h"
+#include "services/replica/scans/part_wire.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/engine.h"
 #include "services/replica/tasks/tasks.h"

@@ -4,8 +4,10 @@
  * An operation must start before the last eighth of its timeout, or the last 250 ms if that is
  * shorter. Otherwise it fails as not executed. That margin lets one that has started report its
  * exact outcome. */
+#include "services/replica/dispatch/dispatch.h"
+#include "services/replica/dispatch/forward.h"
 #include "services/replica/network/relay.h"
-#include "services/replica/requests/requests.h"
+#include "services/replica/scans/read_part.h"
 
 /* A key is reviewed after this fraction of the time that its batch has been waiting. So a long
  * outage costs little, and a short one is not prolonged by much. */

@@ -18,9 +18,9 @@
  * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
  * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
  * tombstone, and the records of an answer have no key. With KIND_HAS_TERMS, the values of an
- * operation and of its result end as terms.h describes, and neither is a tombstone. */
+ * operation and of its result end as operation_terms.h describes, and neither is a tombstone. */
+#include "services/replica/dispatch/forward.h"
 #include "services/replica/network/routes.h"
-#include "services/replica/requests/requests.h"
 
 enum {
     BATCH_BYTES = 1 << 20, /* request size limit; only the last operation may exceed it */

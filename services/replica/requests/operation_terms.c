@@ -1,5 +1,5 @@
-/* services/replica/requests/terms.c - see terms.h. */
-#include "services/replica/requests/terms.h"
+/* services/replica/requests/operation_terms.c - see operation_terms.h. */
+#include "services/replica/requests/operation_terms.h"
 #include "core/runtime/runtime_internal.h"
 
 /* --- The wire format --- */

@@ -1,7 +1,7 @@
 /* candidates.c - see candidates.h. */
-#include "services/replica/requests/candidates.h"
+#include "services/replica/scans/candidates.h"
 #include "services/replica/recovery/recovery.h"
-#include "services/replica/requests/terms.h"
+#include "services/replica/requests/operation_terms.h"
 #include <stdlib.h>
 
 static struct position position_at(const struct candidates *candidates, size_t index) {

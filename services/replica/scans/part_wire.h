@@ -10,8 +10,8 @@
  *     key      u32 size, bytes
  *
  * The operation is routed by `hash`, which is the first in the lane. Any thread may call these. */
-#ifndef SERVICES_REPLICA_REQUESTS_PART_WIRE_H
-#define SERVICES_REPLICA_REQUESTS_PART_WIRE_H
+#ifndef SERVICES_REPLICA_SCANS_PART_WIRE_H
+#define SERVICES_REPLICA_SCANS_PART_WIRE_H
 
 #include "henge/scan.h"
 #include "services/replica/records/listing.h"

@@ -1,7 +1,7 @@
 /* gather.h - assembles the pages that the application requests from this shard (henge/scan.h). Only
  * the shard's thread may call these functions. */
-#ifndef SERVICES_REPLICA_REQUESTS_GATHER_H
-#define SERVICES_REPLICA_REQUESTS_GATHER_H
+#ifndef SERVICES_REPLICA_SCANS_GATHER_H
+#define SERVICES_REPLICA_SCANS_GATHER_H
 
 #include "henge/scan.h"
 

@@ -1,4 +1,4 @@
-/* part.c - reads one part of a page (part_wire.h), on the primary of its hashes.
+/* read_part.c - reads one part of a page (part_wire.h), on the primary of its hashes.
  *
  *     wait      for the budget of background work, unless it is a group's
  *     scan      list the local records, and watch which keys are unsettled meanwhile
@@ -8,9 +8,9 @@
  *
  * Each key is thus read as by a get (primary.c), but all that are settled share one round. A part
  * has a queue of its own, which retries it and enforces its deadline. */
-#include "services/replica/requests/candidates.h"
-#include "services/replica/requests/requests.h"
-#include "services/replica/requests/survey.h"
+#include "services/replica/scans/read_part.h"
+#include "services/replica/scans/candidates.h"
+#include "services/replica/scans/survey.h"
 
 /* A new primary normally has its lists by then, and a survey makes it rewrite the keys. */
 #define LISTS_NS (500 * NS_PER_MS)

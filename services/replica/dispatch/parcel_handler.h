@@ -1,7 +1,7 @@
-/* handoff.h - handles the parcels that reach a shard (network/parcels.h). Only the shard's thread
- * may call these functions. */
-#ifndef SERVICES_REPLICA_REQUESTS_HANDOFF_H
-#define SERVICES_REPLICA_REQUESTS_HANDOFF_H
+/* parcel_handler.h - handles the parcels that reach a shard (network/parcels.h). Only the shard's
+ * thread may call these functions. */
+#ifndef SERVICES_REPLICA_DISPATCH_PARCEL_HANDLER_H
+#define SERVICES_REPLICA_DISPATCH_PARCEL_HANDLER_H
 
 #include "services/replica/network/parcels.h"
 

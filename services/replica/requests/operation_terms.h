@@ -1,13 +1,13 @@
-/* terms.h - the terms of an operation (struct henge_terms), and whether the cluster can store an
- * expiry time. Only the shard's thread may call these.
+/* operation_terms.h - the terms of an operation (struct henge_terms), and whether the cluster can
+ * store an expiry time. Only the shard's thread may call these.
  *
  * A forwarded operation's terms follow its argument, and its `info` follows the result's value:
  *
  *     terms   u64 is_conditional, u64 if_version.high, u64 if_version.low, u64 ttl_ms,
  *             u64 expires_ms
  *     info    u64 version.high, u64 version.low, u64 expires_ms, u64 now_ms */
-#ifndef SERVICES_REPLICA_REQUESTS_TERMS_H
-#define SERVICES_REPLICA_REQUESTS_TERMS_H
+#ifndef SERVICES_REPLICA_REQUESTS_OPERATION_TERMS_H
+#define SERVICES_REPLICA_REQUESTS_OPERATION_TERMS_H
 
 #include "services/replica/state/state.h"
 

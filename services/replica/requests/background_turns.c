@@ -1,5 +1,5 @@
-/* turns.c - lets background work take a turn in a key's queue, on the key's primary. No other batch
- * on that key is in flight meanwhile, so none can be holding an older copy. */
+/* background_turns.c - lets background work take a turn in a key's queue, on the key's primary. No
+ * other batch on that key is in flight meanwhile, so none can be holding an older copy. */
 #include "services/replica/requests/requests.h"
 
 enum { TURN_MS = 3000 };

@@ -1,17 +1,17 @@
 /* gather.c - see gather.h.
  *
- * A page is assembled in steps. Each asks the primary at the cursor for one part (part.c) from each
- * of its shards, because every range of hashes is spread over all of them. The parts are merged up
- * to the lowest position that one of them has reached, which becomes the cursor:
+ * A page is assembled in steps. Each asks the primary at the cursor for one part (read_part.c) from
+ * each of its shards, because every range of hashes is spread over all of them. The parts are
+ * merged up to the lowest position that one of them has reached, which becomes the cursor:
  *
  *     shard 0   a . . d . f |
  *     shard 1   . b c . e . . g h |      the step adds a to f, and the next one reads g again
  *
  * Steps follow each other until the page is full, so that small ranges do not make small pages. */
-#include "services/replica/requests/gather.h"
+#include "services/replica/scans/gather.h"
 #include "services/replica/load/load.h"
-#include "services/replica/requests/part_wire.h"
 #include "services/replica/requests/requests.h"
+#include "services/replica/scans/part_wire.h"
 
 enum { MEMORY_DIVISOR = 16, PART_BYTES_MIN = 16 << 10 };
 /* The parts that a step keeps take this fraction of the memory, unless a single one is larger. */

@@ -1,5 +1,5 @@
 /* survey.c - see survey.h. */
-#include "services/replica/requests/survey.h"
+#include "services/replica/scans/survey.h"
 
 enum { TIMEOUT_MS = 2000 };
 

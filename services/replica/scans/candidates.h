@@ -2,11 +2,11 @@
  *
  * They are the records that the storage has listed, and the keys that a watch has found. Rule 2
  * vouches for some, and the others are left to gets. Only the shard's thread may use them. */
-#ifndef SERVICES_REPLICA_REQUESTS_CANDIDATES_H
-#define SERVICES_REPLICA_REQUESTS_CANDIDATES_H
+#ifndef SERVICES_REPLICA_SCANS_CANDIDATES_H
+#define SERVICES_REPLICA_SCANS_CANDIDATES_H
 
 #include "services/replica/recovery/watch.h"
-#include "services/replica/requests/part_wire.h"
+#include "services/replica/scans/part_wire.h"
 
 struct part;
 
