@@ -14,6 +14,7 @@ import contextlib
 import json
 import os
 import re
+import resource
 import shutil
 import signal
 import subprocess
@@ -249,6 +250,9 @@ def large_up(cluster, cleanup):
 
 def main():
     require_programs("chromedriver")
+    # A thousand nodes in one process exceed the usual soft limit of 1,024 descriptors.
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     cluster = tempfile.mkdtemp(prefix="henge-web.")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, cluster, ignore_errors=True)
