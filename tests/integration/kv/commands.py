@@ -109,7 +109,8 @@ def scans(cluster):
         assert scan([member.direct]) == [key for key, name in zip(keys, primaries)
                                          if name == member.name]
     members[2].kill()
-    until(lambda: members[2].cluster_port in [node[1] for _, _, node in first("CLUSTER", "SLOTS")]
+    until(lambda: any(node[1] == members[2].cluster_port for member in members[:2]
+                      for _, _, node in member.ask("CLUSTER", "SLOTS"))
           and "the member still has slots")
     assert sorted({key for member in members[:2] for key in scan([member.direct])}) == keys
 
