@@ -46,7 +46,10 @@ struct coverage coverage;
 struct settings settings;
 
 #define VARIANT_ROW(name, events) {#name, events},
-static const struct { const char *name, *events; } variants[] = {VARIANTS(VARIANT_ROW)};
+static const struct {
+    const char *name;
+    const char *events;
+} variants[] = {VARIANTS(VARIANT_ROW)};
 
 struct options {
     uint64_t runs, first_seed;
