@@ -31,7 +31,9 @@ enum {
     INDIRECT_PINGS_MAX = 64,
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
-    HINTED_PEERS_MAX = 4,     /* peers probed on the hints of one source within half a period */
+    HINTED_PEERS_MAX = 4, /* peers probed on the hints of one source within half a period */
+    HINT_HISTORY_MAX = 16,
+    HINT_HISTORY_PERIODS = 4,
     SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */
     INDIRECT_PROBERS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
     PROBE_RETRIES_MAX = 5     /* pings after the first: one per timeout until the probe ends */
@@ -238,6 +240,8 @@ struct detector {
     uint8_t outcomes; /* one bit for each of the last 8 periodic probes; 1 = failed */
 
     struct recent_hint hints[HINT_SOURCES][HINTED_PEERS_MAX];
+    /* Peers that were probed on the application's hints, for as long as those keep coming. */
+    struct recent_hint hint_history[HINT_HISTORY_MAX];
 };
 
 /* schedule.c */

@@ -220,19 +220,35 @@ void detector_verify(struct detector *detector, uint32_t slot, uint64_t generati
     free->target.version = version;
 }
 
-/* Returns NULL if this peer, or too many others, have just been probed on a hint. */
+/* Returns NULL if this peer, or too many others, have just been probed on a hint. A repeated hint
+ * never gets the last entry, so that persistent false hints cannot mask a new failure. */
 static struct recent_hint *hint_entry(struct detector *detector, enum hint_source source,
-                                      uint64_t name_hash) {
+                                      uint64_t name_hash, bool is_repeated) {
     struct recent_hint *unused = NULL;
+    uint32_t unused_count = 0;
     struct recent_hint *recent = detector->hints[source];
     for (struct recent_hint *hint = recent; hint < recent + HINTED_PEERS_MAX; hint++) {
         if (hint->until_ns <= detector->now_ns) {
             unused = hint;
+            unused_count++;
         } else if (hint->name_hash == name_hash) {
             return NULL;
         }
     }
-    return unused;
+    return is_repeated && unused_count == 1 ? NULL : unused;
+}
+
+/* Returns the peer's entry, or else the oldest. */
+static struct recent_hint *history_entry(struct detector *detector, uint64_t name_hash) {
+    struct recent_hint *oldest = detector->hint_history;
+    for (uint32_t i = 0; i < HINT_HISTORY_MAX; i++) {
+        struct recent_hint *entry = &detector->hint_history[i];
+        if (entry->name_hash == name_hash) {
+            return entry;
+        }
+        oldest = entry->until_ns < oldest->until_ns ? entry : oldest;
+    }
+    return oldest;
 }
 
 static uint32_t verifications_in_use(const struct detector *detector) {
@@ -254,18 +270,36 @@ static bool accepts_hint(const struct detector *detector, const struct peer *pee
     return peers_is_probed(status);
 }
 
-void schedule_hint(struct detector *detector, const struct peer *peer, enum hint_source source) {
+/* Returns whether it has started a probe. */
+static bool probe_on_hint(struct detector *detector, const struct peer *peer,
+                          enum hint_source source, bool is_repeated) {
     const struct probe_target target = target_of(detector, peer);
-    struct recent_hint *hint = hint_entry(detector, source, target.name_hash);
+    struct recent_hint *hint = hint_entry(detector, source, target.name_hash, is_repeated);
     if (hint == NULL || !accepts_hint(detector, peer, source) ||
         probing_is_active(detector, target.slot)) {
-        return;
+        return false;
     }
     struct probe *probe = free_verification(detector);
     if (probe != NULL) {
         *probe = (struct probe){.stage = PROBE_ASKED, .is_hinted = true, .target = target};
         *hint = (struct recent_hint){.name_hash = target.name_hash,
                                      .until_ns = detector->now_ns + probe_period(detector) / 2};
+    }
+    return probe != NULL;
+}
+
+void schedule_hint(struct detector *detector, const struct peer *peer, enum hint_source source) {
+    /* The services pace their own hints, so they need no history. */
+    if (source == HINT_FROM_SERVICE) {
+        (void)probe_on_hint(detector, peer, source, false);
+        return;
+    }
+    const uint64_t name_hash = target_of(detector, peer).name_hash;
+    struct recent_hint *past = history_entry(detector, name_hash);
+    const bool is_repeated = past->name_hash == name_hash && past->until_ns > detector->now_ns;
+    if (probe_on_hint(detector, peer, source, is_repeated) || is_repeated) {
+        past->name_hash = name_hash;
+        past->until_ns = detector->now_ns + HINT_HISTORY_PERIODS * probe_period(detector);
     }
 }
 

@@ -123,6 +123,19 @@ static void application_hint(uint32_t peer) {
     world_run(0);
 }
 
+Test(hints, persistent_false_hints_do_not_mask_a_new_one, .fini = world_destroy) {
+    settle(12);
+    for (uint32_t round = 0; round < 1010; round++) {
+        world_run(5 * NS_PER_MS);
+        for (uint32_t peer = 1; peer <= 8; peer++) {
+            application_hint(peer);
+        }
+    }
+    const uint64_t probes = world_counters(0).hinted_sent;
+    application_hint(11);
+    cr_expect(world_counters(0).hinted_sent == probes + 1);
+}
+
 Test(hints, an_application_cannot_exhaust_the_rate_limit_of_the_services, .fini = world_destroy) {
     settle(12);
     for (uint32_t round = 0; round < 40; round++) {
