@@ -28,5 +28,6 @@ endif()
 # The guides start from these single-file examples.
 if(HENGE_INSTALL)
     install(FILES embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp sessions.c
-        simulate.c watch.c DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
+        simulate.c watch.c workers.c
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()

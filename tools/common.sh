@@ -13,6 +13,15 @@ require_programs() {
     fi
 }
 
+# The manual has users export settings. Throwaway clusters must not inherit those, because they would
+# join the user's cluster or write to its topology store.
+forget_settings() {
+    local name
+    for name in "${!HENGE_@}" "${!KV_@}"; do
+        [[ $name == HENGE_DEMO_* || $name == HENGE_TEST_* ]] || unset "$name"
+    done
+}
+
 # Shows the latest line of its input: in place on a terminal, and otherwise every ten seconds.
 show_progress() {
     local line shown=$SECONDS

@@ -58,9 +58,19 @@ double memory_kib(enum memory what) {
     return sum;
 }
 
+/* In a container, /proc/meminfo describes the host, so the root cgroup's limit applies too. */
 double machine_free_kib(void) {
+    static const char *const limits[] = {"/sys/fs/cgroup/memory.max",
+                                         "/sys/fs/cgroup/memory/memory.limit_in_bytes"};
     char line[LINE_BYTES];
-    return strtod(text_after("MemAvailable:", "/proc/meminfo", line), NULL);
+    double free_kib = strtod(text_after("MemAvailable:", "/proc/meminfo", line), NULL);
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+        const double limit_kib = strtod(text_after("", limits[i], line), NULL) / 1024;
+        if (limit_kib > 0 && limit_kib < free_kib) {
+            free_kib = limit_kib;
+        }
+    }
+    return free_kib;
 }
 
 static uint64_t clock_ns(clockid_t clock) {

@@ -31,6 +31,10 @@ refuse() {
 }
 refuse "at most --nodes 1601" --nodes 3000
 refuse "at most --nodes 132" --nodes 300 --processes
+mount -t tmpfs limits /sys/fs
+mkdir /sys/fs/cgroup
+echo $((240000 * 1024)) >/sys/fs/cgroup/memory.max
+refuse "at most --nodes 1000" --nodes 1500
 ulimit -n 512
 refuse "the limit is 512" --nodes 1000 --runtimes 2
 # Left to choose the number of runtimes, it fits more sockets than the limit.

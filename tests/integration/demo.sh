@@ -19,6 +19,7 @@ mkdir "$work/bin"
 # base-files depends on an awk, which is mawk by default.
 ln -s "$(command -v mawk || command -v awk)" "$work/bin/awk"
 
+export HENGE_KEY_FILE=missing.key # the demo must ignore the user's settings
 PATH=$work/bin "$top/tools/demo" 2>&1 | tee "$work/output"
 ! grep 'not found' "$work/output" || fail "the demo runs a program that its setup does not install"
 
