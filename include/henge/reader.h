@@ -17,8 +17,8 @@
  * allocate no memory, make no system calls and never wait for another thread.
  *
  * A section retains only its own view, so a reader that stalls does not keep the others from seeing
- * new ones. That holds for any number of stalled readers, as long as their views fit into the
- * memory that henge_memory_bound reserves for views, which is over 7 GB by default.
+ * new ones. That holds as long as the retained views fit into the memory that henge_memory_bound
+ * reserves for them, and their members, including departed ones, fit into members_max.
  *
  * Still, keep sections short, and pin the view for longer work. Whatever needs a grace period has
  * to wait for the old view: henge_node_await_readers, and this node's part in a new topology epoch.
