@@ -40,7 +40,8 @@ static bool find(const char *installed, const char *built, char path[PATH_MAX]) 
  * tables of their gigabytes, and then make each page fault again. */
 static pid_t start(const char *const *words) {
     /* NOLINTBEGIN(clang-analyzer-*fork): the child only makes system calls */
-    const pid_t parent = getpid(), child = vfork();
+    const pid_t parent = getpid();
+    const pid_t child = vfork();
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() == parent) {

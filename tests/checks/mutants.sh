@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # mutants.sh TEST ...: every mutant of base/mutant.h needs a row in tests/sim/mutants.c, or one of
 # these tests, which are named after the mutant that they switch on.
+# shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 
 # check HEADER TEST ...
