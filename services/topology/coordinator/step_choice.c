@@ -102,16 +102,18 @@ static bool take(const struct chooser *chooser, uint32_t partition, const struct
     return true;
 }
 
-static void take_moves(const struct chooser *chooser, uint32_t gainers_max) {
+/* Takes either the moves that copy data, or those that only reorder owners. */
+static void take_moves(const struct chooser *chooser, bool copies) {
     FOR_EACH_DIFFERENCE(partition, chooser->current, chooser->target) {
         const struct row_move move = step_rows_move(chooser->rows, chooser->target, partition);
-        if (move.gainers.count <= gainers_max && take(chooser, partition, &move, ROW_READY)) {
+        if ((move.gainers.count > 0) == copies && take(chooser, partition, &move, ROW_READY)) {
             chooser->choice->remaining -= move.gainers.count;
         }
     }
 }
 
-/* Returns true if the move involves a member that is down, and no member's change depends on it. */
+/* Returns true if the move involves a member that is down or a receiver that is full, and no
+ * member's change depends on it. */
 static bool may_postpone(const struct chooser *chooser, const struct row_move *move) {
     bool has_absent = false;
     for (int which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
@@ -125,14 +127,19 @@ static bool may_postpone(const struct chooser *chooser, const struct row_move *m
             has_absent |= chooser->rows->voting[index] == OWNER_ABSENT;
         }
     }
-    return has_absent;
+    bool has_full = false;
+    for (uint32_t i = 0; i < move->gainers.count; i++) {
+        has_full |= chooser->rows->parties[move->gainers.indexes[i]].is_full;
+    }
+    return has_absent || has_full;
 }
 
 static void take_blocked_moves(const struct chooser *chooser) {
+    const bool has_copies = chooser->choice->remaining > 0;
     chooser->choice->is_postponed = !chooser->choice->is_at_target;
     FOR_EACH_DIFFERENCE(partition, chooser->current, chooser->target) {
         const struct row_move move = step_rows_move(chooser->rows, chooser->target, partition);
-        if (may_postpone(chooser, &move)) {
+        if ((has_copies && move.gainers.count == 0) || may_postpone(chooser, &move)) {
             continue;
         }
         chooser->choice->is_postponed = false;
@@ -285,10 +292,14 @@ bool step_choose(struct step_rows *rows, const struct topology_table *target,
     describe_parties(&chooser);
     count_moves(&chooser);
     take_from_leavers(&chooser, true);
-    if (!choice_out->has_moves) {
-        take_moves(&chooser, target->width);
-    } else if (choice_out->remaining == 0) {
-        take_moves(&chooser, 0); /* the last step also reorders owners */
+    const bool is_repair = choice_out->has_moves;
+    if (!is_repair) {
+        take_moves(&chooser, true);
+    }
+    /* Only the last step may consist of reordering. Each coordinator's target has its own order,
+     * so they would keep undoing each other's steps while the copies are blocked. */
+    if (choice_out->remaining == 0 || (choice_out->has_moves && !is_repair)) {
+        take_moves(&chooser, false);
     }
     if (!choice_out->has_moves) {
         take_from_leavers(&chooser, false);

@@ -9,7 +9,8 @@
  *   4. Moves that have to wait for a member, so that they start as soon as it returns.
  *
  * Such a move costs its partition a spare vote while it waits. So one that only evens out the load
- * is postponed instead, and the change can end without it.
+ * is postponed instead, and the change can end without it. The same applies if its receiver is
+ * full.
  *
  * It never has a move that would cost a partition its quorum. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_STEP_CHOICE_H
