@@ -183,6 +183,8 @@ static const struct phrase {
     {"partition", "the placement was set to partitions", ""},
     {"partitioned", "the conversion to partitions completed", ""},
     {"rebalance requested", "a rebalance was requested", ""},
+    {"rebalance unneeded", "a rebalance was requested, but had nothing to move", ""},
+    {"rebalance aborted", "the rebalance was aborted", ""},
     {"rebalance", "moves that even out the partitions began", ""},
     {"pause", "a hold was set, and the change was paused until its release", ""},
     {"hold", "a hold was set, so no member is taken out automatically", ""},

@@ -46,7 +46,7 @@ enum { TOPOLOGY_COPY_UNITS = 1 << 16 }; /* in one copy of all keys */
 
 /* The totals of a change that runs in steps. The next table and change_epoch then describe only the
  * current step, and the next weights the whole change. Without such a change, only the last
- * field can be set. */
+ * two fields can be set. */
 struct topology_steps {
     uint64_t epoch, begun_ms; /* when the change began; on the proposer's wall clock */
     uint64_t copied_bytes;    /* by earlier steps, as far as their receivers have counted */
@@ -54,7 +54,8 @@ struct topology_steps {
     uint32_t remaining;       /* after the current step, in copy units */
     bool has_joined;          /* some member's join has ended during this change */
     bool is_paused;           /* the current step is empty, and does not end */
-    bool is_uneven; /* a rebalance is due: it was requested, or a change has postponed moves */
+    bool is_uneven;    /* a rebalance is due: it was requested, or a change has postponed moves */
+    bool is_requested; /* that rebalance completes no other change, so it can be aborted */
 };
 
 struct topology_record {

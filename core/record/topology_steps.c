@@ -13,7 +13,8 @@
  * A leaving member is encoded with its current weight as its next one, because the step's next ring
  * still has it. An older coordinator switches the step, drops the totals because no member has that
  * name, and carries out the drains. Entries that it has left in any other form are ordinary queued
- * changes. */
+ * changes. A release treats totals with an unknown flag likewise, so a rollback cancels a requested
+ * rebalance. */
 #include "core/record/topology_record.h"
 #include "henge/topology.h"
 #include <inttypes.h>
@@ -23,7 +24,7 @@
 
 #define TOTALS_NAME "*steps"
 #define WITHDRAWN_NAME "joiner"
-enum { FLAG_HAS_JOINED = 1, FLAG_IS_PAUSED = 2, FLAG_IS_UNEVEN = 4 };
+enum { FLAG_HAS_JOINED = 1, FLAG_IS_PAUSED = 2, FLAG_IS_UNEVEN = 4, FLAG_IS_REQUESTED = 8 };
 
 uint32_t topology_steps_entries(const struct topology_record *record) {
     uint32_t count = record->steps.epoch != 0 || record->steps.is_uneven;
@@ -35,9 +36,9 @@ uint32_t topology_steps_entries(const struct topology_record *record) {
 
 struct topology_queued topology_steps_totals(const struct topology_steps *steps,
                                              char text[HENGE_NAME_BYTES]) {
-    const unsigned flags = (steps->has_joined ? FLAG_HAS_JOINED : 0u) |
-                           (steps->is_paused ? FLAG_IS_PAUSED : 0u) |
-                           (steps->is_uneven ? FLAG_IS_UNEVEN : 0u);
+    const unsigned flags =
+        (steps->has_joined ? FLAG_HAS_JOINED : 0u) | (steps->is_paused ? FLAG_IS_PAUSED : 0u) |
+        (steps->is_uneven ? FLAG_IS_UNEVEN : 0u) | (steps->is_requested ? FLAG_IS_REQUESTED : 0u);
     (void)snprintf(text, HENGE_NAME_BYTES, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx32 "%s%.0x",
                    steps->begun_ms, steps->copied_bytes, steps->copied, steps->remaining,
                    flags != 0 ? " " : "", flags);
@@ -71,8 +72,10 @@ static bool read_totals(const struct topology_queued *entry, struct topology_ste
     steps_out->has_joined = (flags & FLAG_HAS_JOINED) != 0;
     steps_out->is_paused = (flags & FLAG_IS_PAUSED) != 0;
     steps_out->is_uneven = (flags & FLAG_IS_UNEVEN) != 0;
+    steps_out->is_requested = steps_out->is_uneven && (flags & FLAG_IS_REQUESTED) != 0;
     if (entry->batch == 0) {
-        *steps_out = (struct topology_steps){.is_uneven = true};
+        *steps_out =
+            (struct topology_steps){.is_uneven = true, .is_requested = steps_out->is_requested};
     }
     return entries_are_equal(topology_steps_totals(steps_out, text), entry);
 }

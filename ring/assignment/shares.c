@@ -67,10 +67,11 @@ static uint64_t level_for(const struct filling *filling, uint64_t total) {
 static void divide(struct partition_shares *shares, uint32_t partitions) {
     const uint64_t all = (uint64_t)partitions * SHARE_ONE;
     const uint32_t depth = shares->quota.depth;
+    const uint32_t least = shares->is_relaxed ? 1 : depth - !shares->are_zones_fixed;
     const struct filling cluster = {.members = shares->by_zone,
                                     .count = shares->owners,
                                     .member_max = all,
-                                    .zone_min = all * (shares->are_zones_fixed ? depth : depth - 1),
+                                    .zone_min = all * least,
                                     .zone_max = all * depth};
     const uint64_t level = level_for(&cluster, all * shares->width);
     for (uint32_t first = 0; first < cluster.count; first = zone_end(&cluster, first)) {
@@ -154,6 +155,14 @@ enum henge_status partition_shares_compute(struct memory *memory,
     }
     *shares_out = shares;
     return HENGE_OK;
+}
+
+void partition_shares_relax(struct partition_shares *shares, uint32_t partitions) {
+    shares->is_relaxed = true;
+    shares->are_zones_fixed = false;
+    shares->quota = (struct zone_quota){.depth = shares->width - shares->spread + 1,
+                                        .deepest_zones = shares->width};
+    divide(shares, partitions);
 }
 
 void partition_shares_release(struct memory *memory, struct partition_shares *shares) {

@@ -26,6 +26,7 @@ struct partition_shares {
     uint32_t spread; /* distinct zones per partition */
     struct zone_quota quota;
     bool are_zones_fixed; /* the quota leaves no choice of how many owners each zone has */
+    bool is_relaxed;      /* see partition_shares_relax */
     bool spares_members;  /* some member has only_fills */
     uint64_t weight;
 };
@@ -34,6 +35,9 @@ struct partition_shares {
 enum henge_status partition_shares_compute(struct memory *memory,
                                            const struct partition_layout *layout,
                                            struct partition_shares *shares_out);
+/* Divides the replicas again, for rows that span all zones but need not be even. There must be
+ * fewer zones than owners per partition. */
+void partition_shares_relax(struct partition_shares *shares, uint32_t partitions);
 void partition_shares_release(struct memory *memory, struct partition_shares *shares);
 
 /* Returns the lowest possible primary load of the busiest member, in thousandths of its share. */

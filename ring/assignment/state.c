@@ -176,7 +176,7 @@ static uint32_t count_in_zone(const struct assignment *assignment, const struct 
 /* How a row obeys the zone rules, assuming that its vacancies are filled well. */
 struct row_zones {
     bool is_spread;   /* it spans enough zones */
-    uint32_t surplus; /* owners above the quota; if there is none, the row is also spread */
+    uint32_t surplus; /* owners above the quota */
 };
 
 static struct row_zones zones_of(const struct assignment *assignment, const struct row *row) {
@@ -208,8 +208,9 @@ bool assignment_fits(const struct assignment *assignment, uint32_t cell, uint16_
     }
     row.owners[cell % ROW_WIDTH] = member;
     const struct row_zones zones = zones_of(assignment, &row);
-    return zones.surplus == 0 || (assignment->has_uneven_rows && zones.is_spread &&
-                                  zones.surplus <= zones_of(assignment, before).surplus);
+    return zones.is_spread &&
+           (zones.surplus == 0 ||
+            (assignment->has_uneven_rows && zones.surplus <= zones_of(assignment, before).surplus));
 }
 
 /* Owners keep their positions, unless the row has become narrower. */

@@ -3,10 +3,13 @@
 #include "base/hash.h"
 #include "ring/partitions.h"
 #include "core/record/space_report.h"
+#include "services/topology/coordinator/space_estimate.h"
 #include "services/topology/coordinator/table_rows.h"
 #include <string.h>
 
 enum { IDS_COUNT = UINT16_MAX + 1 };
+/* With this many replicas or fewer, a row that spans the zones is also even. */
+enum { ALWAYS_EVEN_REPLICAS = 3 };
 
 /* The input of partitions_assign, which names members by their index in the roster. */
 struct workspace {
@@ -145,7 +148,7 @@ static uint32_t distance_between(const struct topology_table *current,
     return distance;
 }
 
-static enum henge_status compute(const struct draft *draft, uint64_t digest,
+static enum henge_status compute(const struct draft *draft, uint64_t digest, bool may_stay_uneven,
                                  struct topology_table *table_out) {
     const struct topology_record *record = &draft->record;
     struct memory *memory = draft->situation->survey->memory;
@@ -155,6 +158,7 @@ static enum henge_status compute(const struct draft *draft, uint64_t digest,
         return HENGE_NO_MEMORY;
     }
     const struct topology_table next = lay_out(draft, &work);
+    work.layout.may_stay_uneven = may_stay_uneven;
     const size_t scratch_bytes =
         (IDS_COUNT + (size_t)next.partitions * record->replicas) * sizeof(uint16_t);
     struct planned_table *planned = planned_table_create(memory, digest, next);
@@ -199,9 +203,10 @@ static uint64_t goal_digest(const struct draft *draft) {
 
 /* Planning is expensive in a large cluster, and every evaluation and every step asks for the same
  * plan. It is outdated once another coordinator's steps have led away from it. */
-enum henge_status assignment_target(const struct draft *draft, struct topology_table *table_out) {
+static enum henge_status find_plan(const struct draft *draft, bool may_stay_uneven,
+                                   struct topology_table *table_out) {
     const struct topology_table *current = &draft->record.tables[HENGE_RING_CURRENT];
-    const uint64_t digest = goal_digest(draft);
+    const uint64_t digest = hash64_pair(goal_digest(draft), may_stay_uneven);
     struct planned_table *planned = *draft->situation->planned;
     while (planned != NULL && planned->digest != digest) {
         planned = planned->older;
@@ -214,7 +219,31 @@ enum henge_status assignment_target(const struct draft *draft, struct topology_t
             return HENGE_OK;
         }
     }
-    return compute(draft, digest, table_out);
+    return compute(draft, digest, may_stay_uneven, table_out);
+}
+
+static bool is_requested_rebalance(const struct topology_record *record) {
+    bool is_rebalance = record->steps.is_requested;
+    for (uint32_t i = 0; is_rebalance && i < record->members_count; i++) {
+        is_rebalance = !member_is_changing(&record->members[i]);
+    }
+    return is_rebalance;
+}
+
+/* Evening out the zones takes extra space, for which no other change should have to wait. */
+enum henge_status assignment_target(const struct draft *draft, struct topology_table *table_out) {
+    const struct topology_record *record = &draft->record;
+    const enum henge_status status = find_plan(draft, false, table_out);
+    if (status != HENGE_OK || record->replicas <= ALWAYS_EVEN_REPLICAS ||
+        record->tables[HENGE_RING_CURRENT].width != table_out->width ||
+        is_requested_rebalance(record)) {
+        return status;
+    }
+    const struct topology_member *overfilled;
+    if (!space_find_overfilled(draft, table_out, SPACE_AUTOMATIC, &overfilled)) {
+        return HENGE_NO_MEMORY;
+    }
+    return overfilled == NULL ? HENGE_OK : find_plan(draft, true, table_out);
 }
 
 enum henge_status assignment_resolve(const struct draft *draft,

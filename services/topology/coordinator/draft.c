@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Enough for the alternatives that one evaluation of the policy tries. */
-enum { PLANNED_TABLES_KEPT = 12 };
+/* Enough for the alternatives that one evaluation of the policy tries, with two plans each. */
+enum { PLANNED_TABLES_KEPT = 24 };
 
 /* Gives the draft its own copies of the roster and the queue. */
 static bool copy_arrays(struct draft *draft) {

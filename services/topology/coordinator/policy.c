@@ -1,6 +1,7 @@
 /* services/topology/coordinator/policy.c - decides the changes that need no operator: the switch,
  * the joins, drains and weights that members ask for, and the removal of members that stay down. */
 #include "base/clock.h"
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/step_choice.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
@@ -323,13 +324,19 @@ static bool is_rebalancing_due(const struct topology_record *record) {
 
 /* Starts the moves that an earlier change has postponed, or that an operator has requested. */
 static enum henge_status rebalance(struct draft *draft) {
+    struct topology_table target;
+    enum henge_status status = assignment_target(draft, &target);
+    status = status == HENGE_OK ? space_check_target(draft, &target) : status;
+    if (status != HENGE_OK) {
+        return status == HENGE_BUSY ? HENGE_OK : status;
+    }
     struct step_choice choice;
     struct draft trial;
     if (!draft_fork(draft, &trial)) {
         return HENGE_NO_MEMORY;
     }
     draft_note(&trial, "rebalance", NULL);
-    const enum henge_status status = steps_publish(&trial, &choice);
+    status = steps_publish(&trial, &choice);
     draft_conclude(draft, &trial, status == HENGE_OK && !choice.is_postponed);
     return status;
 }

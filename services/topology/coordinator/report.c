@@ -8,6 +8,7 @@
  *     1       it may propose
  *     2       its gossip-mode transfers are moving data, or its replica is scanning its storage
  *     3       it reads henge.faults
+ *     4       it spreads partitions evenly over the zones
  *     5..7    the limit that keeps the record from growing
  *     8       it stores no data
  *     9       its disk is new to the topology, but may have old records
@@ -23,7 +24,7 @@
 
 enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4, FLAG_READS_FAULTS = 8 };
 enum { FLAG_HAS_NO_DATA = 1 << 8, FLAG_HAS_OLD_RECORDS = 1 << 9, FLAG_LACKS_SPACE = 1 << 10 };
-enum { FLAG_KNOWS_STEPS = 1 << 11, FLAG_IS_BLANK = 1 << 16 };
+enum { FLAG_EVENS_ZONES = 1 << 4, FLAG_KNOWS_STEPS = 1 << 11, FLAG_IS_BLANK = 1 << 16 };
 enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
 enum { REPLICAS_SHIFT = 12, REPLICAS_MASK = 15 };
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
@@ -74,6 +75,7 @@ void topology_report_write(const struct topology_report *report,
         (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT |
         (report->has_no_data ? FLAG_HAS_NO_DATA : 0u) |
         (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) |
+        (report->evens_zones ? FLAG_EVENS_ZONES : 0u) |
         (report->lacks_space ? FLAG_LACKS_SPACE : 0u) |
         (report->knows_steps ? FLAG_KNOWS_STEPS : 0u) | (report->is_blank ? FLAG_IS_BLANK : 0u) |
         (unsigned)report->replicas << REPLICAS_SHIFT;
@@ -146,6 +148,7 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     report.has_old_records = (flags & FLAG_HAS_OLD_RECORDS) != 0;
     report.lacks_space = (flags & FLAG_LACKS_SPACE) != 0;
     report.knows_steps = (flags & FLAG_KNOWS_STEPS) != 0;
+    report.evens_zones = (flags & FLAG_EVENS_ZONES) != 0;
     report.is_blank = (flags & FLAG_IS_BLANK) != 0;
     report.has_store = (flags & FLAG_HAS_STORE) != 0;
     report.ignores_faults = report.has_store && (flags & FLAG_READS_FAULTS) == 0;

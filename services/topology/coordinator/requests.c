@@ -323,21 +323,34 @@ static enum henge_status request_rebalance(struct draft *draft,
             "only partitions can be rebalanced; convert the ring with `henge topology partition`";
     } else if (record->change_epoch != 0 || record->queue_count > 0) {
         problem = "a change is in progress or queued; try again when it has ended";
+    } else if (record->steps.is_uneven && !record->steps.is_requested) {
+        problem =
+            "a rebalance is already due; it starts once every owner is up and has the space, and no hold is set";
     } else if (record->tables[HENGE_RING_CURRENT].width < record->replicas) {
         problem = "there is nothing to rebalance, because every member owns all keys";
     }
     if (problem != NULL) {
         return draft_refuse(draft, HENGE_REFUSED, "%s", problem);
     }
-    enum henge_status status = HENGE_OK;
-    if (plan_out != NULL) {
-        struct topology_record goal = *record;
-        status = assignment_target(draft, &goal.tables[HENGE_RING_NEXT]);
-        status = status == HENGE_OK ? measure(draft, &goal, plan_out) : status;
+    const struct peer *outdated = steps_find_uneven_planner(draft);
+    if (outdated != NULL) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "%s runs a release that cannot rebalance on request; upgrade it first",
+                            outdated->gossip.name);
     }
-    record->steps.is_uneven = true;
-    draft_note(draft, "rebalance requested", NULL);
-    return status;
+    struct henge_topology_plan unreported = {0};
+    struct henge_topology_plan *plan = plan_out != NULL ? plan_out : &unreported;
+    struct topology_record goal = *record;
+    record->steps.is_uneven = record->steps.is_requested = true;
+    enum henge_status status = assignment_target(draft, &goal.tables[HENGE_RING_NEXT]);
+    status = status == HENGE_OK ? space_check_target(draft, &goal.tables[HENGE_RING_NEXT]) : status;
+    status = status == HENGE_OK ? measure(draft, &goal, plan) : status;
+    /* Every plan reorders some owners, which by itself would change primaries for no benefit. */
+    if (plan->ranges == 0) {
+        record->steps = (struct topology_steps){0};
+    }
+    draft_note(draft, plan->ranges == 0 ? "rebalance unneeded" : "rebalance requested", NULL);
+    return status == HENGE_BUSY ? HENGE_REFUSED : status;
 }
 
 static enum henge_status apply_control(struct draft *draft, const struct topology_queued *change,

@@ -16,6 +16,7 @@ enum henge_status stages_publish(struct draft *draft) {
     if (!draft->has_moved) {
         return HENGE_OK;
     }
+    steps_supersede_request(&draft->record);
     if (steps_are_used(draft)) {
         return steps_publish(draft, &choice);
     }
@@ -96,7 +97,8 @@ static bool is_undoing_joins(const struct topology_record *record) {
     return has_joiners;
 }
 
-/* A rebalance completes joins that have ended. Success would say that their members can go. */
+/* An automatic rebalance completes joins that have ended. Success would say that their members can
+ * go. */
 static bool can_be_undone(const struct topology_record *record) {
     bool is_undoable = !record->steps.is_uneven;
     for (uint32_t i = 0; i < record->members_count; i++) {
@@ -107,6 +109,12 @@ static bool can_be_undone(const struct topology_record *record) {
 
 enum henge_status stages_abort(struct draft *draft) {
     struct topology_record *record = &draft->record;
+    /* The partitions that a requested rebalance has moved stay with their new owners. */
+    if (record->steps.is_requested) {
+        record->steps = (struct topology_steps){0};
+        draft_note(draft, "rebalance aborted", NULL);
+        return end_aborted(draft);
+    }
     if (!can_be_undone(record) && record->queue_count > 0) {
         drop_first_batch(draft);
         return HENGE_OK;

@@ -172,12 +172,22 @@ static void end_transits(struct draft *draft, const struct step_rows *rows) {
     }
 }
 
+void steps_supersede_request(struct topology_record *record) {
+    for (uint32_t i = 0; record->steps.is_requested && i < record->members_count; i++) {
+        if (member_is_changing(&record->members[i])) {
+            record->steps.is_uneven = record->steps.is_requested = false;
+        }
+    }
+}
+
 enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_out) {
     struct topology_record *record = &draft->record;
     struct topology_table target;
     struct step_rows rows;
     *choice_out = (struct step_choice){0};
     draft->has_moved = false;
+    steps_supersede_request(record);
+    const bool is_requested = record->steps.is_requested;
     if (!begin_transits(record) && record->steps.copied == 0 && !record->steps.is_uneven) {
         record->steps = (struct topology_steps){0};
         record->change_epoch = 0;
@@ -200,12 +210,14 @@ enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_
     if (record->steps.epoch == 0) {
         record->steps = (struct topology_steps){.epoch = record->epoch,
                                                 .begun_ms = draft->situation->wall_ms,
-                                                .is_uneven = record->steps.is_uneven};
+                                                .is_uneven = record->steps.is_uneven,
+                                                .is_requested = is_requested};
     }
     record->steps.remaining = in_copy_units(choice_out->remaining, &target);
     if (choice_out->is_at_target || choice_out->is_postponed) {
         stages_end(draft);
         record->steps.is_uneven = choice_out->is_postponed;
+        record->steps.is_requested = choice_out->is_postponed && is_requested;
     }
     return HENGE_OK;
 }

@@ -7,6 +7,7 @@
 
 #include "core/record/quorum.h"
 #include "services/topology/coordinator/limits.h"
+#include "services/topology/coordinator/space_estimate.h"
 
 /* Requested changes, in the form in which the record queues them. */
 struct batch {
@@ -100,15 +101,12 @@ bool ranges_find_cached(const struct draft *draft, const void *input, size_t inp
 
 /* --- space.c: whether the members have the disk space for the next ring --- */
 
-enum space_check {
-    SPACE_REQUESTED, /* an operator's change is about to start */
-    SPACE_AUTOMATIC, /* any other is, which must also leave a tenth of the space free */
-    SPACE_RUNNING    /* only a member that has stopped copying counts */
-};
-
 /* If not, returns HENGE_BUSY, and sets the situation's reason and lacks_space. May also return
  * HENGE_NO_MEMORY. */
 enum henge_status space_check_gainers(const struct draft *draft, enum space_check check);
+/* The same for a rebalance, which changes no weights. */
+enum henge_status space_check_target(const struct draft *draft,
+                                     const struct topology_table *target);
 /* Reports in the same way that this member lacks the space. */
 enum henge_status space_refuse(const struct draft *draft, const struct topology_member *member);
 
@@ -153,6 +151,8 @@ struct step_result {
 
 /* Returns false while a member runs a release without steps, or has turned them off. */
 bool steps_are_understood(const struct draft *draft);
+/* Returns a member whose release does not even out zones, or NULL. */
+const struct peer *steps_find_uneven_planner(const struct draft *draft);
 /* Returns true if the draft's change runs in steps, or will once it is published. */
 bool steps_are_used(const struct draft *draft);
 /* Observes the step in progress, in a draft without edits. Returns false if out of memory. */
@@ -161,6 +161,8 @@ bool steps_examine(const struct draft *draft, struct step_state *state_out);
  * may then edit the next weights, and must call steps_publish or stages_end. Returns false if out
  * of memory. */
 bool steps_switch(struct draft *draft, struct step_result *result_out);
+/* A change of members takes the place of a requested rebalance, because it plans a new table. */
+void steps_supersede_request(struct topology_record *record);
 /* Publishes the next step in place of any other, or ends the change if nothing is left to do but
  * moves that are postponed. */
 enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_out);

@@ -268,8 +268,8 @@ static void ring_unbalanced_describe(const struct henge_topology *topology,
     }
     zone_risk_describe(topology->health.zone_risk, record->replicas, out);
     if (record->steps.is_uneven) {
-        CONDITION_REMEDY(out, "a rebalance starts once every owner is up%s",
-                         record->is_held ? " and you have run 'henge topology release'" : "");
+        CONDITION_REMEDY(out, "a rebalance starts once every owner is up and has the space%s",
+                         record->is_held ? ", and you have run 'henge topology release'" : "");
     } else {
         CONDITION_REMEDY(
             out,

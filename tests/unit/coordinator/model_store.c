@@ -22,22 +22,27 @@ static struct simstore_fate choose_fate(void *context, uint32_t client,
 }
 
 /* A test may overwrite the stored record, so the epoch has a copy. */
+static void decode_next_epoch(const uint8_t *bytes, size_t size) {
+    struct memory memory;
+    cr_assert(world.epochs_count < (uint32_t)EPOCHS_MAX, "the epochs never stop");
+    struct epoch *epoch = &world.epochs[world.epochs_count];
+    *epoch = (struct epoch){.bytes = malloc(size), .size = size};
+    cr_assert(epoch->bytes != NULL);
+    memcpy(epoch->bytes, bytes, epoch->size);
+    memory_init(&memory, NULL);
+    cr_assert(topology_record_decode(&memory, epoch->bytes, epoch->size, &epoch->record) ==
+              HENGE_OK);
+}
+
 static void commit(void *context, uint32_t number) {
     const struct simstore_swap swap = simstore_swap_at(&world.simstore, number);
-    struct memory memory;
     (void)context;
     if (!swap.is_applied) {
         return;
     }
-    cr_assert(world.epochs_count < (uint32_t)EPOCHS_MAX, "the epochs never stop");
-    struct epoch *epoch = &world.epochs[world.epochs_count];
-    *epoch = (struct epoch){.bytes = malloc(swap.record_bytes), .size = swap.record_bytes};
-    cr_assert(epoch->bytes != NULL);
-    memcpy(epoch->bytes, swap.record, epoch->size);
-    memory_init(&memory, NULL);
-    cr_assert(topology_record_decode(&memory, epoch->bytes, epoch->size, &epoch->record) ==
-              HENGE_OK);
-    invariants_check(world.epochs_count == 0 ? NULL : latest(), &epoch->record);
+    decode_next_epoch(swap.record, swap.record_bytes);
+    invariants_check(world.epochs_count == 0 ? NULL : latest(),
+                     &world.epochs[world.epochs_count].record);
     world.epochs_count++;
 }
 
@@ -55,4 +60,18 @@ void store_land_late(void) {
 
 void store_restore_first_epoch(void) {
     simstore_overwrite(&world.simstore, world.epochs[0].bytes, world.epochs[0].size);
+}
+
+void store_rewrite_last_epoch(void) {
+    uint8_t *bytes;
+    size_t size;
+    cr_assert(topology_record_encode(&world.memory, latest(), &bytes, &size) == HENGE_OK);
+    simstore_overwrite(&world.simstore, bytes, size);
+    decode_next_epoch(bytes, size);
+    for (int i = 0; i < NODES_MAX; i++) {
+        world.nodes[i].held =
+            world.nodes[i].held != NULL ? &world.epochs[world.epochs_count] : NULL;
+    }
+    world.epochs_count++;
+    memory_release(&world.memory, bytes, size, HENGE_MEMORY_RING);
 }

@@ -4,13 +4,6 @@
 
 TestSuite(space, .fini = world_end);
 
-static void report_space(const char *letters, uint64_t spare_gib, uint64_t stored_gib) {
-    for (; *letters != '\0'; letters++) {
-        space_report_write((struct space_report){spare_gib << 30, stored_gib << 30},
-                           node_of(*letters)->space);
-    }
-}
-
 static void lose_one_of_four(uint64_t spare_gib) {
     world_begin_managed(4, 1);
     report_space("abcd", spare_gib, 750);

@@ -264,12 +264,6 @@ Test(steps, an_aborted_join_does_not_cancel_a_pending_rebalancing) {
     cr_assert(latest()->change_epoch == 0u && latest()->steps.is_uneven);
 }
 
-static void set_slow(const char *letters, bool is_slow) {
-    for (; *letters != '\0'; letters++) {
-        node_of(*letters)->is_slow = is_slow;
-    }
-}
-
 Test(steps, an_abort_moves_the_partitions_back) {
     begin_partitioned(5, 1);
     join_partly('f');

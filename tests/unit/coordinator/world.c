@@ -73,6 +73,19 @@ void node_kill(char letter) {
     node->is_running = node->is_stalled = false;
 }
 
+void report_space(const char *letters, uint64_t spare_gib, uint64_t stored_gib) {
+    for (; *letters != '\0'; letters++) {
+        space_report_write((struct space_report){spare_gib << 30, stored_gib << 30},
+                           node_of(*letters)->space);
+    }
+}
+
+void set_slow(const char *letters, bool is_slow) {
+    for (; *letters != '\0'; letters++) {
+        node_of(*letters)->is_slow = is_slow;
+    }
+}
+
 void node_wipe(char letter) {
     node_kill(letter);
     node_of(letter)->held = NULL;
@@ -87,13 +100,15 @@ void node_start(char letter) {
         (struct topology_report){.disk_id = disk_id != 0 ? disk_id : random_u64(&world.random),
                                  .run = random_u64(&world.random),
                                  .has_store = true,
-                                 .knows_steps = true};
+                                 .knows_steps = true,
+                                 .evens_zones = true};
     topology_report_write(&node->report, node->report_text);
     const struct coordinator_options options = {.memory = &world.memory,
                                                 .name = node->name,
                                                 .label = world.label,
                                                 .seed = random_u64(&world.random),
                                                 .init_members = world.init_members,
+                                                .replicas = world.replicas,
                                                 .out_after_ms = OUT_AFTER_MS,
                                                 .reuses_names = world.reuses_names};
     while (node->coordinator == NULL) { /* a test may make one allocation fail */
@@ -102,18 +117,24 @@ void node_start(char letter) {
     node->is_listed = node->is_running = true;
 }
 
-static void begin(uint32_t count, uint64_t seed, uint32_t init_members) {
+/* With the default number of replicas, 0, there are no zones. */
+static void begin(uint32_t count, uint64_t seed, uint32_t init_members, uint32_t replicas) {
+    static const char *const zones[] = {"x", "y", "z"};
     memset(&world, 0, sizeof(world));
     memory_init(&world.memory, NULL);
     world.random = random_of_seed(seed);
     world.init_members = init_members;
+    world.replicas = replicas;
     world.label = "test";
     struct henge_ring_member members[NODES_MAX];
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         struct node *node = &world.nodes[i];
-        *node = (struct node){
-            .name = {(char)('a' + i)}, .zone = "", .weight = 1, .ring_state = HENGE_RING_ACTIVE};
+        *node = (struct node){.name = {(char)('a' + i)},
+                              .zone = replicas != 0 ? zones[i % 3] : "",
+                              .weight = 1,
+                              .ring_state = HENGE_RING_ACTIVE};
         members[i] = (struct henge_ring_member){.size_bytes = sizeof(members[i]),
+                                                .zone = node->zone,
                                                 .name = node->name,
                                                 .vnodes = VNODES,
                                                 .weight = 1,
@@ -126,11 +147,16 @@ static void begin(uint32_t count, uint64_t seed, uint32_t init_members) {
 }
 
 void world_begin(uint32_t count, uint64_t seed) {
-    begin(count, seed, 0);
+    begin(count, seed, 0, 0);
 }
 
 void world_begin_managed(uint32_t count, uint64_t seed) {
-    begin(count, seed, count);
+    begin(count, seed, count, 0);
+    world_settle();
+}
+
+void world_begin_zoned(uint32_t count, uint64_t seed, uint32_t replicas) {
+    begin(count, seed, count, replicas);
     world_settle();
 }
 

@@ -60,7 +60,7 @@ struct world {
     struct memory memory;
     struct random random;
     uint64_t now_ms, peers_hash, peers_version;
-    uint32_t init_members;
+    uint32_t init_members, replicas;
     bool reuses_names;
     const char *label;
     struct henge_ring *ring; /* of gossip mode */
@@ -85,6 +85,8 @@ extern struct world world;
 void world_begin(uint32_t count, uint64_t seed);
 /* The same, and runs until they have initialized themselves. */
 void world_begin_managed(uint32_t count, uint64_t seed);
+/* The same, with the members in three zones in turn. */
+void world_begin_zoned(uint32_t count, uint64_t seed, uint32_t replicas);
 /* Checks that no memory has leaked. */
 void world_end(void);
 void world_run(uint64_t duration_ms);
@@ -95,6 +97,8 @@ struct node *node_of(char letter);
 void node_start(char letter); /* as a new run, even if it is running */
 void node_kill(char letter);
 void node_wipe(char letter); /* kills it too */
+void set_slow(const char *letters, bool is_slow);
+void report_space(const char *letters, uint64_t spare_gib, uint64_t stored_gib);
 
 /* The last committed record, and an entry of its roster or NULL. */
 const struct topology_record *latest(void);
@@ -113,6 +117,8 @@ void store_serve(const struct henge_store_request *request, struct henge_store_r
 void store_land_late(void);
 /* The revision stays the same. */
 void store_restore_first_epoch(void);
+/* Stores the edits that a test has made to latest(). Every member must then be restarted. */
+void store_rewrite_last_epoch(void);
 
 /* invariants.c; `before` is the record that `after` has replaced, or NULL. */
 void invariants_check(const struct topology_record *before, const struct topology_record *after);

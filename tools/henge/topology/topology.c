@@ -96,7 +96,8 @@ static const struct change {
     {"rebalance", NOTHING,
      "Evens out the partitions over the zones and members, while the cluster keeps serving. Use it "
      "when 'henge status' recommends it. The moves start once every owner is up and no hold is "
-     "set; --dry-run shows how much data moves."},
+     "set; --dry-run shows how much data moves. It is refused if a member lacks the disk space or "
+     "runs an older release. 'henge topology abort' stops it, and moves nothing back."},
     {"hold", NOTHING,
      "Stops members that are down from being taken out automatically, until 'henge topology "
      "release'. Use it for maintenance longer than topology.out_after_s. Failover continues."},
