@@ -6,7 +6,7 @@ In their output, numbers, and names that end in one, stand for any others; a lin
 Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
 
 The commands see only the installation whose bin directory is HENGE_INSTALLED_BIN, because the checkout and its
-builds are hidden. A first block that builds henge is skipped, and the installation appears as ~/henge instead.
+builds are hidden. A first block that builds henge is skipped, and the installation appears as ~/henge-install instead.
 With `inside` after PAGE, the caller provides the private network and process tree.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
@@ -64,7 +64,7 @@ def main():
     builds = "cmake --build" in steps[0].content
     hide_checkout()
     home = tempfile.mkdtemp(prefix="henge-page.")
-    os.symlink(PREFIX, home + "/henge")
+    os.symlink(PREFIX, home + "/henge-install")
     path = os.environ["PATH"]
     if not builds:  # otherwise the page sets these
         path = f"{PREFIX}/bin:{path}"
