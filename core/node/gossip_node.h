@@ -136,6 +136,7 @@ struct gossip_node {
     uint64_t ring_not_before_ns;    /* after a ring exceeded the build budget */
     uint64_t removal_ns; /* when the next DEAD member leaves the ring, TIME_NEVER = none */
     uint64_t view_number;
+    uint32_t view_absences;     /* of that view, which a node without readers does not build */
     uint64_t ring_publications; /* includes rings that turned out to be unchanged */
     uint64_t ring_version;
     uint64_t ring_fingerprint;

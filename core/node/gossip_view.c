@@ -146,6 +146,7 @@ static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_
         gossip_node_ring_renew_unread(node, now_ns);
     }
     node->view_number++;
+    node->view_absences = membership_absences(node->membership);
     refusal_count(node, with_ring);
     publication_done(&node->publication, now_ns, with_ring);
     announce_epoch(node);
@@ -191,6 +192,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         gossip_node_slots_ring_published(node);
     }
     node->view_number = view->number;
+    node->view_absences = view->absences;
     /* A thread that sees the new view also sees these two counters. */
     counter_set(&node->counters.view_number, view->number);
     if (view->is_ring_pending) {
@@ -269,8 +271,7 @@ static void members_publish(struct gossip_node *node, uint64_t now_ns) {
 
 /* An absence needs a new view even if no member has changed. */
 static void absences_check(struct gossip_node *node, uint64_t now_ns) {
-    const struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
-    if (view != NULL && view->absences != membership_absences(node->membership)) {
+    if (node->view_absences != membership_absences(node->membership)) {
         if (!node->publication.members_dirty) {
             node->members_changed_ns = now_ns;
         }
