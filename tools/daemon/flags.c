@@ -428,6 +428,7 @@ void daemon_flags_parse(const struct program *program, int argc, char **argv,
     static char version[FLAG_NAME_BYTES];
     table_make(program);
     const bool is_short = arguments_tidy(argc, argv);
+    abbreviations_preserve("suspicion-tolerance-ms");
     abbreviations_preserve("exit-code-on-conflict");
     abbreviations_preserve("http-keys");
     abbreviations_preserve("topology-");
