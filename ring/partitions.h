@@ -8,7 +8,7 @@
  * has min(replicas, M) distinct owners followed by PARTITION_NO_OWNER, and its first
  * min(replicas, Z) owners are in distinct zones. As in the ring, regions play no part.
  *
- * Each row is also spread evenly over the zones (zone_rounds.h). Exceptions are may_stay_uneven,
+ * Each row is also spread evenly over the zones (zone_rounds.h). Exceptions are may_be_uneven,
  * and a layout in which some member has only_fills: a row that was uneven may then stay so, but
  * gets no worse. */
 #ifndef RING_PARTITIONS_H
@@ -35,7 +35,7 @@ struct partition_layout {
     uint32_t members_count; /* below PARTITION_NO_OWNER */
     uint32_t replicas;      /* 1..HENGE_ROUTE_OWNERS_MAX */
     uint32_t partitions;    /* a power of two, at most PARTITIONS_MAX */
-    bool may_stay_uneven;   /* if the previous table is uneven, rows only have to span the zones */
+    bool may_be_uneven;     /* rows only have to span the zones */
 };
 
 /* Turns the previous table into the next, in place, moving as few replicas as it can. An entry that

@@ -47,26 +47,6 @@ static void write_table(struct assignment *assignment, uint16_t *table) {
     }
 }
 
-/* Returns true if the owners that remain in some row exceed the zone quota. */
-static bool is_uneven(const struct partition_shares *shares, const struct partition_layout *layout,
-                      const uint16_t *table) {
-    for (size_t partition = 0; partition < layout->partitions; partition++) {
-        uint32_t in_zone[ROW_WIDTH] = {0}, deepest_zones = 0;
-        for (size_t rank = 0; rank < layout->replicas; rank++) {
-            const uint16_t member = table[partition * layout->replicas + rank];
-            if (member >= shares->members_count || shares->of[member].weight == 0) {
-                continue;
-            }
-            const uint32_t depth = ++in_zone[shares->of[member].zone];
-            deepest_zones += depth == shares->quota.depth;
-            if (depth > shares->quota.depth || deepest_zones > shares->quota.deepest_zones) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 enum henge_status partitions_assign(struct memory *memory, const struct partition_layout *layout,
                                     uint16_t *table) {
     struct partition_shares shares;
@@ -74,8 +54,7 @@ enum henge_status partitions_assign(struct memory *memory, const struct partitio
     if (status != HENGE_OK) {
         return status;
     }
-    if (layout->may_stay_uneven && shares.zones < shares.width &&
-        is_uneven(&shares, layout, table)) {
+    if (layout->may_be_uneven && shares.zones < shares.width) {
         partition_shares_relax(&shares, layout->partitions);
     }
     struct assignment assignment;

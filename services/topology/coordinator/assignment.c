@@ -148,7 +148,7 @@ static uint32_t distance_between(const struct topology_table *current,
     return distance;
 }
 
-static enum henge_status compute(const struct draft *draft, uint64_t digest, bool may_stay_uneven,
+static enum henge_status compute(const struct draft *draft, uint64_t digest, bool may_be_uneven,
                                  struct topology_table *table_out) {
     const struct topology_record *record = &draft->record;
     struct memory *memory = draft->situation->survey->memory;
@@ -158,7 +158,7 @@ static enum henge_status compute(const struct draft *draft, uint64_t digest, boo
         return HENGE_NO_MEMORY;
     }
     const struct topology_table next = lay_out(draft, &work);
-    work.layout.may_stay_uneven = may_stay_uneven;
+    work.layout.may_be_uneven = may_be_uneven;
     const size_t scratch_bytes =
         (IDS_COUNT + (size_t)next.partitions * record->replicas) * sizeof(uint16_t);
     struct planned_table *planned = planned_table_create(memory, digest, next);
@@ -203,10 +203,10 @@ static uint64_t goal_digest(const struct draft *draft) {
 
 /* Planning is expensive in a large cluster, and every evaluation and every step asks for the same
  * plan. It is outdated once another coordinator's steps have led away from it. */
-static enum henge_status find_plan(const struct draft *draft, bool may_stay_uneven,
+static enum henge_status find_plan(const struct draft *draft, bool may_be_uneven,
                                    struct topology_table *table_out) {
     const struct topology_table *current = &draft->record.tables[HENGE_RING_CURRENT];
-    const uint64_t digest = hash64_pair(goal_digest(draft), may_stay_uneven);
+    const uint64_t digest = hash64_pair(goal_digest(draft), may_be_uneven);
     struct planned_table *planned = *draft->situation->planned;
     while (planned != NULL && planned->digest != digest) {
         planned = planned->older;
@@ -219,7 +219,7 @@ static enum henge_status find_plan(const struct draft *draft, bool may_stay_unev
             return HENGE_OK;
         }
     }
-    return compute(draft, digest, may_stay_uneven, table_out);
+    return compute(draft, digest, may_be_uneven, table_out);
 }
 
 static bool is_requested_rebalance(const struct topology_record *record) {
@@ -230,7 +230,8 @@ static bool is_requested_rebalance(const struct topology_record *record) {
     return is_rebalance;
 }
 
-/* Evening out the zones takes extra space, for which no other change should have to wait. */
+/* An even layout leaves fewer members to choose from, and no other change should have to wait until
+ * those have the space. */
 enum henge_status assignment_target(const struct draft *draft, struct topology_table *table_out) {
     const struct topology_record *record = &draft->record;
     const enum henge_status status = find_plan(draft, false, table_out);

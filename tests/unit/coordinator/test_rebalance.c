@@ -139,3 +139,11 @@ Test(rebalance, a_removal_does_not_wait_for_the_space_to_even_out_the_zones) {
     lose_a_member(400);
     cr_assert(count_uneven_rows() > 0u);
 }
+
+Test(rebalance, a_removal_does_not_wait_for_the_space_to_keep_the_zones_even) {
+    world_end();
+    world_begin_zoned(MEMBERS, 1, 2 * ZONES); /* c and f would have to take all keys of i */
+    request("partition");
+    world_settle();
+    lose_a_member(400);
+}
