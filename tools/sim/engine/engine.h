@@ -222,7 +222,9 @@ uint32_t host_reached_at(const struct sim *sim, uint32_t address);
 uint32_t host_at(const struct sim *sim, const struct henge_address *address, uint32_t *address_out);
 /* Three stages (base/prefetch.h) of loading the host and its node. */
 void host_prefetch(const struct host *host, uint32_t stage);
-bool host_has(const struct host *host, enum sim_action_kind fault);
+static inline bool host_has(const struct host *host, enum sim_action_kind fault) {
+    return host->faults[fault].action != 0;
+}
 
 static inline bool host_has_store(const struct host *host) {
     return host->number < host->sim->settings.topology_stores;
@@ -266,7 +268,10 @@ void scheduler_wake(struct host *host, enum host_role role, uint64_t number);
 void scheduler_run(struct host *host);
 void scheduler_clear(struct host *host);
 void scheduler_arm(struct host *host, enum host_role role, uint64_t deadline_ns);
-bool scheduler_is_stalled(const struct host *host, enum host_role role);
+static inline bool scheduler_is_stalled(const struct host *host, enum host_role role) {
+    return host_has(host, SIM_PAUSE) ||
+           host_has(host, role == HOST_GOSSIP ? SIM_STALL_GOSSIP : SIM_STALL_DETECTOR);
+}
 bool scheduler_to_detector(void *context, const struct role_message *message);
 bool scheduler_to_gossip(void *context, const struct role_message *message);
 

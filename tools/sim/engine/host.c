@@ -315,7 +315,3 @@ void host_prefetch(const struct host *host, uint32_t stage) {
         (void)detector_prefetch(host->detector->detector, 0, 0);
     }
 }
-
-bool host_has(const struct host *host, enum sim_action_kind fault) {
-    return host->faults[fault].action != 0;
-}

@@ -13,11 +13,6 @@ enum {
     UNKNOWN_TYPE = 199
 };
 
-bool scheduler_is_stalled(const struct host *host, enum host_role role) {
-    return host_has(host, SIM_PAUSE) ||
-           host_has(host, role == HOST_GOSSIP ? SIM_STALL_GOSSIP : SIM_STALL_DETECTOR);
-}
-
 void scheduler_touch(struct host *host) {
     struct sim *sim = host->sim;
     uint32_t hosts = sim->settings.hosts;
