@@ -163,6 +163,11 @@ static void settings_complete(const struct host *host, const struct henge_config
     }
 }
 
+static void member_changed(void *host, const struct member_change *change) {
+    managed_peers_changed(host);
+    trace_change(host, change);
+}
+
 static void halves_create(struct host *host, const struct henge_config *config, uint64_t now_ns) {
     struct sim *sim = host->sim;
     const struct gossip_commons commons = {.memory = &sim->nodes_memory,
@@ -174,7 +179,7 @@ static void halves_create(struct host *host, const struct henge_config *config, 
         .gossip_hooks = {.context = host,
                          .to_detector = scheduler_to_detector,
                          .on_event = trace_event,
-                         .on_change = trace_change,
+                         .on_change = member_changed,
                          .on_firm_suspicion = managed_firm_suspicion,
                          .on_broadcast = trace_broadcast},
         .detector_hooks = {.context = host, .to_gossip = scheduler_to_gossip},

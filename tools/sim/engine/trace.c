@@ -32,7 +32,6 @@ void trace_change(void *context, const struct member_change *change) {
     uint64_t what = (uint64_t)change->slot << 32 | (uint64_t)change->before_status << 24 |
                     (uint64_t)change->status << 16 | (uint64_t)change->origin << 8 | flags;
     trace_note(sim, TRACE_CHANGE, host->number, what);
-    managed_peers_changed(host);
     NOTIFY(sim, on_change, host->number, change);
 }
 
