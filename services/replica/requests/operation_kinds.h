@@ -1,5 +1,5 @@
 /* operation_kinds.h - what the request path has to know about each kind of
- * operation. primary.c executes them. Any thread may call this. */
+ * operation. apply.c executes them. Any thread may call this. */
 #ifndef SERVICES_REPLICA_REQUESTS_OPERATION_KINDS_H
 #define SERVICES_REPLICA_REQUESTS_OPERATION_KINDS_H
 
