@@ -31,7 +31,14 @@ fn tasks_increment_one_key_with_conditional_writes() {
                 task.await.unwrap().unwrap();
             }
             assert_eq!(server.client().get("count").await, Ok(Some(vec![50])));
-            assert!(!server.client().scan(&Scan::all()).await.unwrap().entries.is_empty());
+            let mut keys = Vec::new();
+            let mut next = Some(Scan::all());
+            while let Some(scan) = next {
+                let page = server.client().scan(&scan).await.unwrap();
+                keys.extend(page.entries.into_iter().map(|entry| entry.key));
+                next = page.next;
+            }
+            assert_eq!(keys, [b"count"]);
         });
     }
 }
