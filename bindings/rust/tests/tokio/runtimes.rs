@@ -38,7 +38,8 @@ fn tasks_increment_one_key_with_conditional_writes() {
                 keys.extend(page.entries.into_iter().map(|entry| entry.key));
                 next = page.next;
             }
-            assert_eq!(keys, [b"count"]);
+            keys.sort();
+            assert_eq!(keys, [b"count", b"first"]);
         });
     }
 }
