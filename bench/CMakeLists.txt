@@ -122,8 +122,8 @@ add_executable(bench_store_load # for store/run and store/stress
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
 if(TARGET example_rocks) # for store/bare and store/preload.py
     add_executable(bench_rocks rocks/bare.c rocks/bulk.c rocks/main.c
-        ../examples/rocks/database.c ../examples/rocks/logs.c)
-    target_link_libraries(bench_rocks PRIVATE base example_frontend PkgConfig::ROCKSDB Threads::Threads)
+        ../servers/rocks/database.c ../servers/rocks/logs.c)
+    target_link_libraries(bench_rocks PRIVATE base server_frontend PkgConfig::ROCKSDB Threads::Threads)
     if(TARGET henge_jemalloc) # like rocks
         target_link_libraries(bench_rocks PRIVATE PkgConfig::JEMALLOC)
     endif()

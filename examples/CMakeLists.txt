@@ -12,13 +12,6 @@ if(TARGET henge_static)
     add_test(NAME example_network_check COMMAND example_network --check)
     henge_register_test(example_network_check example 120)
 
-    if(HENGE_PROGRAMS) # they need libhenge-admin
-        add_subdirectory(frontend)
-    endif()
-    if(TARGET example_frontend)
-        add_subdirectory(kv)
-        add_subdirectory(rocks)
-    endif()
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_admin_shared PkgConfig::LMDB)

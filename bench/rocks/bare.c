@@ -1,4 +1,4 @@
-/* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of examples/rocks.
+/* bench/rocks/bare.c - what RocksDB itself needs for the reads and writes of servers/rocks.
  *
  * A write stores the same entries as rocks does, in the same order, but without looking up the old
  * version. A read is one blocking lookup, whose value is checked like that of a client. */

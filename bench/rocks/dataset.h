@@ -1,4 +1,4 @@
-/* bench/rocks/dataset.h - the records of the store benchmarks, in a database of examples/rocks.
+/* bench/rocks/dataset.h - the records of the store benchmarks, in a database of servers/rocks.
  *
  *   main.c   the command line
  *   bulk.c   creates a database from sorted tables
@@ -9,8 +9,8 @@
 #define BENCH_ROCKS_DATASET_H
 
 #include "bench/store/records.h"
-#include "examples/rocks/database.h"
-#include "examples/rocks/format.h"
+#include "servers/rocks/database.h"
+#include "servers/rocks/format.h"
 
 struct dataset {
     struct database database;

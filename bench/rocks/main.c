@@ -2,8 +2,8 @@
 #include "bench/rocks/dataset.h"
 
 #include "base/clock.h"
-#include "examples/frontend/allocator.h"
-#include "examples/frontend/server.h"
+#include "servers/frontend/support/allocator.h"
+#include "servers/frontend/process/server.h"
 
 #include <inttypes.h>
 #include <stdio.h>

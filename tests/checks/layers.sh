@@ -12,7 +12,7 @@ expect 1 "layers: target ring must not link membership" cmake --preset debug
 
 # The other sources would only slow down each run.
 find . -name '*.c' ! -path ./ring/lookup.c -delete
-find admin bench examples services/replica tests tools -name '*.h' -delete
+find admin bench examples servers services/replica tests tools -name '*.h' -delete
 
 # refused FILE INCLUDE-LINE RULE
 refused() {
@@ -31,6 +31,7 @@ refused base/planted.c '#include "tests/support/planted.h"' "include lines start
 refused io/planted.c '#include "core/runtime/control.h"' "io must not include runtime"
 refused core/runtime/planted.c '#include "services/sessions/owners.h"' "runtime must not include sessions"
 refused tools/planted.c '#include "base/bytes.h"' "program must not include base"
+refused servers/kv/planted.c '#include "ring/ring.h"' "server must not include ring"
 refused examples/planted.c '#include "ring/ring.h"' "example must not include ring"
 refused tests/unit/ring/planted.c '#include "io/crypto/seal.h"' "tests of ring must not include io"
 refused tests/unit/tools/planted.c '#include "ring/ring.h"' "tests of tools must not include ring"

@@ -11,7 +11,7 @@ nm -D --undefined-only "$1/libhenge.so" |
     awk -F'[ @]+' '$4 ~ /^GLIBC_2\./ && $3 !~ /^__isoc23_/ { split($4, v, "."); if (v[2] > 34) print $3 }' \
         >"$scratch/recent"
 while read -r function; do
-    mapfile -t callers < <(grep -rlw --include='*.c' --exclude-dir={.git,build,tests,tools,bench,examples} "$function" .)
+    mapfile -t callers < <(grep -rlw --include='*.c' --exclude-dir={.git,build,tests,tools,bench,servers,examples} "$function" .)
     [ "${#callers[@]}" -gt 0 ] || fail "libhenge.so needs $function, which glibc 2.34 lacks"
     for caller in "${callers[@]}"; do
         expect 0 "" gcc -std=c11 -D_GNU_SOURCE -Wall -Wextra -Werror -include "$scratch/glibc.h" -I. -Iinclude \

@@ -110,7 +110,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
         henge_integration_test(page_${page} SCRIPT page.py ARGUMENTS docs/${page}.md)
         henge_needs_installed_tree(page_${page})
     endforeach()
-    henge_integration_test(page_migration SCRIPT page.py ARGUMENTS examples/kv/migration.md)
+    henge_integration_test(page_migration SCRIPT page.py ARGUMENTS servers/kv/migration.md)
     henge_integration_test(man_pages SCRIPT man_pages.sh)
     henge_needs_installed_tree(readme page_migration man_pages)
     add_executable(open_only_program open_only.c)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""admin.py APPLICATION KV: henge/admin.h, in admin_application.c and in examples/kv.
+"""admin.py APPLICATION KV: henge/admin.h, in admin_application.c and in servers/kv.
 
 Instead of measuring delays, the tests check that the application makes progress while a callback or
 a client is still stuck.

@@ -1,4 +1,4 @@
-/* tests/integration/kv_hurried.c - examples/kv in a hurry: its time of day passes a thousand times
+/* tests/integration/kv_hurried.c - servers/kv in a hurry: its time of day passes a thousand times
  * faster, and is the same in all processes. Under a managed topology, tombstones last 2 s. */
 #include "henge/replica.h"
 #include <stdint.h>

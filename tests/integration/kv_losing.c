@@ -1,4 +1,4 @@
-/* tests/integration/kv_losing.c - makes examples/kv lose keys: linked around its store_put. All
+/* tests/integration/kv_losing.c - makes servers/kv lose keys: linked around its store_put. All
  * processes acknowledge writes of one key in 16, and do not store them. */
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* tests/integration/test_kv.c - examples/kv as its users see it: three processes of
+/* tests/integration/test_kv.c - servers/kv as its users see it: three processes of
  * examples/kv/run, asked over the Redis protocol. */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>

@@ -1,4 +1,4 @@
-# Linearizability of examples/kv and examples/rocks under faults. CI runs one short seed; see run.py
+# Linearizability of servers/kv and servers/rocks under faults. CI runs one short seed; see run.py
 # for longer runs.
 henge_check_test(check_linearizability_checker SCRIPT test_linearizability.py)
 if(TARGET example_kv_unfenced)

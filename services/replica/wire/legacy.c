@@ -1,6 +1,6 @@
 /* legacy.c - see legacy.h. tests/compat/kv_upgrade.py runs both releases.
  *
- * Kinds 0 to 2 belong to the gossip mode of examples/kv. A kv process that does not advertise
+ * Kinds 0 to 2 belong to the gossip mode of servers/kv. A kv process that does not advertise
  * henge.replica predates the layer. It counts as one shard on service 0, understands kinds 3 to 6,
  * and copies ranges with 7 (LIST) and 8 (PULL), which have no digests. It can fetch only from
  * members that have one shard, and takes no part in repair. */

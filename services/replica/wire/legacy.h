@@ -1,6 +1,6 @@
 /* legacy.h - the older protocols that members of a mixed cluster may speak.
  *
- * The replica layer grew out of the managed mode of examples/kv, and inherited its protocol. What
+ * The replica layer grew out of the managed mode of servers/kv, and inherited its protocol. What
  * only that kv or release 0.2.0 needs is translated here, so the other files see current requests
  * only, and ask whether a member understands one. These functions have no state. */
 #ifndef SERVICES_REPLICA_WIRE_LEGACY_H

@@ -27,7 +27,8 @@ sys.path.insert(0, str(HERE.parents[1] / "integration"))
 import walkthrough  # noqa: E402
 
 # docs/reference is left out, because it is generated from the code.
-PAGES = ("README.md", "SECURITY.md", "docs/*.md", "examples/**/*.md", "bindings/*/README.md")
+PAGES = ("README.md", "SECURITY.md", "docs/*.md", "servers/*/*.md", "examples/**/*.md",
+         "bindings/*/README.md")
 NOT_CODE = ("console", "mermaid", "text")
 TESTED_ELSEWHERE = {
     ("README.md", "c"): "tests/checks/readme.sh",

@@ -1,4 +1,4 @@
-/* tests/integration/durability/kv_short_keep.c - linked into examples/kv, so that it deletes the
+/* tests/integration/durability/kv_short_keep.c - linked into servers/kv, so that it deletes the
  * keys of other members after KEEP_MS instead of after a minute. */
 #include "henge/transfers.h"
 

@@ -57,7 +57,7 @@ class FileStore(Store):
 
 
 class Kv(Store):
-    """A process of examples/kv."""
+    """A process of servers/kv."""
     COPIES_REPORTED = 2
 
     def start(self, seeds):

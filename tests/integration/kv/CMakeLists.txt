@@ -1,4 +1,4 @@
-# examples/kv with a data directory, and under a managed topology.
+# servers/kv with a data directory, and under a managed topology.
 
 # Gives a variant of kv a private libhenge, whose calls of each function in ARGN are redirected to
 # __wrap_FUNCTION in `source`. It is linked first, so its symbols take precedence.
@@ -64,7 +64,7 @@ else()
     set(kv_store_damage_arguments 0)
 endif()
 henge_integration_test(kv_frontend SOURCES test_frontend.c frontend_rig.c ARGUMENTS --jobs=1
-    LINK example_frontend PkgConfig::CRITERION)
+    LINK server_frontend PkgConfig::CRITERION)
 target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
 foreach(scenario managed gossip)
     henge_integration_test(kv_memory_${scenario} SCRIPT memory.py
@@ -97,10 +97,10 @@ foreach(scenario protocol ring clients)
     henge_waits(10 kv_routing_${scenario})
 endforeach()
 
-set(sources ../frontend/allocator.c ../frontend/buffer.c ../frontend/log.c ../frontend/sizes.c totals.c
-    chain.c disk.c files.c log.c pages.c salvage.c space.c storage.c
+set(sources ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
+    ../frontend/support/sizes.c totals.c chain.c disk.c files.c log.c pages.c salvage.c space.c storage.c
     store.c table.c tree.c worker.c)
-list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)
+list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/servers/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kv_store_objects PUBLIC daemon_parts henge_shared PkgConfig::LMDB Threads::Threads)

@@ -6,7 +6,7 @@
 #ifndef TESTS_INTEGRATION_KV_FRONTEND_RIG_H
 #define TESTS_INTEGRATION_KV_FRONTEND_RIG_H
 
-#include "examples/frontend/server.h"
+#include "servers/frontend/process/server.h"
 
 #include <time.h>
 

@@ -1,4 +1,4 @@
-/* tests/integration/kv/kv_slow_disk.c - linked into examples/kv, so that its log is written late: a
+/* tests/integration/kv/kv_slow_disk.c - linked into servers/kv, so that its log is written late: a
  * reply sent before the sync would precede the write. Checkpoints hang while the file that
  * KV_HOLD names exists. */
 #include <lmdb.h>

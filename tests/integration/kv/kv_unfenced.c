@@ -1,4 +1,4 @@
-/* tests/integration/kv/kv_unfenced.c - linked into the libhenge of examples/kv to remove its
+/* tests/integration/kv/kv_unfenced.c - linked into the libhenge of servers/kv to remove its
  * fencing: replicas obey any primary. The nemesis test must find the resulting violations. */
 #include "henge/primary.h"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""process.py PROGRAM SCENARIO: signals and resource limits, for examples/kv and examples/rocks."""
+"""process.py PROGRAM SCENARIO: signals and resource limits, for servers/kv and servers/rocks."""
 import contextlib
 import os
 import signal

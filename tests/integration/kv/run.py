@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Scenarios for examples/kv with a data directory, and under a managed topology.
+"""Scenarios for servers/kv with a data directory, and under a managed topology.
 
     run.py PROGRAM SCENARIO
 

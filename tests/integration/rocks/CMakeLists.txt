@@ -1,8 +1,9 @@
-# examples/rocks. tests/nemesis runs it under faults, in one cluster with kv.
-set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
+# servers/rocks. tests/nemesis runs it under faults, in one cluster with kv.
+set(rocks ${PROJECT_SOURCE_DIR}/servers/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
-    ../frontend/allocator.c ../frontend/buffer.c ../frontend/log.c ../frontend/sizes.c)
+    ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
+    ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 add_library(rocks_storage OBJECT ${storage})
 target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})

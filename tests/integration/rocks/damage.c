@@ -1,6 +1,6 @@
-/* Damages the files of examples/rocks's storage, and plays henge's part: it discards each reported
+/* Damages the files of servers/rocks's storage, and plays henge's part: it discards each reported
  * range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
-#include "examples/rocks/storage.h"
+#include "servers/rocks/storage.h"
 #include "services/replica/storage/call_handler.h"
 
 #include <fcntl.h>

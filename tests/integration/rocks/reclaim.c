@@ -1,6 +1,6 @@
-/* On a full disk, examples/rocks must reclaim garbage however small a part of the shard it is,
+/* On a full disk, servers/rocks must reclaim garbage however small a part of the shard it is,
  * because henge stops writing until some space returns. */
-#include "examples/rocks/storage.h"
+#include "servers/rocks/storage.h"
 #include "services/replica/storage/call_handler.h"
 
 #include <semaphore.h>

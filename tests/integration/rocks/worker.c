@@ -1,6 +1,6 @@
-/* The storage of examples/rocks must do no I/O and copy no large value on the thread that calls it.
+/* The storage of servers/rocks must do no I/O and copy no large value on the thread that calls it.
  * The kernel counts that thread's reads and writes. */
-#include "examples/rocks/storage.h"
+#include "servers/rocks/storage.h"
 #include "services/replica/storage/call_handler.h"
 
 #include <fcntl.h>

@@ -1,0 +1,36 @@
+# The Redis front end that kv and rocks share. frontend.h gives an overview.
+pkg_check_modules(FRONTEND_TLS IMPORTED_TARGET GLOBAL openssl>=3)
+if(NOT FRONTEND_TLS_FOUND)
+    message(STATUS "Not building servers/kv and servers/rocks, which need OpenSSL 3 (libssl-dev)")
+    return()
+endif()
+
+add_library(server_frontend OBJECT
+    access/credentials.c access/passwords.c access/tls.c
+    commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/replicated.c
+    commands/scans.c commands/session.c commands/updates.c
+    connections/client.c connections/closing.c connections/newcomers.c
+    process/admin.c process/drain.c process/server.c process/service.c process/settings.c
+    process/settings_table.c
+    protocol/replies.c protocol/resp.c
+    routing/endpoints.c routing/layout.c routing/routing.c routing/slots.c
+    support/allocator.c support/buffer.c support/log.c support/sizes.c)
+target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
+# In sanitizer builds, the static library exposes internal symbols that clash with the servers'.
+target_link_libraries(server_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
+    PkgConfig::FRONTEND_TLS)
+
+# Installs example_ENGINE as henge-ENGINE. It is linked again, because CMake cannot rename a target
+# that it installs. Call it once the server has all its libraries.
+function(henge_install_server engine)
+    if(NOT HENGE_INSTALL)
+        return()
+    endif()
+    add_executable(henge_${engine} $<TARGET_OBJECTS:example_${engine}>)
+    get_target_property(libraries example_${engine} LINK_LIBRARIES)
+    target_link_libraries(henge_${engine} PRIVATE ${libraries})
+    file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
+    set_target_properties(henge_${engine} PROPERTIES OUTPUT_NAME henge-${engine} LINKER_LANGUAGE C
+        RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools INSTALL_RPATH $ORIGIN/${to_libraries})
+    install(TARGETS henge_${engine} RUNTIME COMPONENT ${engine})
+endfunction()

@@ -1,0 +1,29 @@
+/* scans.h - SCAN and EXPORT, each of which replies with one page of a scan (henge/scan.h).
+ *
+ * The cursor is a position in the hash space, so it is valid on every member and after a failover.
+ * The functions run on the session's thread. */
+#ifndef SERVERS_FRONTEND_COMMANDS_SCANS_H
+#define SERVERS_FRONTEND_COMMANDS_SCANS_H
+
+#include "servers/frontend/frontend.h"
+
+#include <henge/scan.h>
+
+/* The value of a SCAN operation, whose key is the pattern. It never leaves the process. */
+struct page_request {
+    uint64_t hash; /* the first */
+    uint32_t keys_max;
+    bool is_export;
+    bool is_local;    /* only this member's slots */
+    bool wants_other; /* a TYPE other than string, which no key has */
+};
+
+void scans_scan(struct session *session, const struct command *command);
+void scans_export(struct session *session, const struct command *command);
+/* Writes the reply to an empty buffer. Returns false if there is no memory for it. */
+bool scans_write_page(const struct page_request *request, struct slice pattern,
+                      const struct henge_page *page, struct buffer *out);
+
+/* --- glob.c: the patterns of MATCH, with *, ?, [a-z], [^a] and \ --- */
+bool glob_matches(struct slice pattern, struct slice text);
+#endif

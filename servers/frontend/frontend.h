@@ -1,0 +1,377 @@
+/* frontend.h - the Redis front end, from the bottom up.
+ *
+ * The front end parses commands, keeps the state of each connection, and replies in order. It knows
+ * nothing about storage or the cluster: a struct engine executes the operations. One thread owns a
+ * struct clients and all of its connections, and the engine calls back on that thread.
+ *
+ * Every queue belongs to one client. A command that cannot start stays in its client's input, and
+ * that socket is not read meanwhile, so no other client waits for it. */
+#ifndef SERVERS_FRONTEND_FRONTEND_H
+#define SERVERS_FRONTEND_FRONTEND_H
+
+#include "servers/frontend/connections/newcomers.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/queue.h>
+#include <sys/types.h>
+
+/* --- buffer.c: a growable FIFO byte buffer, and the budget of a thread's buffers --- */
+/* A zeroed struct is an empty buffer. The contents are memory[begin .. end - 1]. */
+struct buffer {
+    char *memory;
+    size_t begin, end, room;
+};
+
+static inline char *buffer_bytes(const struct buffer *buffer) {
+    return buffer->begin == 0 ? buffer->memory : buffer->memory + buffer->begin; /* no NULL + 0 */
+}
+static inline size_t buffer_size(const struct buffer *buffer) {
+    return buffer->end - buffer->begin;
+}
+/* Returns space for `more` bytes. After writing, commit them with `buffer->end += written`. */
+char *buffer_reserve(struct buffer *buffer, size_t more);
+/* Sets the capacity, which must hold the contents. Returns false if there is no memory. */
+bool buffer_resize(struct buffer *buffer, size_t room);
+void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
+void buffer_take(struct buffer *buffer, size_t size);
+void buffer_free(struct buffer *buffer);
+void *allocate(size_t size); /* zeroed; release with free() */
+void *allocate_uninitialized(size_t size);
+
+/* Without the empty statement, GCC drops the calls of a function that only prefetches. */
+static inline void prefetch(const void *address) {
+    __builtin_prefetch(address);
+    __asm__ volatile("");
+}
+
+/* A thread's buffers have a budget of 512 MiB. Each of CLIENTS_MAX clients can always have
+ * INPUT_MIN bytes of input and twice REPLIES_MIN of replies, and they share the rest. */
+enum { INPUT_MIN = 16 * 1024, REPLIES_MIN = 8 * 1024, SHARED_BYTES = 384 * 1024 * 1024 };
+
+size_t buffers_total(void);          /* bytes allocated by this thread's buffers */
+void buffers_count(ptrdiff_t bytes); /* adds other memory to that */
+size_t buffers_unused(void);         /* of SHARED_BYTES */
+/* The most that one client may hold now. The limit falls as memory fills up, so the heaviest
+ * clients reach it first (Choudhury and Hahne, "Dynamic queue length thresholds", 1998). */
+static inline size_t buffers_share(void) {
+    return buffers_unused() / 4;
+}
+/* A failed allocation releases a reserve and tries again. This restores the reserve, and returns
+ * false for as long as the system has no memory for it. */
+bool buffers_restore_reserve(void);
+
+/* --- resp.c: the Redis protocol --- */
+enum {
+    RESP_VALUE_MAX = 16 * 1024 * 1024, /* maximum size of a key or value */
+    RESP_COMMAND_MAX = 2 * RESP_VALUE_MAX + 1024 * 1024,
+    RESP_FRAME_MAX = 16, /* the bytes around a value */
+    RESP_INLINE_MAX = 64 * 1024,
+    RESP_ARGUMENTS_MAX = 256 * 1024
+};
+
+struct slice {
+    const char *bytes;
+    size_t size;
+};
+
+struct command {
+    struct slice *arguments; /* RESP_ARGUMENTS_MAX, which point into the input buffer */
+    size_t count;            /* 0 for an empty line, which gets no reply */
+    bool is_inline;          /* a line of text, as opposed to an array */
+    size_t missing; /* if it is incomplete: the bytes that its current argument lacks, or 0 */
+};
+
+/* Parses one command and returns its size in bytes, or 0 if it is incomplete. Returns -1 if it is
+ * malformed or too large, after which the stream cannot be resynchronized. The caller provides
+ * command_out->arguments. Quoted arguments of an inline command are decoded in place. */
+ssize_t resp_read(char *bytes, size_t size, struct command *command_out);
+void resp_write_text(struct buffer *out, const char *text);           /* appends CRLF to `text` */
+void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or '*' for an array */
+void resp_write_value(struct buffer *out, const void *bytes, size_t size);
+void resp_write_string(struct buffer *out, const char *text);
+void resp_write_null(struct buffer *out, bool is_resp3);
+void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3); /* the header */
+/* Like Redis, accepts only the canonical decimal form of a 64-bit integer. */
+bool resp_parse_integer(struct slice text, int64_t *number_out);
+bool resp_is_word(struct slice argument, const char *word); /* in lower case; ignores case */
+
+/* --- The engine: operations on one key --- */
+/* The kinds from SET_NX on are sent between members, as update commands. Only append to them. */
+enum operation_kind {
+    GET = 0,
+    EXISTS,
+    GET_EXPIRY, /* EXISTS, and also the times */
+    SCAN,       /* see scans.h */
+    SET,
+    DELETE,
+    SET_NX,
+    INCR,
+    INCR_BY,
+    CHANGE
+};
+
+static inline bool is_read(enum operation_kind kind) {
+    return kind < SET;
+}
+
+struct result {
+    enum outcome {
+        SUCCEEDED = 0,
+        UNAVAILABLE, /* nothing was changed */
+        IN_DOUBT,    /* the change may have happened */
+        FULL,
+        FULL_IN_DOUBT,
+        NOT_AN_INTEGER,
+        WOULD_OVERFLOW,
+        NEEDS_TOPOLOGY,
+        NEEDS_UPGRADE, /* a member does not support the operation; nothing was changed */
+        TOO_LARGE,
+        NO_MEMORY,          /* GET: there was none for the value, of which only the size is set */
+        NO_MEMORY_IN_DOUBT, /* likewise, for the value that a write has returned */
+        STOPPING            /* this member is; nothing was changed */
+    } outcome;
+    bool existed;       /* the key had a value before the operation; not set for SET */
+    bool is_applied;    /* SET_NX, CHANGE: its conditions held */
+    struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE; valid only during the callback */
+    uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
+};
+
+/* An operation in flight. The caller embeds it in its own struct. */
+struct submission {
+    enum operation_kind kind;
+    void (*done)(struct submission *submission, const struct result *result); /* called once */
+    struct henge_ticket *ticket; /* set by the engine while it can cancel the operation */
+};
+
+/* As in struct henge_operation. */
+struct time_limits {
+    uint32_t timeout_ms, delay_ms_max;
+};
+
+enum admission {
+    STARTED,
+    MUST_WAIT, /* try again after another operation has completed */
+    OVERLOADED /* it would be queued for longer than delay_ms_max */
+};
+
+struct engine {
+    void *self; /* passed to each function */
+    const char *version;
+    /* Starts an operation, and may call `done` before it returns. `value` is the new value for SET
+     * and SET_NX, the decimal increment for INCR_BY, and an encoded struct change for CHANGE. The
+     * slices are valid during the call. */
+    enum admission (*execute)(void *self, struct submission *submission, struct slice key,
+                              struct slice value, struct time_limits limits);
+    void (*cancel)(void *self, struct henge_ticket *ticket); /* `done` is called later */
+    uint64_t (*count_keys)(void *self);
+    void (*describe)(void *self, struct buffer *text); /* appends sections of INFO */
+    /* Appends the name of the key's primary, or nothing if it has none. */
+    void (*name_primary)(void *self, struct slice key, struct buffer *name);
+    /* Appends the value of a setting, or nothing if there is no such setting. */
+    void (*config_get)(void *self, struct slice name, struct buffer *value);
+    /* These return the reply, such as "+OK". */
+    const char *(*config_set)(void *self, struct slice name, struct slice value);
+    const char *(*repair)(void *self);
+};
+
+/* --- replies.c: the replies to one connection, in the order of its commands --- */
+enum reply_kind {
+    VALUE,
+    VALUES, /* an array with one for each key */
+    STATUS,
+    NUMBER, /* of the keys that existed */
+    STATUS_IF_APPLIED,
+    NUMBER_IF_APPLIED,
+    INTEGER, /* the result's value, which is a decimal number */
+    LENGTH,
+    TYPE_NAME,
+    TTL_S,
+    TTL_MS,
+    EXPIRY_S,
+    EXPIRY_MS,
+    PAGE /* the result's value, which is a whole reply */
+};
+
+enum { OUTPUT_MAX = 1024 * 1024 }; /* no command runs while this much is unsent */
+
+/* A command has one part per key. If any of them fails, its reply is an error. */
+struct part {
+    struct submission submission; /* must be first */
+    struct reply *reply;
+    uint64_t key_hash;
+    uint32_t charge; /* its share of reply->charge */
+    uint32_t offset; /* VALUES: of its element in reply->text, until all have arrived */
+};
+
+struct reply {
+    struct reply *next;
+    struct replies *queue; /* NULL once the client has disconnected */
+    struct clients *clients;
+    struct buffer text;
+    size_t rejections;    /* of the commands between this one and the next reply */
+    size_t size, counted; /* of this allocation; its share of queue->held */
+    size_t charge;        /* its share of queue->in_flight */
+    size_t keys;
+    size_t open, sum; /* parts that have not completed; keys found or set */
+    struct slice key; /* a copy; without bytes if the key is long or there are several */
+    /* A read is executed again if a result does not fit: see operations.c. */
+    enum { WANTED = 0, STALE /* in flight, but its result will be dropped */, DROPPED } state;
+    size_t value_size;    /* of the dropped result */
+    uint64_t deadline_ms; /* of its wait for memory */
+    enum reply_kind kind;
+    enum outcome outcome; /* the last error */
+    bool writes, is_in_doubt;
+    bool is_resp3; /* when the command was received: a later HELLO does not affect this reply */
+    struct part parts[];
+};
+
+struct replies {
+    struct buffer out;          /* ready to be sent */
+    size_t rejections;          /* that follow `out`, and precede `first` */
+    struct reply *first, *last; /* replies that are incomplete, or are not in `out` yet */
+    size_t count;
+    size_t held;      /* the memory of that list */
+    size_t in_flight; /* the bytes of its writes, and the expected results of its reads */
+    bool is_resp3;
+    bool is_cluster_port;                       /* the client follows redirections: see routing.h */
+    void (*completed)(struct replies *replies); /* replies_flush may have work to do */
+};
+
+/* Returns the buffer for an immediate reply. Call replies_recount after the command. */
+struct buffer *replies_now(struct replies *replies);
+void replies_reject(struct replies *replies); /* as overloaded; allocates nothing */
+/* Adds a reply that is complete once reply_part has been called for each key. */
+struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t keys,
+                          struct slice key);
+/* Undoes the last replies_add. `previous` was `last` before it. */
+void replies_retract(struct replies *replies, struct reply *previous);
+void replies_recount(struct reply *reply);                          /* after its text has changed */
+bool reply_reserve(struct reply *reply, size_t value_size);         /* false: there is no memory */
+void reply_element(struct part *part, const struct result *result); /* VALUES: before reply_part */
+void reply_part(struct reply *reply, const struct result *result);
+void replies_flush(struct replies *replies); /* moves leading complete replies to `out` */
+void replies_free(struct replies *replies);  /* incomplete replies are freed by their last part */
+static inline size_t replies_bytes(const struct replies *replies) {
+    return buffer_size(&replies->out) + replies->held;
+}
+
+/* --- session.c: commands that set up a connection --- */
+enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128, GET_BUCKETS = 128 };
+
+struct clients {
+    struct engine engine;
+    /* With delay_ms_max, pipelined commands are rejected under overload instead of waiting. */
+    struct time_limits limits;
+    struct routing *routing; /* NULL without a cluster port */
+    struct slice *arguments; /* of the command that is running */
+    struct client *by_fd[DESCRIPTORS_MAX];
+    size_t count;
+    size_t last_id;
+    size_t rejected, evicted; /* commands; clients */
+    uint64_t now_ms;          /* when this turn began */
+    bool is_out_of_memory;    /* the system is, whatever the budget says */
+    struct ready_queue {      /* clients with work for clients_turn */
+        STAILQ_HEAD(ready_list, client) list;
+        size_t count;
+    } ready, ready_newcomers;
+    /* Clients that wait for the engine or for memory, oldest first. They try again when an
+     * operation has completed, when more than unused_bytes are unused, and at retry_ms. */
+    TAILQ_HEAD(client_list, client) waiting;
+    bool has_completed;
+    size_t unused_bytes;
+    uint64_t retry_ms;
+    uint64_t eviction_ms; /* when to look for a stalled client again */
+    struct newcomers newcomers;
+};
+
+/* A command on keys, some of whose operations have not started. It points into the input. */
+struct command_job {
+    enum operation_kind operation;
+    enum reply_kind kind;
+    const struct slice *keys;
+    size_t count, started; /* equal if there is no job */
+    struct slice value;
+    struct reply *reply;  /* once the first operation has started */
+    uint64_t deadline_ms; /* once the engine has been asked */
+    uint32_t delay_ms_max;
+    struct buffer saved_keys; /* while it waits */
+};
+
+struct session {
+    struct replies replies; /* must be first */
+    struct clients *clients;
+    size_t id;
+    struct buffer name;
+    struct command_job job;
+    struct buffer argument;     /* the job's value, if that is not in the input */
+    size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
+    uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
+    size_t dropped;             /* replies that are STALE or DROPPED */
+    size_t newcomer_commands;   /* sent while needs_password */
+    /* What the client waits for after its turn, other than its socket and its own operations. */
+    struct wait {
+        enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
+        uint64_t deadline_ms;
+    } wait;
+    bool needs_password;    /* it may only authenticate or quit */
+    bool is_pipelining;     /* it has sent a command without waiting for the previous reply */
+    bool is_late;           /* the input has waited for longer than delay_ms_max */
+    bool is_gone;           /* replies can no longer be sent */
+    bool is_in_transaction; /* after MULTI */
+    bool is_ending;         /* accept no more commands; close after the last reply */
+};
+
+void session_reply(struct session *session, const char *text); /* a status or an error */
+void session_reject_option(struct session *session, struct slice name);
+/* Bounds the memory and time that a client without the password can take. `complete` is the size of
+ * its next command, or 0 if that needs at least `expected` bytes. Returns the error with which to
+ * close the connection, or NULL. */
+const char *session_limit_newcomer(struct session *session, size_t complete, size_t expected);
+void session_hello(struct session *session, const struct command *command);
+void session_client(struct session *session, const struct command *command);
+void session_select(struct session *session, const struct command *command);
+void session_auth(struct session *session, const struct command *command);
+
+/* --- operations.c: starts one client's operations, within its budget --- */
+void operations_open(struct session *session);
+/* Starts a command on keys, or leaves the rest of it in session->job. SET ignores `value`, and
+ * takes the slice that follows each key. */
+void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
+                      const struct slice *keys, size_t count, struct slice value);
+/* Continues the job and repeats dropped reads. Returns false if a new command has to wait. */
+bool operations_resume(struct session *session);
+bool operations_have_capacity(const struct session *session); /* for another command */
+static inline bool operations_have_job(const struct session *session) {
+    return session->job.started < session->job.count;
+}
+void operations_cancel(struct session *session); /* and fails the job */
+void operations_close(struct session *session);  /* those in flight continue */
+
+/* --- commands.c: the command table --- */
+void command_run(struct session *session, const struct command *command);
+#define NOT_AN_INTEGER_ERROR "-ERR value is not an integer or out of range"
+#define NO_PASSWORD_ERROR "-NOAUTH Authentication required."
+#define MISSING_ARGUMENT_ERROR "-ERR syntax error: the last option lacks its argument"
+#define OUT_OF_MEMORY "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed"
+
+/* --- client.c: the sockets --- */
+void clients_open(struct clients *clients, struct engine engine, struct time_limits limits);
+/* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
+void client_open(struct clients *clients, int fd, bool is_cluster_port);
+void client_ready(struct client *client, bool has_hung_up);
+/* Reads commands, executes them and writes the replies, batching system calls. */
+void clients_turn(struct clients *clients);
+void clients_finish(struct clients *clients); /* a last turn, for all clients */
+/* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
+uint64_t clients_due_ns(const struct clients *clients);
+size_t clients_total(void); /* in the whole process; any thread */
+
+/* --- closing.c: the end of the process --- */
+enum { CLOSING_MS = 2000 };
+
+/* Sends the replies that are complete, and closes the connections. Blocks for at most CLOSING_MS,
+ * or until interrupt_fd is readable. The engine is not called, and must not call back again. */
+void clients_close(struct clients *clients, int interrupt_fd);
+#endif

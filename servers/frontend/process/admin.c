@@ -1,0 +1,186 @@
+/* admin.c - see admin.h. `henge leave` acts like SIGINT, and `henge drain` hands off the keys. */
+#include "servers/frontend/process/admin.h"
+
+#include "servers/frontend/access/credentials.h"
+#include "servers/frontend/support/log.h"
+
+#include <henge/henge.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { STOP_MS = 3000 };
+
+static enum henge_status refuse(const char *why, char *reason_out, size_t reason_bytes) {
+    snprintf(reason_out, reason_bytes, "%s", why);
+    return HENGE_REFUSED;
+}
+
+static enum henge_status check_serving(void *context, char *reason_out, size_t reason_bytes) {
+    const struct server_admin *admin = context;
+    const char *why =
+        admin->replica != NULL
+            ? "it does not accept clients until the cluster has formed; without data, it also waits for the topology store"
+            : "it does not accept clients until the cluster has formed";
+    return admin->is_serving ? HENGE_OK : refuse(why, reason_out, reason_bytes);
+}
+
+static void add_credential_metrics(struct henge_admin_metrics *out) {
+    const struct credentials_status status = credentials_status();
+    henge_admin_gauge(out, "kv_credentials_reload_failed",
+                      "1 if the password file or the TLS files have changed, but cannot be used.",
+                      NULL, status.has_reload_failed);
+    henge_admin_counter(out, "kv_auth_failures_total", "Wrong passwords from clients.", NULL,
+                        (double)status.failed_logins);
+    if (credentials_require_tls()) {
+        henge_admin_counter(out, "kv_tls_handshake_failures_total",
+                            "Failed TLS handshakes with clients.", NULL,
+                            (double)status.failed_handshakes);
+        henge_admin_gauge(out, "kv_tls_certificate_expiry_timestamp_seconds",
+                          "When the certificate of the client ports expires.", NULL,
+                          (double)status.certificate_expiry_s);
+    }
+}
+
+static void add_replica_metrics(const struct henge_replica *replica,
+                                struct henge_admin_metrics *out) {
+    struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
+    henge_replica_stats(replica, &stats);
+    const struct {
+        const char *name;
+        uint64_t count;
+    } outcomes[] = {{"done", stats.operations_done},
+                    {"not_executed", stats.operations_not_executed},
+                    {"in_doubt", stats.operations_in_doubt}};
+    for (size_t i = 0; i < sizeof(outcomes) / sizeof(outcomes[0]); i++) {
+        const char *const labels[] = {"outcome", outcomes[i].name, NULL};
+        henge_admin_counter(out, "kv_operations_total", "Operations of this member's clients.",
+                            labels, (double)outcomes[i].count);
+    }
+    henge_admin_counter(out, "kv_syncs_total", "Syncs of the storage engine.", NULL,
+                        (double)stats.syncs);
+    henge_admin_counter(out, "kv_sync_seconds_total", "Time taken by those syncs.", NULL,
+                        (double)stats.sync_ns / 1e9);
+    henge_admin_counter(out, "kv_storage_errors_total", "Failed calls of the storage engine.", NULL,
+                        (double)stats.storage_errors);
+    henge_admin_counter(out, "kv_stream_received_bytes_total",
+                        "Data received for moving ranges, catching up and repair.", NULL,
+                        (double)stats.stream_bytes_received);
+    henge_admin_gauge(out, "kv_replica_memory_bytes", "Memory held by operations in flight.", NULL,
+                      (double)stats.memory_bytes);
+}
+
+static enum henge_status add_metrics(void *context, struct henge_admin_metrics *out,
+                                     /* NOLINTNEXTLINE(readability-non-const-parameter) */
+                                     char *reason_out, size_t reason_bytes) {
+    const struct server_admin *admin = context;
+    (void)reason_out;
+    (void)reason_bytes;
+    if (admin->replica != NULL) {
+        add_replica_metrics(admin->replica, out);
+    }
+    if (credentials_require_password() || credentials_require_tls()) {
+        add_credential_metrics(out);
+    }
+    return HENGE_OK;
+}
+
+static enum henge_status leave(void *context, char *reason_out, size_t reason_bytes) {
+    struct server_admin *admin = context;
+    if (atomic_exchange(&admin->is_leaving, true)) {
+        return refuse("this member is already stopping", reason_out, reason_bytes);
+    }
+    if (admin->replicas != 0) {
+        henge_replica_stop(admin->replica, STOP_MS);
+    } else {
+        kill(getpid(), SIGINT);
+    }
+    return HENGE_OK;
+}
+
+/* Changes the ring state to `to` if it is `from` and more than `others` members own keys. */
+static enum henge_status change_state(struct henge_node *node, enum henge_ring_state from,
+                                      enum henge_ring_state to, size_t others, char *reason_out,
+                                      size_t reason_bytes) {
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    struct henge_member self;
+    enum henge_status status = henge_reader_create(node, "kv admin", &reader);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    henge_reader_begin(reader, &view);
+    status = henge_members_by_slot(view, henge_view_self(view), &self);
+    const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    if (status != HENGE_OK || self.ring_state == to) {
+        return status;
+    }
+    if (self.ring_state != from) {
+        return refuse("this member is still fetching its keys", reason_out, reason_bytes);
+    }
+    if (owners <= others) {
+        return refuse("too few members would remain to take over the keys; add one first",
+                      reason_out, reason_bytes);
+    }
+    return henge_node_set_ring_state(node, to);
+}
+
+/* The process exits once the drain is complete. */
+static enum henge_status drain(void *context, char *reason_out, size_t reason_bytes) {
+    const struct server_admin *admin = context;
+    const uint32_t replicas = admin->replicas;
+    const enum henge_status status = check_serving(context, reason_out, reason_bytes);
+    return status != HENGE_OK
+               ? status
+               : change_state(admin->node, HENGE_RING_ACTIVE, HENGE_RING_DRAINING,
+                              replicas != 0 ? replicas : 1, reason_out, reason_bytes);
+}
+
+static enum henge_status activate(void *context, char *reason_out, size_t reason_bytes) {
+    const struct server_admin *admin = context;
+    return change_state(admin->node, HENGE_RING_DRAINING, HENGE_RING_ACTIVE, 0, reason_out,
+                        reason_bytes);
+}
+
+void admin_open(struct server_admin *admin, struct henge_node *node,
+                const struct server_settings *settings, struct henge_replica *replica) {
+    const struct henge_admin_options options = {
+        .size_bytes = sizeof(options),
+        .control = settings->control,
+        .http = settings->http,
+        .remote = settings->remote,
+        .topology = replica != NULL ? henge_replica_topology(replica) : NULL,
+        .log = server_log_for_henge(),
+        .context = admin,
+        .metrics = add_metrics,
+        .ready = check_serving,
+        .leave = leave,
+        .drain = drain,
+        .activate = activate};
+    char reason[HENGE_REASON_BYTES];
+    admin->node = node;
+    admin->replica = replica;
+    if (henge_admin_open(node, &settings->config, &options, &admin->handle, reason,
+                         sizeof(reason)) != HENGE_OK) {
+        server_log(HENGE_LOG_WARN, "running without a control socket and a status page: %s",
+                   reason);
+    }
+}
+
+void admin_note_serving(struct server_admin *admin) {
+    admin->is_serving = true;
+    if (henge_admin_url(admin->handle)[0] != '\0') {
+        printf("page %s\n", henge_admin_url(admin->handle));
+        fflush(stdout);
+    }
+}
+
+void admin_note_topology(struct server_admin *admin) {
+    if (atomic_load_explicit(&admin->replicas, memory_order_relaxed) == 0) {
+        struct henge_topology_status status = {.size_bytes = sizeof(status)};
+        henge_topology_status(henge_replica_topology(admin->replica), &status);
+        admin->replicas = status.replicas;
+    }
+}

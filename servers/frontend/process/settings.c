@@ -1,0 +1,224 @@
+/* settings.c - see settings.h. It describes the server to the loader, and parses the values. */
+#include "servers/frontend/process/settings.h"
+
+#include "admin/support/listen.h"
+#include "servers/frontend/support/log.h"
+#include "servers/frontend/process/settings_table.h"
+#include "tools/daemon/lint.h"
+#include "tools/daemon/loader.h"
+#include "tools/daemon/startup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SHORT_HELP                                                                                 \
+    "Runs one member of a replicated key-value store that speaks the Redis protocol.\v"            \
+    "These are the most common options. Use --help-all for the rest, and for environment "         \
+    "variables, signals and exit codes."
+#define FULL_HELP                                                                                  \
+    "Runs one member of a replicated key-value store that speaks the Redis protocol.\v"            \
+    "Every setting can also be given in the config file (timeout_ms = 5000) or in the "            \
+    "environment. The variables of the settings under Server start with KV_ (KV_TIMEOUT_MS), and " \
+    "all others with HENGE_ (HENGE_ZONE). Flags override the environment, which overrides the "    \
+    "file. KV_CONFIG names the config file. MEMBERS is the cluster size in gossip mode.\n\n"       \
+    "On SIGINT, the member hands over its primaries and exits. On SIGTERM, it first moves its "    \
+    "keys to the others, unless sigterm is stop. A second signal exits immediately.\n\n"           \
+    "Exit codes: 0 clean exit, 2 invalid usage, config file or KV_ variable, 1 any other failure."
+
+static void defaults_set(struct admin_options *options) {
+    *options = (struct admin_options){.log_level = HENGE_LOG_WARN};
+    henge_config_init(&options->config, HENGE_PRESET_LAN);
+    snprintf(options->config.bind, sizeof(options->config.bind), "127.0.0.1:0");
+}
+
+static struct henge_config_key keys[PROGRAM_SETTINGS_MAX];
+static const struct setting_row *rows[PROGRAM_SETTINGS_MAX]; /* those of this server */
+static struct program program = {.short_help = SHORT_HELP,
+                                 .full_help = FULL_HELP,
+                                 .arguments_help = "[PORT [MEMBERS]]",
+                                 .config_variable = "KV_CONFIG",
+                                 .defaults = defaults_set,
+                                 .embeds_admin = true,
+                                 .settings = keys,
+                                 .prefix = "KV_"};
+static struct loader loader;
+static struct admin_options options;
+
+/* --- The table --- */
+static void program_describe(enum server_kind kind) {
+    static char forms[PROGRAM_SETTINGS_MAX][128];
+    program.name = kind == SERVER_KV ? "henge-kv" : "henge-rocks";
+    for (const struct setting_row *row = setting_rows; row->key != NULL; row++) {
+        if (row->only != 0 && row->only != kind) {
+            continue;
+        }
+        const size_t i = program.settings_count++;
+        char range[48];
+        const char *fallback = row->type == SETTING_CHOICE ? row->form : row->fallback;
+        snprintf(range, sizeof(range), "%" PRIu64 "..%" PRIu64, row->min, row->max);
+        snprintf(
+            forms[i], sizeof(forms[i]), "%s%s%.*s", row->type == SETTING_NUMBER ? range : row->form,
+            fallback != NULL ? "; default " : "",
+            fallback != NULL ? (int)strcspn(fallback, " ") : 0, fallback != NULL ? fallback : "");
+        rows[i] = row;
+        keys[i] = (struct henge_config_key){row->key, forms[i], row->description};
+    }
+}
+
+/* --- Values --- */
+static bool number_parse(const char *text, uint64_t min, uint64_t max, uint64_t *number_out) {
+    char *end;
+    *number_out = strtoull(text, &end, 10);
+    return *end == '\0' && *number_out >= min && *number_out <= max;
+}
+
+static bool choice_parse(const char *text, const char *words, uint64_t *index_out) {
+    for (*index_out = 0; *words != '\0'; ++*index_out) {
+        const size_t bytes = strcspn(words, " ");
+        if (strlen(text) == bytes && strncmp(text, words, bytes) == 0) {
+            return true;
+        }
+        words += bytes + strspn(words + bytes, " |");
+    }
+    return false;
+}
+
+/* Leaves the effective value in `value`, for --print-config. */
+static void value_parse(const struct setting_row *row, struct program_value *value,
+                        struct server_settings *settings) {
+    char *field = (char *)settings + row->offset;
+    char reason[ORIGIN_BYTES + 256] = "";
+    uint64_t number = SETTING_UNSET;
+    const char *text = value->text;
+    const char *fallback = row->type == SETTING_CHOICE ? row->form : row->fallback;
+    if (row->needs_data_dir && options.config.data_dir[0] == '\0' && text[0] != '\0') {
+        server_log(HENGE_LOG_WARN, "%s is ignored without data_dir", value->origin);
+        value->text[0] = '\0';
+    }
+    if (text[0] == '\0' && fallback != NULL) {
+        snprintf(value->text, sizeof(value->text), "%.*s", (int)strcspn(fallback, " "), fallback);
+    }
+    if (row->type == SETTING_TEXT) {
+        memcpy(field, (const void *)&text, sizeof(text));
+        return;
+    }
+    if (row->type == SETTING_CHOICE && !choice_parse(text, row->form, &number)) {
+        snprintf(reason, sizeof(reason), "%s must be one of %s", value->origin, row->form);
+    } else if (row->type == SETTING_NUMBER && text[0] != '\0' &&
+               !number_parse(text, row->min, row->max, &number)) {
+        snprintf(reason, sizeof(reason), "%s must be a number from %" PRIu64 " to %" PRIu64,
+                 value->origin, row->min, row->max);
+    }
+    if (reason[0] != '\0') {
+        loader_complain(&loader, "", reason);
+    }
+    memcpy(field, &number, sizeof(number));
+}
+
+static void arguments_parse(struct server_settings *settings) {
+    const char *port = loader.flags.arguments[0], *members = loader.flags.arguments[1];
+    struct program_value *value = &loader.values[program_setting_find(&program, "port")];
+    uint64_t count = 1;
+    if (port != NULL) {
+        snprintf(value->text, sizeof(value->text), "%s", port[0] != '\0' ? port : "0");
+        snprintf(value->origin, sizeof(value->origin), "PORT");
+    } else if (value->text[0] == '\0' && (options.validate || !options.print_config)) {
+        loader_complain(&loader, "usage",
+                        "the client port is missing; give PORT or --config FILE, or see --help");
+    }
+    if (members != NULL && !number_parse(members, 1, UINT16_MAX, &count)) {
+        loader_complain(&loader, "", "MEMBERS must be a number from 1 to 65535");
+    }
+    settings->members = count;
+}
+
+static void announcements_lint(const struct server_settings *settings) {
+    if (settings->cluster_port == SETTING_UNSET &&
+        (settings->announce_host[0] != '\0' || settings->announce_port != SETTING_UNSET ||
+         settings->announce_cluster_port != SETTING_UNSET)) {
+        server_log(HENGE_LOG_WARN, "the announce_* settings are ignored without cluster_port");
+    }
+}
+
+/* --- The operator interface --- */
+/* henge_admin_open reads the environment, so it needs only what a file or a flag has set. Its
+ * options have no fields for the rest, such as the event handlers. */
+static void admin_pass_on(struct server_settings *settings) {
+    static char remote[OPTION_BYTES];
+    const struct henge_config_key *row;
+    for (size_t i = 0; (row = admin_option_describe(i)) != NULL; i++) {
+        char name[FLAG_NAME_BYTES], value[OPTION_BYTES];
+        if ((options.origins[i].sources & (FROM_FILE | FROM_FLAG)) == 0) {
+            continue;
+        }
+        if (strcmp(row->key, "control") == 0) {
+            settings->control = options.control;
+        } else if (strcmp(row->key, "http") == 0) {
+            settings->http = options.http;
+        } else if (strcmp(row->key, "remote") == 0) {
+            admin_option_get(&options, row->key, remote);
+            settings->remote = remote;
+        } else if (admin_option_is_own(row->key)) {
+            admin_variable_name(row->key, name);
+            admin_option_get(&options, row->key, value);
+            (void)setenv(name, value, 1);
+        }
+    }
+}
+
+/* --- Loading --- */
+static int config_print(void) {
+    for (size_t i = 0; i < program.settings_count; i++) {
+        const char *text = loader.values[i].text;
+        const char *quote = strchr(text, '#') != NULL ? "\"" : "";
+        printf("%s%s = %s%s%s\n", text[0] == '\0' ? "# " : "", keys[i].key, quote, text, quote);
+    }
+    admin_options_print(&options, stdout);
+    return fflush(stdout) == 0 ? DAEMON_EXIT_OK : DAEMON_EXIT_FAILURE;
+}
+
+void settings_load(enum server_kind kind, int argc, char **argv,
+                   struct server_settings *settings_out) {
+    program_describe(kind);
+    loader.program = &program;
+    loader_open(&loader, argc, argv);
+    defaults_set(&options);
+    loader_read(&loader, &options, NULL, stderr);
+    /* A misspelled variable can leave the server unprotected, so log_level does not hide that. */
+    server_log_open(HENGE_LOG_WARN, options.log_as_json);
+    lint_environment(&program);
+    lint_values(&options);
+    *settings_out = (struct server_settings){
+        .config = options.config, .ready_fd = options.ready_fd, .validates = options.validate};
+    arguments_parse(settings_out);
+    for (size_t i = 0; i < program.settings_count; i++) {
+        value_parse(rows[i], &loader.values[i], settings_out);
+    }
+    announcements_lint(settings_out);
+    if (!options.validate || options.log_level > HENGE_LOG_WARN) {
+        server_log_set_level(options.log_level, options.log_as_json);
+    }
+    /* Earlier versions exit with 1 if a HENGE_* variable is invalid. */
+    if (loader.errors > 0) {
+        exit(loader.errors > loader.library_errors || options.validate ? DAEMON_EXIT_USAGE
+                                                                       : DAEMON_EXIT_FAILURE);
+    }
+    if (options.print_config && !options.validate) {
+        exit(config_print());
+    }
+    admin_pass_on(settings_out);
+}
+
+int settings_validate(const struct server_settings *settings) {
+    struct reason why;
+    if (options.http[0] != '\0' && !http_address_check(options.http, &why)) {
+        return startup_failed("http", HENGE_INVALID, why.text);
+    }
+    const int code = startup_validate(&settings->config);
+    if (code != DAEMON_GO_ON || options.print_config) {
+        return code != DAEMON_GO_ON ? code : config_print();
+    }
+    return puts("the configuration is valid") >= 0 && fflush(stdout) == 0 ? DAEMON_EXIT_OK
+                                                                          : DAEMON_EXIT_FAILURE;
+}

@@ -1,0 +1,43 @@
+/* settings.h - the settings of kv and rocks, which henged's loader reads from a config file, the
+ * environment and flags. They are loaded once, before any thread starts, and never change. */
+#ifndef SERVERS_FRONTEND_PROCESS_SETTINGS_H
+#define SERVERS_FRONTEND_PROCESS_SETTINGS_H
+
+#include <henge/config.h>
+
+#define SETTING_UNSET UINT64_MAX
+
+enum server_kind { SERVER_KV = 1, SERVER_ROCKS = 2 };
+enum { MODE_AUTO, MODE_MANAGED };
+enum { SIGTERM_DRAINS, SIGTERM_STOPS };
+
+/* The table in settings.c describes the fields. A number that has neither a value nor a default is
+ * SETTING_UNSET, and such a text is "". A choice is the index of its word. */
+struct server_settings {
+    uint64_t port, cluster_port;
+    const char *client_bind, *announce_host;
+    uint64_t announce_port, announce_cluster_port;
+    const char *password_file, *tls_cert_file, *tls_key_file, *tls_client_ca_file;
+    uint64_t mode, sigterm, exit_code_on_conflict;
+    uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
+    uint64_t map_mb;                        /* kv */
+    uint64_t shards, cache_mb, memtable_mb; /* rocks */
+    const char *pin;                        /* rocks */
+
+    /* Not in the table: */
+    struct henge_config config;
+    const char *control, *http, *remote; /* for struct henge_admin_options */
+    size_t members;                      /* the second argument, for kv's gossip mode */
+    int ready_fd;                        /* -1: none */
+    bool validates;                      /* check the settings, and call settings_validate */
+};
+
+/* Also opens the log. Exits after --help, --version and --print-config, or if a value is
+ * invalid. */
+void settings_load(enum server_kind kind, int argc, char **argv,
+                   struct server_settings *settings_out);
+
+/* Completes --validate, once the server has made its own checks. Returns the exit code. */
+int settings_validate(const struct server_settings *settings);
+
+#endif

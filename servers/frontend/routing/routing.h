@@ -1,0 +1,49 @@
+/* routing.h - Redis Cluster routing, which lets a client send each command to its key's primary.
+ *
+ * Nothing in the protocol shows whether a client can follow a redirection, so a process listens on
+ * two ports. The plain port forwards every command. The cluster port answers MOVED, and it is the
+ * one that CLUSTER SLOTS names, so a client that has fetched the slots ends up there.
+ *
+ * A redirection is only advice: the replica forwards whatever is accepted for another primary.
+ * Each worker thread has its own struct routing. */
+#ifndef SERVERS_FRONTEND_ROUTING_ROUTING_H
+#define SERVERS_FRONTEND_ROUTING_ROUTING_H
+
+#include "servers/frontend/routing/endpoints.h"
+#include "servers/frontend/frontend.h"
+
+#include <henge/replica.h>
+
+/* --- slots.c: the key hash. It decides where keys are stored, so it must never change. --- */
+enum { SLOT_BITS = 14, SLOTS = 1 << SLOT_BITS, SLOT_HASH_ID = 1 };
+
+uint32_t slot_of(struct slice key);
+/* The key's slot in the top bits, followed by the low bits of henge_ring_hash. */
+uint64_t slot_hash(const void *key, size_t key_bytes);
+
+/* --- routing.c: which member serves a slot --- */
+struct routing {
+    struct henge_reader *reader;
+    uint64_t stable_epoch;          /* other members have had time to receive this one */
+    uint64_t next_epoch, stable_ns; /* a later epoch, and when it becomes stable */
+};
+
+/* Returns text to append to a reason from the replica, which does not know kv's settings. */
+const char *routing_advice(const char *reason);
+void routing_set_hash(struct henge_replica_options *options);
+/* Returns the slot's primary, or this member if that is not alive. */
+uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out);
+/* Whether the table of slots names this member for a slot of which it is not the primary. */
+bool routing_stands_in(const struct routing *routing);
+void routing_turn(struct routing *routing); /* call it before each batch of commands */
+/* Replies with MOVED and returns true if the client should send a command on these keys
+ * elsewhere. Of `count` arguments, every `step`th is a key. */
+bool routing_redirect(struct session *session, const struct slice *keys, size_t count, size_t step);
+void routing_describe(struct buffer *text); /* appends a section of INFO */
+
+/* --- layout.c: the CLUSTER command --- */
+/* Some clients compare this text. */
+#define ROUTING_DISABLED "-ERR This instance has cluster support disabled"
+
+void layout_command(struct session *session, const struct command *command);
+#endif

@@ -1,0 +1,288 @@
+/* cluster.c - the henge node, and the switch from gossip mode to a managed topology. */
+#include "servers/kv/kv.h"
+
+#include "servers/frontend/support/log.h"
+
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    JOIN_MS = 10000,
+    STORE_WAIT_MS = 5000,
+    EVENTS_KEPT = 16,
+    SETTLE_MS = 100,
+    STOP_MS = 3000, /* the limit of a graceful stop */
+    REQUESTS_MAX = 256 * 1024,
+    QUEUE_BYTES_MAX = 64 * 1024 * 1024,   /* per member */
+    MESSAGE_BYTES_MAX = 256 * 1024 * 1024 /* fits several maximum-size records (handoff.c) */
+};
+
+/* --- Ownership and timestamps --- */
+uint64_t cluster_rings(const struct henge_view *view) {
+    return 3 * henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) +
+           henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
+}
+
+struct place cluster_find(struct cluster *cluster, uint64_t hash) {
+    const struct henge_view *view;
+    struct henge_member self;
+    struct place place = {.state = HENGE_RING_JOINING};
+    henge_reader_begin(cluster->reader, &view);
+    place.rings = cluster_rings(view);
+    place.members_count = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    if (henge_members_by_slot(view, cluster->self, &self) == HENGE_OK) {
+        place.state = self.ring_state;
+    }
+    if (henge_view_route(view, hash, cluster->copies, &place.route) != HENGE_OK) {
+        place.route.owners_count = place.route.pending_count = 0;
+    }
+    henge_reader_end(cluster->reader);
+    return place;
+}
+
+bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copies, uint32_t slot) {
+    struct henge_route route;
+    return henge_view_route(view, hash, copies, &route) == HENGE_OK &&
+           henge_route_has(&route, slot);
+}
+
+static uint64_t read_clock(clockid_t clock) {
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+uint64_t now_ns(void) {
+    return read_clock(CLOCK_MONOTONIC);
+}
+
+uint64_t wall_ns(void) {
+    return read_clock(CLOCK_REALTIME);
+}
+
+void cluster_saw_time(struct cluster *cluster, uint64_t time) {
+    cluster->time = time > cluster->time ? time : cluster->time;
+}
+
+uint64_t cluster_next_time(struct cluster *cluster) {
+    cluster->time++;
+    cluster_saw_time(cluster, wall_ns());
+    return cluster->time;
+}
+
+/* --- Both modes --- */
+enum admission cluster_execute(struct cluster *cluster, struct submission *submission,
+                               struct slice key, struct slice value, struct time_limits limits) {
+    if (cluster->is_managed) {
+        /* An operation must not overtake one that began in gossip mode. */
+        return TAILQ_EMPTY(&cluster->operations)
+                   ? replicated_execute(cluster->shard, submission, key, value, limits)
+                   : MUST_WAIT;
+    }
+    if (submission->kind >= SET_NX || submission->kind == GET_EXPIRY || submission->kind == SCAN) {
+        submission->done(submission, &(struct result){.outcome = NEEDS_TOPOLOGY});
+    } else {
+        quorum_begin(cluster, submission, key, value, limits.timeout_ms);
+    }
+    return STARTED;
+}
+
+bool cluster_is_settled(struct cluster *cluster) {
+    if (cluster->transfers != NULL) {
+        return cluster_find(cluster, 0).state == HENGE_RING_ACTIVE &&
+               henge_transfers_waits_for(cluster->transfers, NULL, 0) == 0;
+    }
+    const struct henge_topology_status status = managed_status(cluster);
+    return cluster->is_managed && status.is_settled && status.is_ready;
+}
+
+bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
+    if (cluster->is_managed || !cluster_is_settled(cluster)) {
+        return cluster->is_managed;
+    }
+    /* Without its volume, a member of a managed cluster looks like a new one. */
+    if (cluster->replica == NULL || cluster->store.state.bytes != 0 ||
+        managed_status(cluster).is_unmanaged) {
+        return true;
+    }
+    if (now < cluster->store_deadline_ns) {
+        return false;
+    }
+    server_log(HENGE_LOG_WARN,
+               "starting an empty cluster in gossip mode, although no member has "
+               "read the topology store. If this is a managed cluster whose volumes are "
+               "missing, its new writes will be lost; KV_MODE=managed prevents that");
+    return true;
+}
+
+bool cluster_drain(struct cluster *cluster) {
+    const struct place place = cluster_find(cluster, 0);
+    /* A managed topology never goes below its replica count, and a joining member owns nothing. */
+    cluster->is_leaving = cluster->is_managed
+                              ? place.members_count > managed_status(cluster).replicas
+                              : cluster->transfers != NULL && cluster->members_wanted > 1 &&
+                                    place.state != HENGE_RING_JOINING;
+    return cluster->is_leaving &&
+           henge_node_set_ring_state(cluster->node, HENGE_RING_DRAINING) == HENGE_OK;
+}
+
+bool cluster_stop(struct cluster *cluster) {
+    if (cluster->is_managed) {
+        henge_replica_stop(cluster->replica, STOP_MS);
+        cluster->is_leaving = true;
+    }
+    return cluster->is_managed;
+}
+
+/* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
+ * Since it never does both, no gossip-mode write can reach a quorum after a primary has read
+ * one. */
+static void convert(struct cluster *cluster) {
+    cluster->is_managed = true;
+    if (cluster->transfers != NULL) {
+        henge_transfers_destroy(cluster->transfers);
+        cluster->transfers = NULL;
+    }
+    if (cluster_find(cluster, 0).state == HENGE_RING_JOINING) {
+        cluster->is_over |= henge_node_set_ring_state(cluster->node, HENGE_RING_ACTIVE) != HENGE_OK;
+    }
+    quorum_convert(cluster);
+}
+
+void cluster_follow_mode(struct cluster *cluster) {
+    const struct henge_view *view;
+    if (cluster->is_managed || cluster->has_failed) {
+        return;
+    }
+    henge_reader_begin(cluster->reader, &view);
+    const bool has_topology = henge_view_epoch(view) > 0;
+    henge_reader_end(cluster->reader);
+    if (has_topology && cluster->replica != NULL) {
+        convert(cluster);
+    } else if (has_topology) {
+        server_log(HENGE_LOG_ERROR, "the cluster has a managed topology; set HENGE_TOPOLOGY_STORE");
+        cluster->is_over = cluster->has_failed = true;
+    }
+}
+
+/* Keeps a later start from serving the data in gossip mode. A rollback clears the flag again. */
+static void mark_data_as_managed(struct store *store) {
+    struct store_identity identity = store->state.identity;
+    identity.is_managed = true;
+    if (!store->state.identity.is_managed && store_save(store, &identity)) {
+        store_commit(store, true);
+    }
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static void gossip_turn(struct cluster *cluster, uint64_t now) {
+    if (now >= cluster->transfers_ns) {
+        cluster->is_over |=
+            henge_transfers_poll(cluster->transfers, now, &cluster->transfers_ns) != HENGE_OK;
+        handoff_turn(cluster);
+    }
+    if (now >= cluster->retry_ns) {
+        cluster->retry_ns = now + RETRY_NS;
+        quorum_retry(cluster);
+        handoff_continue(cluster);
+    }
+}
+
+uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
+    const bool was_managed = cluster->is_managed;
+    store_poll(&cluster->store);
+    if (cluster->transfers != NULL) {
+        gossip_turn(cluster, now);
+    }
+    uint64_t next_ns =
+        cluster->replica != NULL ? managed_turn(cluster, now) : messages_poll(cluster, now);
+    cluster_follow_mode(cluster);
+    if (cluster->is_managed) {
+        mark_data_as_managed(&cluster->store);
+    }
+    const bool has_replied = messages_turn(cluster);
+    if (quorum_turn(cluster) || has_replied || cluster->is_managed != was_managed ||
+        storage_is_due(&cluster->storage)) {
+        return now;
+    }
+    if (cluster->transfers != NULL) {
+        const bool has_retries = cluster->waiting_count > 0 || cluster->handoff.is_waiting;
+        next_ns = earlier(next_ns, cluster->transfers_ns);
+        next_ns = earlier(next_ns, has_retries ? cluster->retry_ns : UINT64_MAX);
+    }
+    return next_ns;
+}
+
+/* --- The node --- */
+void cluster_changed(struct cluster *cluster) {
+    struct henge_event event;
+    while (henge_events_next(cluster->events, &event) == HENGE_OK) {
+        /* Exit if another process has won a conflict over this node's name; henge logs it. */
+        cluster->is_over |= event.type == HENGE_NAME_CONFLICT &&
+                            strcmp(event.name, henge_node_name(cluster->node)) == 0;
+    }
+}
+
+/* A short settle_ms is safe, because members with different rings reject each other's requests. */
+static bool open_transfers(struct cluster *cluster) {
+    const struct henge_transfers_options options = {.size_bytes = sizeof(options),
+                                                    .replicas = (uint32_t)cluster->copies,
+                                                    .fetches_max = TRANSFERS_MAX,
+                                                    .settle_ms = SETTLE_MS,
+                                                    .is_empty = cluster->store.state.bytes == 0};
+    return henge_transfers_create(cluster->node, &options, &cluster->transfers) == HENGE_OK;
+}
+
+bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
+    const bool has_topology = config->topology_store[0] != '\0';
+    const bool gossips = cluster->allows_gossip_mode && !cluster->store.state.identity.is_managed &&
+                         cluster->store.slot_hash == NULL &&
+                         !(has_topology && config->topology_init_members > 0);
+    if (!gossips && !has_topology) {
+        server_log(HENGE_LOG_ERROR,
+                   "cannot start: the data in %s belongs to a managed topology; "
+                   "set HENGE_TOPOLOGY_STORE",
+                   config->data_dir);
+        return false;
+    }
+    config->ring_await_data = gossips; /* stay JOINING until the keys have been fetched */
+    quorum_open(cluster);
+    cluster->members_wanted = members;
+    cluster->copies = members < COPIES_MAX ? members : COPIES_MAX;
+    cluster->quorum = cluster->copies / 2 + 1;
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .log = server_log_for_henge()};
+    const struct henge_messenger_options limits = {.size_bytes = sizeof(limits),
+                                                   .requests_max = REQUESTS_MAX,
+                                                   .message_bytes_max = MESSAGE_BYTES_MAX,
+                                                   .queue_bytes_max = QUEUE_BYTES_MAX};
+    const struct henge_view *view;
+    char reason[HENGE_REASON_BYTES] = "";
+    /* If no seed responds in time, the node logs that and keeps retrying. */
+    cluster->failure =
+        henge_open(config, &options, JOIN_MS, &cluster->node, reason, sizeof(reason));
+    if ((cluster->failure != HENGE_OK && cluster->failure != HENGE_TIMEOUT) ||
+        henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
+        henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
+        (gossips && !open_transfers(cluster)) ||
+        (has_topology && !managed_open(cluster, config, reason)) ||
+        henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
+                               EVENTS_KEPT, &cluster->events) != HENGE_OK ||
+        getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
+        server_log(HENGE_LOG_ERROR, "cannot start: %s%s",
+                   reason[0] != '\0' ? reason
+                                     : "out of memory, descriptors or readers (readers_max)",
+                   routing_advice(reason));
+        return false;
+    }
+    henge_reader_begin(cluster->reader, &view);
+    cluster->self = henge_view_self(view);
+    henge_reader_end(cluster->reader);
+    cluster->store_deadline_ns = now_ns() + STORE_WAIT_MS * UINT64_C(1000000);
+    return true;
+}

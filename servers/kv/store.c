@@ -1,0 +1,208 @@
+/* store.c - the local copy of the data: records and their versions, in memory or on disk. */
+#include "servers/kv/kv.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define MEMORY_BYTES_MAX ((size_t)1 << 30) /* of all records, without a data directory */
+
+enum { DELETION_PAGE_BYTES = 1024 * 1024 };
+
+size_t record_size(const struct record *record) {
+    const size_t value = record->value_size == NO_VALUE ? 0 : record->value_size;
+    return (sizeof(*record) + record->key_size + value + 7) & ~(size_t)7;
+}
+
+bool record_is_newer(const struct record *record, const struct record *other) {
+    return record->time != other->time ? record->time > other->time
+                                       : record->writer > other->writer;
+}
+
+bool record_has_key(const struct record *record, struct slice key) {
+    return record->key_size == key.size && memcmp(record->bytes, key.bytes, key.size) == 0;
+}
+
+const struct record *record_read(const void *bytes, size_t size) {
+    const struct record *record = bytes;
+    return size < sizeof(*record) || size < record_size(record) ? NULL : record;
+}
+
+static size_t size_of(struct slice key, struct slice value) {
+    return (sizeof(struct record) + key.size + (value.bytes == NULL ? 0 : value.size) + 7) &
+           ~(size_t)7;
+}
+
+static void encode(char *bytes, uint64_t time, uint64_t writer, struct slice key,
+                   struct slice value) {
+    const struct record record = {time, writer, (uint32_t)key.size,
+                                  value.bytes == NULL ? NO_VALUE : (uint32_t)value.size};
+    memset(bytes + record_size(&record) - 8, 0, 8); /* the padding */
+    memcpy(bytes, &record, sizeof(record));
+    memcpy(bytes + sizeof(record), key.bytes, key.size);
+    if (value.bytes != NULL) {
+        memcpy(bytes + sizeof(record) + key.size, value.bytes, value.size);
+    }
+}
+
+void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct slice key,
+                   struct slice value) {
+    encode(buffer_reserve(out, size_of(key, value)), time, writer, key, value);
+    out->end += size_of(key, value);
+}
+
+struct entry *entry_create(uint64_t hash, uint64_t time, uint64_t writer, struct slice key,
+                           struct slice value) {
+    struct entry *entry = malloc(sizeof(*entry) + size_of(key, value));
+    if (entry != NULL) {
+        *entry = (struct entry){.hash = hash};
+        encode((char *)(entry + 1), time, writer, key, value);
+    }
+    return entry;
+}
+
+static const struct record *find(struct store *store, uint64_t hash, struct slice key,
+                                 bool needs_value) {
+    return store->disk != NULL ? disk_find(store, hash, key, needs_value)
+                               : table_find(store->tables, hash, key);
+}
+
+const struct record *store_find(struct store *store, uint64_t hash, struct slice key) {
+    return find(store, hash, key, true);
+}
+
+const struct record *store_find_key(struct store *store, uint64_t hash, struct slice key) {
+    return find(store, hash, key, false);
+}
+
+uint64_t store_hash(const struct store *store, struct slice key) {
+    return (store->slot_hash != NULL ? store->slot_hash : henge_ring_hash)(key.bytes, key.size);
+}
+
+void store_prefetch(struct store *store, uint64_t hash) {
+    struct table *table = store->disk != NULL ? disk_memtable(store->disk) : store->tables;
+    uint64_t *earlier = &store->prefetched[store->prefetches++ % STORE_PREFETCHES];
+    table_prefetch(table, *earlier);
+    prefetch(&table->buckets[hash >> STORE_SHIFT]);
+    *earlier = hash;
+}
+
+bool store_put(struct store *store, uint64_t hash, const struct record *record) {
+    if (store->disk != NULL) {
+        return record->time != 0 && disk_write(store, hash, record); /* 0 marks a control record */
+    }
+    const struct record *old = table_find(store->tables, hash, record_key(record));
+    struct store_state state = store->state;
+    if (old != NULL && !record_is_newer(record, old)) {
+        return true;
+    }
+    store_count(&state, old, -1);
+    store_count(&state, record, 1);
+    if (state.bytes > MEMORY_BYTES_MAX || !table_put(store->tables, hash, record)) {
+        return false;
+    }
+    store->state = state;
+    return true;
+}
+
+bool store_remove(struct store *store, uint64_t hash, struct slice key) {
+    if (store->disk != NULL) {
+        return disk_remove(store, hash, key);
+    }
+    store_count(&store->state, table_find(store->tables, hash, key), -1);
+    table_remove(store->tables, hash, key);
+    return true;
+}
+
+bool store_save(struct store *store, const struct store_identity *identity) {
+    if (store->disk != NULL) {
+        return disk_save(store, identity);
+    }
+    store->state.identity = *identity;
+    return true;
+}
+
+static bool scan(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+                 store_visitor visit, void *context) {
+    return store->disk != NULL ? disk_scan(store, first, last, needs_values, visit, context)
+                               : table_scan(store->tables, NULL, first, last, visit, context);
+}
+
+static void scan_ring(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+                      store_visitor visit, void *context) {
+    if (first <= last) {
+        scan(store, first, last, needs_values, visit, context);
+    } else if (scan(store, first, UINT64_MAX, needs_values, visit, context)) {
+        scan(store, 0, last, needs_values, visit, context); /* the range wraps around */
+    }
+}
+
+void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
+                void *context) {
+    scan_ring(store, after + 1, until, true, visit, context);
+}
+
+void store_scan_keys(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
+                     void *context) {
+    scan_ring(store, after + 1, until, false, visit, context);
+}
+
+/* A scan must not modify the store, so it collects a page of keys, with their hashes as `time`. */
+struct deletion {
+    const uint64_t *forget_ns;
+    struct buffer keys;
+    uint64_t last_hash;
+};
+
+static enum visit collect_key(void *context, uint64_t hash, const struct record *record) {
+    struct deletion *deletion = context;
+    if (deletion->forget_ns == NULL ||
+        (record->value_size == NO_VALUE && record->time <= *deletion->forget_ns)) {
+        record_append(&deletion->keys, hash, 0, record_key(record), (struct slice){0});
+    }
+    deletion->last_hash = hash;
+    return buffer_size(&deletion->keys) < DELETION_PAGE_BYTES ? KEEP : STOP;
+}
+
+void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns) {
+    struct deletion deletion = {.forget_ns = forget_ns};
+    for (bool has_more = true; has_more; after = deletion.last_hash - 1) {
+        const struct record *key;
+        store_scan_keys(store, after, until, collect_key, &deletion);
+        has_more = buffer_size(&deletion.keys) >= DELETION_PAGE_BYTES;
+        while ((key = record_in_buffer(&deletion.keys)) != NULL) {
+            has_more &= store_remove(store, key->time, record_key(key));
+            buffer_take(&deletion.keys, record_size(key));
+        }
+    }
+    buffer_free(&deletion.keys);
+}
+
+bool store_must_wait(struct store *store, size_t bytes) {
+    return store->disk != NULL && disk_must_wait(store, bytes);
+}
+
+bool store_is_intact(struct store *store) {
+    return store->disk == NULL || disk_is_intact(store);
+}
+
+void store_poll(struct store *store) {
+    if (store->disk != NULL) {
+        disk_poll(store);
+    }
+}
+
+void store_commit_until(struct store *store, uint64_t batch) {
+    if (batch > store->durable_batch && disk_finish_sync(store, false) &&
+        batch > store->durable_batch) {
+        disk_start_sync(store);
+    }
+}
+
+void store_commit(struct store *store, bool waits) {
+    const uint64_t batch = store_last_batch(store);
+    store_commit_until(store, batch);
+    while (waits && batch > store->durable_batch) {
+        disk_finish_sync(store, true);
+        store_commit_until(store, batch);
+    }
+}

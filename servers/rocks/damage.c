@@ -1,0 +1,353 @@
+/* damage.c - see damage.h. */
+#include "servers/rocks/damage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { TRAILER_BYTES = 5 };    /* after each block: its compression type, and its checksum */
+enum { WRITES_MAX = 1 << 16 }; /* to blank one extent; two per block */
+/* The search for an edge multiplies its step by GROWTH, and then bisects to within 1/PRECISION. */
+enum { GROWTH = 256, PRECISION = 16 };
+
+/* --- Errors --- */
+static bool number_after(const char **text, const char *label, uint64_t *number_out) {
+    const char *found = strstr(*text, label);
+    char *end = NULL;
+    if (found != NULL) {
+        *number_out = strtoull(found + strlen(label), &end, 10);
+        *text = end;
+    }
+    return found != NULL && end != found + strlen(label);
+}
+
+/* "block checksum mismatch: stored = 1, computed = 2, type = 4  in D/9.sst offset 0 size 9" */
+bool damage_parse(const char *error, struct block *block_out) {
+    const char *text = error != NULL ? strstr(error, "block checksum mismatch") : NULL;
+    uint64_t stored, computed;
+    if (text == NULL || !number_after(&text, " = ", &stored) ||
+        !number_after(&text, "computed = ", &computed) || (text = strrchr(text, '/')) == NULL) {
+        return false;
+    }
+    block_out->checksum_error = (uint32_t)(computed - stored);
+    return number_after(&text, "/", &block_out->table) &&
+           number_after(&text, ".sst offset ", &block_out->offset) &&
+           number_after(&text, " size ", &block_out->bytes);
+}
+
+/* --- Reading --- */
+struct walk {
+    /* Optional. Without it, the walk also reads what range deletions hide, as a compaction does. */
+    void (*visit)(void *context, struct slice key, const struct header *header);
+    void *context;
+    char space; /* these two follow the last readable key */
+    uint64_t hash;
+};
+
+/* Reads from `begin` up to `end`, or only seeks if that is empty. Returns the error, or NULL. */
+static char *walk_keys(rocksdb_t *db, struct walk *walk, struct slice begin, struct slice end) {
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(options, false);
+    rocksdb_readoptions_set_ignore_range_deletions(options, walk->visit == NULL);
+    if (end.size > 0) {
+        rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
+    }
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
+    rocksdb_iter_seek(iterator, begin.bytes, begin.size);
+    for (; end.size > 0 && rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
+        struct slice key, entry;
+        struct header header;
+        key.bytes = rocksdb_iter_key(iterator, &key.size);
+        entry.bytes = rocksdb_iter_value(iterator, &entry.size);
+        if (key.size >= PREFIX_BYTES && entry.size >= sizeof(header)) {
+            walk->space = key.bytes[0];
+            walk->hash = hash_of(key);
+            memcpy(&header, entry.bytes, sizeof(header));
+            if (walk->visit != NULL) {
+                walk->visit(walk->context, key, &header);
+            }
+        }
+    }
+    char *error = NULL;
+    rocksdb_iter_get_error(iterator, &error);
+    rocksdb_iter_destroy(iterator);
+    rocksdb_readoptions_destroy(options);
+    return error;
+}
+
+static char *walk_range(rocksdb_t *db, struct walk *walk, char space, struct range range) {
+    const struct prefix begin = prefix_of(space, range.first);
+    struct prefix buffer;
+    struct slice end = prefix_after(space, range.last, &buffer);
+    if (space == RECORD && range.last == UINT64_MAX) {
+        end = (struct slice){TOTALS_KEY, sizeof(TOTALS_KEY)}; /* the key that follows it */
+    }
+    walk->space = space;
+    walk->hash = range.first;
+    return is_empty(range) ? NULL
+                           : walk_keys(db, walk, (struct slice){begin.bytes, PREFIX_BYTES}, end);
+}
+
+static char *seek(rocksdb_t *db, struct slice key) {
+    return walk_keys(db, &(struct walk){0}, key, (struct slice){0});
+}
+
+static bool can_seek(rocksdb_t *db, char space, uint64_t hash) {
+    const struct prefix prefix = prefix_of(space, hash);
+    char *error = seek(db, (struct slice){prefix.bytes, PREFIX_BYTES});
+    const bool is_ok = error == NULL;
+    rocksdb_free(error);
+    return is_ok;
+}
+
+/* Seeks to a table's first key, and reads on to its last if `walk` is set. */
+static char *read_table(rocksdb_t *db, uint64_t table, struct walk *walk) {
+    const rocksdb_livefiles_t *tables = rocksdb_livefiles(db);
+    char *error = NULL;
+    for (int i = 0; i < rocksdb_livefiles_count(tables); i++) {
+        const char *name = rocksdb_livefiles_name(tables, i);
+        struct slice first, last;
+        uint64_t number;
+        if (!number_after(&name, "/", &number) || number != table) {
+            continue;
+        }
+        first.bytes = rocksdb_livefiles_smallestkey(tables, i, &first.size);
+        last.bytes = rocksdb_livefiles_largestkey(tables, i, &last.size);
+        if (walk == NULL) {
+            error = seek(db, first);
+            break;
+        }
+        struct buffer end = {0};
+        buffer_append(&end, last.bytes, last.size);
+        buffer_append(&end, "", 1);
+        walk->space = first.bytes[0] == INDEX ? INDEX : RECORD;
+        walk->hash = first.size >= PREFIX_BYTES ? hash_of(first) : UINT64_MAX;
+        error = walk_keys(db, walk, first, (struct slice){buffer_bytes(&end), buffer_size(&end)});
+        buffer_free(&end);
+        break;
+    }
+    rocksdb_livefiles_destroy(tables);
+    return error;
+}
+
+/* Consumes the error of a read, and fails unless it is about a data block. A table starts with
+ * those. Its other blocks are read when it is opened, so they fail a seek to its first key too. */
+static enum henge_status expect_data_block(rocksdb_t *db, char *error, struct block *block_out) {
+    bool is_data = damage_parse(error, block_out);
+    if (is_data && block_out->offset > 0) {
+        char *at_start = read_table(db, block_out->table, NULL);
+        is_data = at_start == NULL || strcmp(at_start, error) != 0;
+        rocksdb_free(at_start);
+    }
+    const enum henge_status status = is_data ? HENGE_OK : log_error(error);
+    rocksdb_free(error);
+    return status;
+}
+
+/* --- Locating --- */
+/* Returns the distance from `hash` to a successful seek, or `limit` if there is none before it. */
+static uint64_t distance_to_edge(rocksdb_t *db, char space, uint64_t hash, int direction,
+                                 uint64_t limit) {
+    uint64_t failing = 0, edge = 0;
+    while (edge < limit && !can_seek(db, space, hash + (uint64_t)direction * edge)) {
+        failing = edge;
+        edge = edge < limit / GROWTH ? edge * GROWTH + 1 : limit;
+    }
+    while (edge - failing > edge / PRECISION + 1) {
+        const uint64_t middle = failing + (edge - failing) / 2;
+        *(can_seek(db, space, hash + (uint64_t)direction * middle) ? &edge : &failing) = middle;
+    }
+    return edge;
+}
+
+static struct range range_around(rocksdb_t *db, char space, uint64_t hash) {
+    return (struct range){hash - distance_to_edge(db, space, hash, -1, hash),
+                          hash + distance_to_edge(db, space, hash + 1, 1, UINT64_MAX - hash)};
+}
+
+/* The walk has failed. */
+static struct extent extent_at(rocksdb_t *db, const struct walk *walk) {
+    const struct range range = range_around(db, walk->space, walk->hash);
+    const bool crosses = (walk->space == INDEX ? range.last == UINT64_MAX : range.first == 0) &&
+                         !can_seek(db, RECORD, 0);
+    if (walk->space == INDEX) {
+        return (struct extent){range, crosses ? range_around(db, RECORD, 0) : NO_RANGE};
+    }
+    return (struct extent){crosses ? range_around(db, INDEX, UINT64_MAX) : NO_RANGE, range};
+}
+
+/* The part of the index that has to be rebuilt from the records. */
+static struct range rebuilt_range(struct extent extent) {
+    if (is_empty(extent.records) || extent.records.last < extent.index.first) {
+        return extent.index;
+    }
+    return extent.records.last < extent.index.last
+               ? (struct range){extent.records.last + 1, extent.index.last}
+               : NO_RANGE;
+}
+
+/* Returns the extent to heal first, because rebuilding an index needs intact records. */
+static enum henge_status first_extent(rocksdb_t *db, struct walk *walk, char *error,
+                                      struct extent *extent_out) {
+    struct block block;
+    *extent_out = (struct extent){NO_RANGE, NO_RANGE};
+    for (int step = 0; step < 2 && error != NULL; step++) {
+        const enum henge_status status = expect_data_block(db, error, &block);
+        if (status != HENGE_OK) {
+            return status;
+        }
+        *extent_out = extent_at(db, walk);
+        error = step == 0 ? walk_range(db, walk, RECORD, rebuilt_range(*extent_out)) : NULL;
+    }
+    return HENGE_OK;
+}
+
+enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struct range near,
+                                struct range *range_out) {
+    struct walk walk = {0};
+    struct extent extent;
+    char *error = walk_range(db, &walk, space, near);
+    error = error != NULL ? error : read_table(db, table, &walk);
+    const enum henge_status status = first_extent(db, &walk, error, &extent);
+    *range_out = is_empty(extent.records) ? extent.index : extent.records;
+    return status;
+}
+
+/* --- Healing --- */
+/* Whether no corrupt block is partly inside the extent. */
+static bool is_enclosed(rocksdb_t *db, struct extent extent) {
+    const struct range index = extent.index, records = extent.records;
+    const bool crosses = !is_empty(index) && !is_empty(records);
+    if (crosses && (index.last != UINT64_MAX || records.first != 0)) {
+        return false;
+    }
+    const bool has_start = is_empty(index) ? can_seek(db, RECORD, records.first)
+                                           : index.first == 0 || can_seek(db, INDEX, index.first);
+    if (is_empty(records)) {
+        return has_start && can_seek(db, index.last < UINT64_MAX ? INDEX : RECORD, index.last + 1);
+    }
+    return has_start && (records.last == UINT64_MAX || can_seek(db, RECORD, records.last + 1));
+}
+
+enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out) {
+    static const char spaces[] = {RECORD, INDEX};
+    for (size_t i = 0; i < sizeof(spaces); i++) {
+        struct walk walk = {0};
+        char *error = walk_range(db, &walk, spaces[i], range);
+        if (error == NULL) {
+            continue;
+        }
+        const enum henge_status status = first_extent(db, &walk, error, extent_out);
+        struct range *records = &extent_out->records;
+        if (status != HENGE_OK || is_empty(*records)) {
+            return status;
+        }
+        records->first = records->first > range.first ? records->first : range.first;
+        records->last = records->last < range.last ? records->last : range.last;
+        /* Otherwise the next read that fails reports a range that fits. */
+        if (!is_empty(*records) && is_enclosed(db, *extent_out)) {
+            return HENGE_OK;
+        }
+    }
+    *extent_out = (struct extent){NO_RANGE, NO_RANGE};
+    return HENGE_OK;
+}
+
+static void delete_range(rocksdb_writebatch_t *batch, char space, struct range range) {
+    const struct prefix begin = prefix_of(space, range.first);
+    struct prefix buffer;
+    const struct slice end = prefix_after(space, range.last, &buffer);
+    if (!is_empty(range)) {
+        rocksdb_writebatch_delete_range(batch, begin.bytes, PREFIX_BYTES, end.bytes, end.size);
+    }
+}
+
+static void index_record(void *batch, struct slice key, const struct header *header) {
+    const char space = INDEX;
+    const char *const parts[] = {&space, key.bytes + 1}, *const value = (const char *)header;
+    const size_t sizes[] = {1, key.size - 1}, value_bytes = sizeof(*header);
+    rocksdb_writebatch_putv(batch, 2, parts, sizes, 1, &value, &value_bytes);
+}
+
+enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch) {
+    struct walk walk = {.visit = index_record, .context = batch};
+    delete_range(batch, RECORD, extent.records);
+    delete_range(batch, INDEX, extent.records);
+    delete_range(batch, INDEX, extent.index);
+    return status_of(walk_range(db, &walk, RECORD, rebuilt_range(extent)));
+}
+
+/* A block of zeros is uncompressed and has no entries. The first call writes the zeros, and the
+ * second their checksum, which RocksDB has computed by then, whatever the table's algorithm. */
+static bool rewrite_block(int fd, const struct block *block) {
+    const size_t size = block->bytes + TRAILER_BYTES, checked = block->bytes + 1;
+    char *bytes = allocate(size);
+    uint32_t checksum;
+    bool is_ok = pread(fd, bytes, size, (off_t)block->offset) == (ssize_t)size;
+    if (bytes[0] == 0 && memcmp(bytes, bytes + 1, checked - 1) == 0) {
+        memcpy(&checksum, bytes + checked, sizeof(checksum));
+        checksum = htole32(le32toh(checksum) + block->checksum_error);
+        memcpy(bytes + checked, &checksum, sizeof(checksum));
+    } else {
+        memset(bytes, 0, size);
+    }
+    is_ok = is_ok && pwrite(fd, bytes, size, (off_t)block->offset) == (ssize_t)size &&
+            fdatasync(fd) == 0;
+    free(bytes);
+    return is_ok;
+}
+
+static enum henge_status blank_block(const char *directory, const struct block *block) {
+    char path[PATH_MAX], text[PATH_MAX + 128];
+    snprintf(path, sizeof(path), "%s/%06" PRIu64 ".sst", directory, block->table);
+    const int fd = open(path, O_RDWR | O_CLOEXEC);
+    const bool is_ok = fd >= 0 ? rewrite_block(fd, block) : errno == ENOENT; /* compacted */
+    snprintf(text, sizeof(text), "cannot overwrite a damaged block of %s: %s", path,
+             strerror(errno));
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_ok ? HENGE_OK : log_error(text);
+}
+
+enum henge_status damage_blank(const struct database *database, struct extent extent) {
+    struct extent left = extent;
+    enum henge_status status = HENGE_OK;
+    for (int i = 0; i < WRITES_MAX && status == HENGE_OK; i++) {
+        struct walk walk = {0};
+        struct block block = {0};
+        char *error = walk_range(database->db, &walk, INDEX, left.index);
+        if (error == NULL) {
+            left.index = NO_RANGE;
+            error = walk_range(database->db, &walk, RECORD, left.records);
+        }
+        if (error == NULL) {
+            return HENGE_OK;
+        }
+        status = expect_data_block(database->db, error, &block);
+        /* Further damage has appeared at an edge, and the batch may not cover this block. */
+        if (status == HENGE_OK && !is_enclosed(database->db, extent)) {
+            return HENGE_OK;
+        }
+        status = status == HENGE_OK ? blank_block(database->directory, &block) : status;
+        (walk.space == INDEX ? &left.index : &left.records)->first = walk.hash;
+    }
+    return status != HENGE_OK ? status : log_error("Corruption: a table has too many bad blocks");
+}
+
+static void count_entry(void *totals, struct slice key, const struct header *header) {
+    count_record(totals, key.size - PREFIX_BYTES, header, 1);
+}
+
+bool damage_count(rocksdb_t *db, struct range range, struct storage_totals *totals_out) {
+    struct walk walk = {.visit = count_entry, .context = totals_out};
+    *totals_out = (struct storage_totals){0};
+    char *error = walk_range(db, &walk, INDEX, range);
+    const bool is_ok = error == NULL;
+    rocksdb_free(error);
+    return is_ok;
+}

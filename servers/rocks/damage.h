@@ -1,0 +1,57 @@
+/* damage.h - finds the records of a table's corrupt data block, and removes the block.
+ *
+ * RocksDB can do neither: its error names a file and an offset but no keys, and every compaction of
+ * that table fails, even after the keys have been deleted.
+ *
+ * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. Healing
+ * deletes the records between them, which hides their earlier versions in other tables too, and
+ * rebuilds that part of the index from the records. Once that is synced, it overwrites the block
+ * with an empty one. After a crash in between, the block is simply found again. */
+#ifndef SERVERS_ROCKS_DAMAGE_H
+#define SERVERS_ROCKS_DAMAGE_H
+
+#include "servers/rocks/database.h"
+#include "servers/rocks/format.h"
+
+struct range {
+    uint64_t first, last; /* hashes; it is empty if first > last */
+};
+
+#define NO_RANGE ((struct range){1, 0})
+
+static inline bool is_empty(struct range range) {
+    return range.first > range.last;
+}
+
+/* The hashes that a run of corrupt blocks may hold. Both are set if it crosses from the end of the
+ * index to the start of the records. */
+struct extent {
+    struct range index, records;
+};
+
+/* A block that has failed its checksum. */
+struct block {
+    uint64_t table, offset, bytes;
+    uint32_t checksum_error; /* the computed checksum minus the stored one */
+};
+
+/* Returns false if this error of RocksDB, which may be NULL, is about anything else. */
+bool damage_parse(const char *error, struct block *block_out);
+
+/* Finds the range to report after a read of `near`, or a compaction, has failed in `table`. It is
+ * empty if the table is readable by now. Fails if the damage is not in a data block. */
+enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struct range near,
+                                struct range *range_out);
+
+/* Finds an extent in `range` that can be healed without erasing records outside it. Both of its
+ * ranges are empty if there is none. */
+enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out);
+/* Adds the writes that replace the extent's entries to `batch`. They include neither the state nor
+ * the totals, which the caller must rewrite, because they share a block with the last records. */
+enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch);
+/* Empties the extent's corrupt blocks. The batch must be synced, and earlier reads finished. */
+enum henge_status damage_blank(const struct database *database, struct extent extent);
+
+/* Adds up a range of the index. Returns false if it is unreadable. */
+bool damage_count(rocksdb_t *db, struct range range, struct storage_totals *totals_out);
+#endif
