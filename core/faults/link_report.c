@@ -1,7 +1,7 @@
 /* core/faults/link_report.c - decides which links a node reports, and how it describes them.
  *
- * A coordinator must tell a faulty peer from a faulty reporter (coordinator/blame.h), so the flags
- * also say how the node's other links are doing.
+ * A coordinator must tell a faulty peer from a faulty reporter (coordinator/gossip/blame.h), so the
+ * flags also say how the node's other links are doing.
  *
  * Limits:
  *

@@ -1,9 +1,19 @@
 # Decides the epochs of a managed topology. It does no I/O, so the simulator runs it too.
 henge_room(coordinator
     SOURCES
-        aside.c assignment.c blame.c census.c change.c checkpoints.c co_owners.c conversion.c
-        coordinator.c draft.c election.c expiry.c fences.c init.c limits.c liveness.c moves.c pace.c
-        plan.c planned_tables.c policy.c proposals.c quorums.c report.c requests.c restore.c
-        ring_pair.c seal.c space.c space_estimate.c stages.c step_choice.c step_rows.c
-        step_support.c steps.c store_session.c survey.c suspension.c switching.c watches.c withdrawal.c
+        report.c
+        changes/next_ring.c changes/stages.c changes/step_choice.c changes/step_rows.c
+        changes/steps.c changes/suspension.c changes/switching.c
+        checks/disk_space.c checks/gossip_conversion.c checks/quorums.c checks/recovery.c
+        checks/step_support.c
+        decisions/automatic_changes.c decisions/dry_run.c decisions/enable_expiry.c
+        decisions/first_epoch.c decisions/operator_requests.c
+        draft/assignment.c draft/draft.c draft/fences.c draft/limits.c draft/seal.c
+        draft/space_estimate.c
+        failover/checkpoints.c failover/liveness.c failover/set_aside.c
+        gossip/blame.c gossip/election.c gossip/survey.c
+        loop/change_request.c loop/coordinator.c loop/proposals.c loop/withdrawal.c
+        rings/co_owners.c rings/planned_tables.c rings/ring_pair.c
+        store/census.c store/store_session.c
+        watches/pace.c watches/watches.c
     LINK record ring base)

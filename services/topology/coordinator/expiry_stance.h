@@ -1,4 +1,4 @@
-/* expiry_stance.h - what a member's gossip record says about expiry. See expiry.c. */
+/* expiry_stance.h - what a member's gossip record says about expiry. See enable_expiry.c. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_EXPIRY_STANCE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_EXPIRY_STANCE_H
 

@@ -1,7 +1,7 @@
 /* assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
 #include "base/hash.h"
-#include "services/topology/coordinator/restore.h"
+#include "services/topology/coordinator/recovery_epochs.h"
 #include "services/topology/member/topology_internal.h"
 
 /* Members that start together find each other within this time. */

@@ -84,7 +84,7 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
     survey->presence = presence.kind;
     survey->has_fault = presence.has_fault || (presence.faults.flags & FAULT_DAMAGED) != 0;
     survey->is_in_other_zone = presence.is_in_other_zone;
-    /* These mirror the coordinator's conditions for the switch (coordinator/stages.c). */
+    /* These mirror the coordinator's conditions for the switch (coordinator/changes/stages.c). */
     survey->is_blocking =
         (survey->gain > 0 || member->transit == TRANSIT_JOINING) &&
         (member->status == TOPOLOGY_DOWN || presence.kind > HENGE_PRESENCE_SUSPECT ||

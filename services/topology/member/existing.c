@@ -2,8 +2,9 @@
  * member was given any ranges. They may exist nowhere else, and FETCH and DELETE would erase them.
  *
  * Invariant: until the replica has described such records, the member neither lets the topology be
- * initialized nor joins one. The first epoch then takes them into account (coordinator/init.c).
- * Later it is too late: the cluster has served without them, and may have deleted their keys.
+ * initialized nor joins one. The first epoch then takes them into account
+ * (coordinator/decisions/first_epoch.c). Later it is too late: the cluster has served without them,
+ * and may have deleted their keys.
  *
  * The application can load more after the description that the coordinator has used. So each first
  * owner scans again when the first epoch arrives, and accepts it only if nothing is lost. */

@@ -3,7 +3,8 @@
  * remove them.
  *
  * The record contains every input of ownership except the ring salt, and the coordinator checks the
- * first epoch against the members' data (coordinator/conversion.c). That leaves three cases:
+ * first epoch against the members' data (coordinator/checks/gossip_conversion.c). That leaves three
+ * cases:
  *
  * - The application hashes its keys with a different function from the one that the record names.
  * - The salt has changed. The cluster's ID reveals that (coordinator/salt_tag.h). If 0.2.0 chose

@@ -520,7 +520,8 @@ struct presence {
 struct presence presence_of(const struct henge_topology *topology, uint32_t index);
 /* Returns whether the member is an owner that runs on another disk than the recorded one. */
 bool presence_lacks_disk(const struct henge_topology *topology, uint32_t index);
-/* Unless most electors are witnesses, coordinators may record nothing (coordinator/census.h). */
+/* Unless most electors are witnesses, coordinators may record nothing
+ * (coordinator/store/census.h). */
 struct attendance {
     uint32_t electors, running, witnesses;
 };

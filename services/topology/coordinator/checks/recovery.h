@@ -1,0 +1,11 @@
+/* services/topology/coordinator/checks/recovery.h - refuses a recovery that would discard
+ * backups. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_CHECKS_RECOVERY_H
+#define SERVICES_TOPOLOGY_COORDINATOR_CHECKS_RECOVERY_H
+
+#include "services/topology/coordinator/draft/draft.h"
+
+/* Refuses a recovery while most owners of some range run on disks that were rolled back. */
+enum henge_status restore_check_recovery(const struct draft *draft);
+
+#endif

@@ -1,0 +1,15 @@
+/* services/topology/coordinator/checks/step_support.h - decides whether a change can run in
+ * steps. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_CHECKS_STEP_SUPPORT_H
+#define SERVICES_TOPOLOGY_COORDINATOR_CHECKS_STEP_SUPPORT_H
+
+#include "services/topology/coordinator/draft/draft.h"
+
+/* Returns false while a member runs a release without steps, or has turned them off. */
+bool steps_are_understood(const struct draft *draft);
+/* Returns a member whose release does not even out zones, or NULL. */
+const struct peer *steps_find_uneven_planner(const struct draft *draft);
+/* Returns true if the draft's change runs in steps, or will once it is published. */
+bool steps_are_used(const struct draft *draft);
+
+#endif

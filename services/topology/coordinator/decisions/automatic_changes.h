@@ -1,0 +1,11 @@
+/* services/topology/coordinator/decisions/automatic_changes.h - decides the changes that need no
+ * operator. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_DECISIONS_AUTOMATIC_CHANGES_H
+#define SERVICES_TOPOLOGY_COORDINATOR_DECISIONS_AUTOMATIC_CHANGES_H
+
+#include "services/topology/coordinator/changes/suspension.h"
+
+/* Takes the next step, if any, of the change in progress, the queue or the members' requests. */
+enum henge_status policy_advance(struct policy *policy, struct draft *draft);
+
+#endif

@@ -1,0 +1,10 @@
+/* services/topology/coordinator/decisions/enable_expiry.h - enables expiry when a replica first
+ * needs it. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_DECISIONS_ENABLE_EXPIRY_H
+#define SERVICES_TOPOLOGY_COORDINATOR_DECISIONS_ENABLE_EXPIRY_H
+
+#include "services/topology/coordinator/draft/draft.h"
+
+void expiry_enable_if_wanted(struct draft *draft);
+
+#endif
