@@ -322,11 +322,18 @@ static bool may_have_lost_newer(const struct henge_shard *shard, const struct qu
              version_sequence(record_in(&queue->base).version) > shard->storage.damage_sequence);
 }
 
+/* The storage may have lost the record silently. A write would make that loss permanent, and an
+ * engine without `discard` has no way to report one. Such an engine's reads therefore ask a quorum
+ * too, unless a lease spares them the round altogether. */
+static bool may_trust_absence(struct henge_shard *shard, const struct queue *queue) {
+    return !batch_may_write(queue) && (shard->storage.engine.discard != NULL ||
+                                       leases_cover(shard, &queue->quorum, queue->hash));
+}
+
 static void choose_base(struct henge_shard *shard, struct queue *queue) {
     const bool is_absent = queue->base.size == 0;
-    /* If the storage has silently lost the record, a write would make that loss permanent. */
     const bool is_trusted =
-        (!(is_absent && batch_may_write(queue)) && is_base_trusted(shard, queue)) ||
+        ((!is_absent || may_trust_absence(shard, queue)) && is_base_trusted(shard, queue)) ||
         (is_absent && MUTANT(ABSENCE_TRUSTED)) || (!is_absent && MUTANT(RECOVERY_SKIPPED));
     if (is_trusted || is_base_current(queue)) {
         execute_on_own_copy(shard, queue, is_trusted);

@@ -89,6 +89,7 @@ static struct henge_replica_stats total_stats(void) {
 }
 
 static void form(void) {
+    replicas.has_checksums = true; /* otherwise a read of an absent key asks a quorum */
     replicas.options.repair_interval_s = replicas.options.tombstone_age_s = UINT32_MAX;
     replicas_form(MEMBERS, (const uint32_t[]){2, 1, 3});
     execute(HENGE_OP_PUT, 0, KEYS);

@@ -209,6 +209,21 @@ Test(requests, full_disks_fail_writes_and_lose_nothing) {
     }
 }
 
+/* Its engine has no `discard`, so it could not have reported the loss. */
+Test(requests, a_read_finds_a_record_that_the_primary_has_silently_lost) {
+    replicas_form(3, (uint32_t[]){1, 3, 2});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        cr_assert_eq(execute(0, on(&key, HENGE_OP_PUT, &key, 4)).outcome, HENGE_DONE);
+    }
+    replicas_run(5000);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        const uint32_t primary = replicas_primary(&key, sizeof(key));
+        replicas_lose(primary, &key, sizeof(key));
+        cr_expect(execute(1, on(&key, HENGE_OP_GET, NULL, 0)).existed && last_number == key);
+        cr_expect_not_null(replicas_find(primary, &key, sizeof(key)));
+    }
+}
+
 Test(requests, the_most_shards_need_no_tuning) {
     enum { MANY_KEYS = 1024 };
     replicas_form(3, (uint32_t[]){HENGE_SHARDS_MAX, 3, 1});

@@ -144,6 +144,7 @@ Test(settling, a_settled_tombstone_is_collected_without_a_write) {
 
 /* The writes of the failed primary cannot be settled, and evicting one would end the readiness. */
 Test(settling, an_overflow_while_an_owner_is_down_leaves_reads_cheap) {
+    replicas.has_checksums = true; /* otherwise a read of an absent key asks a quorum */
     form(3);
     execute(HENGE_OP_PUT, 0, KEYS);
     replicas_run(10000);
