@@ -2,6 +2,7 @@
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_text.h"
 #include "core/node/view_topology.h"
+#include "core/record/change_phase.h"
 #include "core/runtime/runtime_internal.h"
 #include <inttypes.h>
 
@@ -28,7 +29,7 @@ static void roster_count(struct topology_counters *counters, const struct topolo
     counter_set(&counters->members, members);
     counter_set(&counters->down, down);
     counter_set(&counters->catching_up, catching_up);
-    counter_set(&counters->changes, record->queue_count + (record->change_epoch != 0));
+    counter_set(&counters->changes, record->queue_count + change_is_in_progress(record));
     counter_set(&counters->is_held, record->is_held);
 }
 

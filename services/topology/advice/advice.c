@@ -6,6 +6,7 @@
  *     contact --> store --> majority --> data --> links --> missing members --> waiting
  */
 #include "services/topology/advice/advice.h"
+#include "core/record/change_phase.h"
 #include "core/record/quorum.h"
 
 static const struct member_group nobody = {.all = 0};
@@ -340,7 +341,7 @@ static void advise_queue(const struct advice_facts *facts, struct advice *advice
     const struct replacement *replacement = &facts->replacement;
     if (replacement->is_running) { /* it cannot even preempt a change that has stalled */
         add_for_one(advice, ADVICE_MOVE_REPLACEMENT, replacement->name, replacement->zone);
-    } else if (replacement->name != NULL && facts->record->change_epoch == 0) {
+    } else if (replacement->name != NULL && !change_is_in_progress(facts->record)) {
         add_for_one(advice, ADVICE_START_REPLACEMENT, replacement->name, replacement->zone);
     } else {
         return;
@@ -367,9 +368,9 @@ static void advise_waiting(const struct advice_facts *facts, struct advice *advi
         add_if_any(facts, advice, ADVICE_WAIT_FOR_RESTORE, with(MEMBER_DAMAGED))) {
         return;
     }
-    if (record->change_epoch == 0 && record->queue_count > 0) {
+    if (!change_is_in_progress(record) && record->queue_count > 0) {
         add(advice, ADVICE_WAIT_FOR_QUEUE, nobody);
-    } else if (record->change_epoch != 0 || any(facts, with(MEMBER_LOST))) {
+    } else if (change_is_in_progress(record) || any(facts, with(MEMBER_LOST))) {
         add(advice, ADVICE_WAIT_FOR_CHANGE, nobody);
     }
 }

@@ -1,6 +1,7 @@
 /* assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
 #include "base/hash.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/recovery_epochs.h"
 #include "services/topology/member/topology_internal.h"
 
@@ -410,7 +411,7 @@ bool assessment_gather(struct henge_topology *topology, enum henge_store_health 
         .may_be_outdated = may_be_outdated(topology, store),
         .is_restoring = is_restoring(record),
         .lacks_quorum = tally.lacks_quorum[HENGE_RING_CURRENT],
-        .next_lacks_quorum = record->change_epoch != 0 && tally.lacks_quorum[HENGE_RING_NEXT],
+        .next_lacks_quorum = change_has_next_ring(record) && tally.lacks_quorum[HENGE_RING_NEXT],
         .is_change_stalled = topology->advice.is_change_stalled,
         .is_udp_blocked = topology->advice.is_udp_blocked,
         .replacement = find_waiting_replacement(topology),

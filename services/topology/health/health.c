@@ -1,6 +1,7 @@
 /* health.c - samples the topology's health (health_state.h), and publishes it as
  * the node's metrics and conditions. */
 #include "core/health/condition_posts.h"
+#include "core/record/change_phase.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
 
@@ -22,7 +23,7 @@ static bool is_watcher(const struct henge_topology *topology) {
 static void change_sample(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     const struct survey *survey = &topology->survey;
-    const bool watches = record != NULL && record->change_epoch != 0 && is_watcher(topology);
+    const bool watches = record != NULL && change_is_in_progress(record) && is_watcher(topology);
     bool is_blocked = false;
     if (watches) {
         survey_refresh(topology);

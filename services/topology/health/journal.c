@@ -1,5 +1,6 @@
 /* services/topology/health/journal.c - logs new epochs, and whatever blocks progress. */
 #include "base/hash.h"
+#include "core/record/change_phase.h"
 #include "services/topology/member/topology_internal.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -56,8 +57,8 @@ static void log_change_stall(struct henge_topology *topology) {
 static void watch_change(struct henge_topology *topology) {
     struct journal *journal = &topology->journal;
     const struct henge_topology_status *status = &topology->survey.status;
-    if (topology->record->change_epoch == 0 || topology->steering.health == HENGE_STORE_UNKNOWN ||
-        topology->now_ns < journal->survey_ns) {
+    if (!change_is_in_progress(topology->record) ||
+        topology->steering.health == HENGE_STORE_UNKNOWN || topology->now_ns < journal->survey_ns) {
         return;
     }
     journal->survey_ns = topology->now_ns + SURVEY_NS;

@@ -2,6 +2,7 @@
  * setting that disagrees with the record, members that cannot follow it, and layouts that no
  * assignment can balance. None of that changes what the member does. */
 #include "base/hash.h"
+#include "core/record/change_phase.h"
 #include "ring/partitions.h"
 #include "ring/zone_risk.h"
 #include "core/record/topology_record.h"
@@ -108,7 +109,7 @@ static void layout_check(struct henge_topology *topology) {
 static void zone_risk_sample(struct henge_topology *topology) {
     struct topology_health *health = &topology->health;
     const struct henge_ring *ring = henge_view_ring(topology->view, HENGE_RING_CURRENT);
-    if (topology->record->is_partitioned && topology->record->change_epoch != 0) {
+    if (topology->record->is_partitioned && change_is_in_progress(topology->record)) {
         health->zone_risk = 0;
         health->zone_risk_fingerprint = 0;
     } else if (health->zone_risk_fingerprint != henge_ring_fingerprint(ring)) {

@@ -3,6 +3,7 @@
  * Holding a view between polls would delay readiness, so these work on a copy of the record. A
  * member makes the copy only when it is queried. */
 #include "base/caller_struct.h"
+#include "core/record/change_phase.h"
 #include "services/topology/member/extensions.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
@@ -32,7 +33,7 @@ static void gains_measure(const struct henge_topology *topology, struct survey_m
     const struct henge_view *view = topology->view;
     struct henge_ring_diff_cursor cursor;
     struct henge_ring_move move;
-    if (topology->record->change_epoch == 0 ||
+    if (!change_has_next_ring(topology->record) ||
         henge_ring_diff_begin(henge_view_ring(view, HENGE_RING_CURRENT),
                               henge_view_ring(view, HENGE_RING_NEXT), topology->record->replicas,
                               &cursor) != HENGE_OK) {
@@ -127,7 +128,7 @@ static uint64_t extrapolate_ms(uint64_t begun_ms, uint64_t wall_ms, double progr
 
 static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
     const struct topology_record *record = &survey->record;
-    if (record->steps.epoch != 0) {
+    if (change_runs_in_steps(record)) {
         bool is_blocked = false;
         for (uint32_t i = 0; i < record->members_count; i++) {
             is_blocked |= survey->members[i].is_blocking;
@@ -185,11 +186,12 @@ static void roster_survey(const struct henge_topology *topology,
     status->partitions = record->tables[HENGE_RING_CURRENT].partitions;
     status->next_partitions = record->tables[HENGE_RING_NEXT].partitions;
     status->queued = record->queue_count;
-    status->change_epoch = record->steps.epoch != 0 ? record->steps.epoch : record->change_epoch;
+    status->change_epoch =
+        change_runs_in_steps(record) ? record->steps.epoch : record->change_epoch;
     status->progress = gain > 0 ? arrived / gain : 0;
     status->is_held = record->is_held;
     status->is_settled = are_all_present && status->down == 0 && status->catching_up == 0 &&
-                         record->change_epoch == 0 && record->queue_count == 0 &&
+                         !change_is_in_progress(record) && record->queue_count == 0 &&
                          (!record->steps.is_uneven || record->is_held) &&
                          availability_unanswered_client(topology) == NULL;
 }
@@ -261,7 +263,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
     const struct topology_member *recorded = &survey->record.members[index];
     const struct survey_member *surveyed = &survey->members[index];
     /* Callers see one change, so a member's progress does not start over with each step. */
-    const bool is_in_steps = survey->record.steps.epoch != 0 &&
+    const bool is_in_steps = change_runs_in_steps(&survey->record) &&
                              (surveyed->gain > 0 || recorded->transit == TRANSIT_JOINING);
     const struct henge_roster_member member = {
         .size_bytes = sizeof(member),

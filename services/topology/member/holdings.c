@@ -2,6 +2,7 @@
  *
  * A range that it does not own moves from `stored` to `expiring` once no thread can still admit a
  * write there, and to `deletable` keep_ms later. Owning it again takes it out of both. */
+#include "core/record/change_phase.h"
 #include "ring/partitioned.h"
 #include "services/topology/member/topology_internal.h"
 
@@ -82,7 +83,8 @@ bool holdings_follow(struct henge_topology *topology) {
     ranges_clear(&holdings->pending, memory);
     ranges_clear(&holdings->owned, memory);
     if (!add_owned(topology, HENGE_RING_CURRENT, &holdings->current) ||
-        (record->change_epoch != 0 && !add_owned(topology, HENGE_RING_NEXT, &holdings->pending)) ||
+        (change_has_next_ring(record) &&
+         !add_owned(topology, HENGE_RING_NEXT, &holdings->pending)) ||
         !ranges_subtract(&holdings->pending, memory, &holdings->current) ||
         !ranges_unite(&holdings->owned, memory, &holdings->current) ||
         !ranges_unite(&holdings->owned, memory, &holdings->pending) ||

@@ -38,6 +38,7 @@
 #include "base/map.h"
 #include "base/mutant.h"
 #include "base/random.h"
+#include "core/record/change_phase.h"
 #include "core/roles/topology_link.h"
 #include "core/runtime/node_topology.h"
 #include "core/runtime/offload.h"
@@ -353,7 +354,7 @@ static inline void view_leave(struct henge_topology *topology) {
 /* The view must have a managed topology. */
 static inline struct record_rings rings_of(const struct henge_view *view) {
     const struct view_topology *managed = view->topology;
-    const bool has_change = managed->record.change_epoch != 0;
+    const bool has_change = change_has_next_ring(&managed->record);
     return (struct record_rings){.record = &managed->record,
                                  .current = henge_view_ring(view, HENGE_RING_CURRENT),
                                  .next = has_change ? henge_view_ring(view, HENGE_RING_NEXT) : NULL,

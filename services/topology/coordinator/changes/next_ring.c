@@ -1,6 +1,7 @@
 /* services/topology/coordinator/changes/next_ring.c - edits the next ring. The current ring never
  * changes here: a member's tokens and zone are rewritten only while it owns nothing. */
 #include "services/topology/coordinator/changes/next_ring.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/draft/assignment.h"
 #include <string.h>
 
@@ -129,7 +130,7 @@ static enum henge_status join(struct draft *draft, const char *name) {
         return HENGE_OK;
     }
     if (token_holder(&draft->record, member, member->token_name) != NULL &&
-        (draft->record.change_epoch != 0 || draft->record.steps.epoch != 0)) {
+        change_is_in_progress(&draft->record)) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "%s is being replaced; abort that change, or wait until it has ended",
                             name);

@@ -6,6 +6,7 @@
  * therefore takes a change through these stages in small parts. */
 #include "services/topology/coordinator/changes/stages.h"
 #include "base/mutant.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/changes/next_ring.h"
 #include "services/topology/coordinator/changes/step_choice.h"
 #include "services/topology/coordinator/changes/steps.h"
@@ -109,7 +110,7 @@ static bool can_be_undone(const struct topology_record *record) {
     for (uint32_t i = 0; i < record->members_count; i++) {
         is_undoable |= member_is_changing(&record->members[i]);
     }
-    return record->change_epoch != 0 && is_undoable;
+    return change_is_in_progress(record) && is_undoable;
 }
 
 enum henge_status stages_abort(struct draft *draft) {
@@ -126,9 +127,9 @@ enum henge_status stages_abort(struct draft *draft) {
     }
     if (!can_be_undone(record)) {
         return draft_refuse(draft, HENGE_REFUSED, "%s",
-                            record->change_epoch == 0
-                                ? "there is no change in progress to abort"
-                                : "only a rebalance is in progress, which `pause` can stop");
+                            change_is_in_progress(record)
+                                ? "only a rebalance is in progress, which `pause` can stop"
+                                : "there is no change in progress to abort");
     }
     if (topology_record_is_converting(record) && record->hash_id != 0) {
         return draft_refuse(draft, HENGE_REFUSED,
@@ -168,8 +169,8 @@ void stages_pause(struct draft *draft) {
     struct topology_record *record = &draft->record;
     struct topology_table *tables = record->tables;
     record->is_held = true;
-    draft_note(draft, record->steps.epoch != 0 ? "pause" : "hold", NULL);
-    if (record->steps.epoch == 0 || record->steps.is_paused) {
+    draft_note(draft, change_runs_in_steps(record) ? "pause" : "hold", NULL);
+    if (change_phase_of(record) != PHASE_STEPPING) {
         return;
     }
     /* Otherwise the empty step could count as the last one. */
@@ -183,7 +184,7 @@ void stages_pause(struct draft *draft) {
 
 bool stages_is_stalled(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
-    for (uint32_t i = 0; i < record->members_count && record->change_epoch != 0; i++) {
+    for (uint32_t i = 0; i < record->members_count && change_has_next_ring(record); i++) {
         if (record->members[i].status == TOPOLOGY_DOWN &&
             stages_awaits(draft, &record->members[i])) {
             return true;
@@ -209,7 +210,7 @@ static bool interferes(const struct draft *draft, const struct topology_queued *
 
 bool stages_is_preempted(const struct draft *draft, struct batch batch) {
     bool is_urgent = false;
-    if (draft->record.steps.is_paused) {
+    if (change_phase_of(&draft->record) == PHASE_PAUSED) {
         return false;
     }
     for (uint32_t i = 0; i < batch.count; i++) {
@@ -218,10 +219,10 @@ bool stages_is_preempted(const struct draft *draft, struct batch batch) {
         is_urgent |= change->kind == HENGE_CHANGE_JOIN && moves_need_a_joiner(&draft->record);
         if (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_REPLACE) {
             is_urgent = true;
-            if (draft->record.change_epoch != 0 && interferes(draft, change)) {
+            if (change_has_next_ring(&draft->record) && interferes(draft, change)) {
                 return true;
             }
         }
     }
-    return is_urgent && (draft->record.change_epoch == 0 || stages_is_stalled(draft));
+    return is_urgent && (!change_has_next_ring(&draft->record) || stages_is_stalled(draft));
 }

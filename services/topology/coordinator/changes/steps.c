@@ -16,6 +16,7 @@
  * early, even in an abort. The next change then evens out the load. */
 #include "services/topology/coordinator/changes/steps.h"
 #include "base/mutant.h"
+#include "core/record/change_phase.h"
 #include "core/record/quorum.h"
 #include "services/topology/coordinator/changes/step_choice.h"
 #include "services/topology/coordinator/changes/switching.h"
@@ -210,7 +211,7 @@ enum henge_status steps_publish(struct draft *draft, struct step_choice *choice_
     }
     record->tables[HENGE_RING_NEXT] = *choice_out->table;
     record->change_epoch = record->rings_epoch = record->epoch;
-    if (record->steps.epoch == 0) {
+    if (!change_runs_in_steps(record)) {
         record->steps = (struct topology_steps){.epoch = record->epoch,
                                                 .begun_ms = draft->situation->wall_ms,
                                                 .is_uneven = record->steps.is_uneven,

@@ -2,6 +2,7 @@
  * arrival of its receivers, and the switch of its members to their next weights. */
 #include "services/topology/coordinator/changes/switching.h"
 #include "base/mutant.h"
+#include "core/record/change_phase.h"
 #include <string.h>
 
 /* How many members that were taken out on request are remembered after they have gone. */
@@ -25,7 +26,7 @@ bool stages_awaits(const struct draft *draft, const struct topology_member *memb
     /* An empty receiver could join another empty owner, and then neither has enough sources. */
     return member->status == TOPOLOGY_DOWN || member_is_empty(member) ||
            !peer_is_recorded(peer, member) ||
-           (MUTANT(EARLIER_ARRIVAL_COUNTS) && draft->record.steps.epoch != 0
+           (MUTANT(EARLIER_ARRIVAL_COUNTS) && change_runs_in_steps(&draft->record)
                 ? peer->report.arrived_epoch < draft->record.steps.epoch
                 : peer->report.arrived_epoch != draft->record.change_epoch);
 }
@@ -37,7 +38,7 @@ void stages_switch_member(struct draft *draft, struct topology_member *member) {
                                           : "reweighted",
                member->name);
     draft->record.steps.has_joined |=
-        member->transit == TRANSIT_JOINING && draft->record.steps.epoch != 0;
+        member->transit == TRANSIT_JOINING && change_runs_in_steps(&draft->record);
     member_change_role(member, ROLE_SWITCH, 0);
     if (member->weight == 0) {
         member->asked_weight = 0; /* unless it is excluded, asking for a weight rejoins it */

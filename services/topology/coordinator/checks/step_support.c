@@ -1,6 +1,7 @@
 /* services/topology/coordinator/checks/step_support.c - decides whether a change can run in
  * steps. */
 #include "services/topology/coordinator/checks/step_support.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/draft/limits.h"
 
 /* An owner that is down may only be rebooting, and would return in the middle of the change. */
@@ -33,7 +34,7 @@ const struct peer *steps_find_uneven_planner(const struct draft *draft) {
 bool steps_are_used(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     /* A table that grows wider gives every partition another owner in the same epoch. */
-    return record->steps.epoch != 0 ||
+    return change_runs_in_steps(record) ||
            (record->tables[HENGE_RING_CURRENT].width == record->replicas &&
             limits_allow_steps(record) && steps_are_understood(draft));
 }

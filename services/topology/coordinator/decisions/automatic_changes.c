@@ -3,6 +3,7 @@
  * members that stay down. */
 #include "services/topology/coordinator/decisions/automatic_changes.h"
 #include "base/clock.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/changes/next_ring.h"
 #include "services/topology/coordinator/changes/stages.h"
 #include "services/topology/coordinator/changes/step_choice.h"
@@ -295,7 +296,8 @@ static enum henge_status take_step(struct policy *policy, struct draft *draft,
     status = steps_publish(draft, &choice);
     stages_prune(draft);
     *is_progress |= result.has_switched || draft_has_notes(draft) ||
-                    draft->record.change_epoch == 0 || (choice.has_moves && !old->has_moves) ||
+                    !change_is_in_progress(&draft->record) ||
+                    (choice.has_moves && !old->has_moves) ||
                     (choice.can_proceed && (old->is_blocked || choice.has_new_receiver));
     if (!draft_has_notes(draft)) {
         draft_note(draft, "step", NULL);
@@ -352,18 +354,19 @@ static enum henge_status rebalance(struct draft *draft) {
 }
 
 enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
-    const bool is_changing = draft->record.change_epoch != 0;
+    const enum change_phase phase = change_phase_of(&draft->record);
+    const bool is_changing = phase != PHASE_NONE;
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
         return HENGE_NO_MEMORY;
     }
     if (is_changing) {
         policy->asked_ns = TIME_NEVER;
-        if (draft->record.steps.epoch != 0) {
-            return draft->record.steps.is_paused ? HENGE_OK : advance_steps(policy, draft);
-        }
-        if (stages_switch(draft)) {
-            return HENGE_OK;
-        }
+    }
+    if (phase == PHASE_STEPPING) {
+        return advance_steps(policy, draft);
+    }
+    if (phase == PHASE_PAUSED || (phase == PHASE_SINGLE && stages_switch(draft))) {
+        return HENGE_OK;
     }
     enum henge_status status = HENGE_OK;
     if (is_changing) {

@@ -1,6 +1,7 @@
 /* services/topology/coordinator/decisions/operator_requests.c - validates, queues and plans the
  * changes that an operator asks for. */
 #include "services/topology/coordinator/decisions/operator_requests.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/changes/next_ring.h"
 #include "services/topology/coordinator/changes/stages.h"
 #include "services/topology/coordinator/checks/disk_space.h"
@@ -163,7 +164,7 @@ enum henge_status requests_dequeue(struct draft *draft) {
     struct topology_record *record = &draft->record;
     for (uint32_t at = 0; at < record->queue_count;) {
         const struct batch batch = queued_batch(record, at);
-        const bool is_next = record->change_epoch == 0 && at == 0;
+        const bool is_next = !change_has_next_ring(record) && at == 0;
         if (!is_next && !stages_is_preempted(draft, batch)) {
             at += batch.count;
             continue;
@@ -212,7 +213,7 @@ static enum henge_status enqueue(struct draft *draft, struct batch batch) {
 /* Like assignment_resolve, but for the end of the whole change instead of its current step. */
 static bool resolve_goal(const struct draft *draft, struct topology_record *record_out) {
     *record_out = draft->record;
-    return (draft->record.steps.epoch != 0
+    return (change_runs_in_steps(&draft->record)
                 ? assignment_target(draft, &record_out->tables[HENGE_RING_NEXT])
                 : assignment_resolve(draft, record_out)) == HENGE_OK;
 }
@@ -304,7 +305,7 @@ static void recover(struct draft *draft) {
     draft->is_recovery = true;
     record->steps.is_paused = false; /* a restored cluster has to settle */
     record->rings_epoch = record->epoch;
-    record->change_epoch = record->change_epoch != 0 ? record->epoch : 0;
+    record->change_epoch = change_has_next_ring(record) ? record->epoch : 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
         if (record->members[i].status == TOPOLOGY_CATCHING_UP) {
             member_change_status(&record->members[i], TOPOLOGY_CATCHING_UP, record->epoch, 0);
@@ -321,7 +322,7 @@ static enum henge_status request_rebalance(struct draft *draft,
     if (!record->is_partitioned) {
         problem =
             "only partitions can be rebalanced; convert the ring with `henge topology partition`";
-    } else if (record->change_epoch != 0 || record->queue_count > 0) {
+    } else if (change_is_in_progress(record) || record->queue_count > 0) {
         problem = "a change is in progress or queued; try again when it has ended";
     } else if (record->steps.is_uneven && !record->steps.is_requested) {
         problem =
@@ -416,8 +417,8 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
         return HENGE_NO_MEMORY;
     }
-    bool must_wait = draft->record.change_epoch != 0 ? !stages_is_preempted(draft, batch)
-                                                     : draft->record.queue_count > 0;
+    bool must_wait = change_is_in_progress(&draft->record) ? !stages_is_preempted(draft, batch)
+                                                           : draft->record.queue_count > 0;
     draft->situation->lacks_space = false;
     enum henge_status status = dry_run(draft, batch, must_wait, plan_out);
     /* Unlike a quorum, space does not return by itself, so the operator should know now. */

@@ -2,6 +2,7 @@
 #include "services/topology/coordinator/draft/draft.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "core/record/change_phase.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +39,8 @@ bool draft_begin(struct draft *draft, struct situation *situation,
         draft->record = *base;
     }
     /* A target remains valid from one step to the next. */
-    const bool are_plans_stale = *situation->planned != NULL && draft->record.steps.epoch == 0 &&
+    const bool are_plans_stale = *situation->planned != NULL &&
+                                 !change_runs_in_steps(&draft->record) &&
                                  (*situation->planned)->rings_epoch != draft->record.rings_epoch;
     planned_tables_trim(situation->planned, situation->survey->memory,
                         are_plans_stale ? 0 : PLANNED_TABLES_KEPT);
@@ -115,7 +117,7 @@ bool draft_has_change(const struct draft *draft) {
             return true;
         }
     }
-    return topology_record_is_converting(record) || record->steps.epoch != 0;
+    return topology_record_is_converting(record) || change_runs_in_steps(record);
 }
 
 void draft_note(struct draft *draft, const char *topic, const char *name) {

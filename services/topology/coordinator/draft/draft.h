@@ -6,6 +6,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_DRAFT_DRAFT_H
 #define SERVICES_TOPOLOGY_COORDINATOR_DRAFT_DRAFT_H
 
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/rings/planned_tables.h"
 #include "services/topology/coordinator/watches/watches.h"
 
@@ -61,13 +62,13 @@ void draft_remove(struct draft *draft, struct topology_member *member);
 bool draft_has_change(const struct draft *draft);
 /* Returns true if the next ring is still the one that the base has published. */
 static inline bool draft_keeps_change(const struct draft *draft) {
-    return draft->base != NULL && draft->base->change_epoch != 0 && !draft->has_moved &&
+    return draft->base != NULL && change_has_next_ring(draft->base) && !draft->has_moved &&
            draft->record.change_epoch == draft->base->change_epoch;
 }
 
 /* Returns true if the draft's next table needs no planning, because it or a step was published. */
 static inline bool draft_has_next_table(const struct draft *draft) {
-    return draft_keeps_change(draft) || (draft->record.steps.epoch != 0 && !draft->has_moved);
+    return draft_keeps_change(draft) || (change_runs_in_steps(&draft->record) && !draft->has_moved);
 }
 
 /* Adds "TOPIC: NAME" to the summary, or just the topic if `name` is NULL. */

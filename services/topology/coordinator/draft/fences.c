@@ -6,6 +6,7 @@
  * overflows. */
 #include "services/topology/coordinator/draft/fences.h"
 #include "base/mutant.h"
+#include "core/record/change_phase.h"
 #include "core/record/range_walk.h"
 #include "services/topology/coordinator/rings/ring_pair.h"
 #include <stdlib.h>
@@ -95,18 +96,20 @@ static bool add_new_disks(struct spans *spans, const struct topology_record *bas
 static bool collect(struct spans *spans, const struct topology_record *base,
                     const struct topology_record *record) {
     if (record->change_epoch != base->change_epoch &&
-        !(MUTANT(STEP_UNFENCED) && base->steps.epoch != 0 && record->steps.epoch != 0)) {
-        if (base->change_epoch != 0 && !MUTANT(CHANGE_ENDS_UNFENCED) && !add_moves(spans, base)) {
+        !(MUTANT(STEP_UNFENCED) && change_runs_in_steps(base) && change_runs_in_steps(record))) {
+        if (change_has_next_ring(base) && !MUTANT(CHANGE_ENDS_UNFENCED) &&
+            !add_moves(spans, base)) {
             return false;
         }
-        if (record->change_epoch != 0 && !MUTANT(PUBLISH_UNFENCED) && !add_moves(spans, record)) {
+        if (change_has_next_ring(record) && !MUTANT(PUBLISH_UNFENCED) &&
+            !add_moves(spans, record)) {
             return false;
         }
     }
     for (uint32_t i = 0; i < record->members_count && !MUTANT(NEW_DISK_UNFENCED); i++) {
         if (has_new_disk(base, record, i)) {
             return add_new_disks(spans, base, record, HENGE_RING_CURRENT) &&
-                   (record->change_epoch == 0 ||
+                   (!change_has_next_ring(record) ||
                     add_new_disks(spans, base, record, HENGE_RING_NEXT));
         }
     }

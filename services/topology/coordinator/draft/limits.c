@@ -10,6 +10,7 @@
  *   for each one that it moves. With thousands of members, a change that moves most partitions can
  *   be refused as too large, and so can a conversion. */
 #include "services/topology/coordinator/draft/limits.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/draft/assignment.h"
 #include <inttypes.h>
 #include <string.h>
@@ -154,7 +155,7 @@ enum henge_status limits_check(const struct draft *draft) {
     if (status == HENGE_OK && after.owners > before.owners) {
         status = require(draft, LIMIT_MEMBERS, bound_of(draft, LIMIT_MEMBERS), after.owners);
     }
-    if (status == HENGE_OK && draft->record.steps.epoch != 0 &&
+    if (status == HENGE_OK && change_runs_in_steps(&draft->record) &&
         !limits_allow_steps(&draft->record)) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "at most %d members can be changing or have queued changes; wait for "

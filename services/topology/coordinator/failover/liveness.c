@@ -7,6 +7,7 @@
 #include "services/topology/coordinator/failover/liveness.h"
 #include "base/clock.h"
 #include "base/mutant.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/failover/set_aside.h"
 #include <string.h>
 
@@ -60,7 +61,7 @@ static bool is_new_run(const struct topology_member *member, const struct peer *
 static void revoke_loss(struct draft *draft, struct topology_member *member) {
     if (member->disk == TOPOLOGY_DISK_LOST) {
         member_change_disk(member, DISK_HAS_DATA);
-        if (member->weight != 0 && draft->record.change_epoch != 0) {
+        if (member->weight != 0 && change_has_next_ring(&draft->record)) {
             draft->record.change_epoch = draft->record.epoch;
         }
     }

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "core/record/change_phase.h"
 #include "core/record/zone_links.h"
 #include "services/topology/coordinator/checks/quorums.h"
 #include "services/topology/coordinator/decisions/automatic_changes.h"
@@ -160,7 +161,7 @@ void proposals_advance(struct coordinator *coordinator, struct round *round) {
     round->situation.reason[0] = '\0';
     round->situation.exceeded = LIMIT_NONE;
     round->situation.lacks_space = false;
-    const bool is_changing = round->record != NULL && round->record->change_epoch != 0;
+    const bool is_changing = round->record != NULL && change_is_in_progress(round->record);
     /* After running out of memory, the next periodic read brings another attempt. */
     if (!draft_begin(&draft, &round->situation, round->record,
                      is_changing ? round->record->members_count : 0)) {

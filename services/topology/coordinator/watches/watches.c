@@ -1,6 +1,7 @@
 /* services/topology/coordinator/watches/watches.c - per-member timers, backoffs and gainers. */
 #include "services/topology/coordinator/watches/watches.h"
 #include "base/clock.h"
+#include "core/record/change_phase.h"
 #include "services/topology/coordinator/rings/ring_pair.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -115,7 +116,7 @@ static void observe_status(struct watches *watches, const struct topology_record
         return;
     }
     if (member->status == TOPOLOGY_DOWN) {
-        count_down_mark(watch, record->change_epoch != 0, now_ns);
+        count_down_mark(watch, change_is_in_progress(record), now_ns);
     } else if (!has_restarted && watch->status != TOPOLOGY_CATCHING_UP) {
         /* It was running while marked down, even if this coordinator has missed that epoch. */
         count_wrong_mark(watches, index, now_ns);
@@ -215,7 +216,7 @@ uint64_t watch_wrong_mark_ns(const struct watch *watch) {
 
 bool watches_find_gainers(struct watches *watches, const struct survey *survey,
                           const struct topology_record *record) {
-    if (record->change_epoch == 0 || record->change_epoch == watches->gainers_epoch) {
+    if (!change_has_next_ring(record) || record->change_epoch == watches->gainers_epoch) {
         return true;
     }
     struct ring_pair pair;
