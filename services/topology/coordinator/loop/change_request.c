@@ -103,7 +103,7 @@ static void settle_recorded(struct coordinator *coordinator, struct round *round
     change->is_swapping = change->is_in_doubt = false;
     const enum henge_status status =
         stored != NULL && stored->epoch >= change->recorded_epoch
-            ? withdrawal_check(&change->withdrawal, stored, change->reason)
+            ? withdrawal_check(&change->withdrawal, coordinator->memory, stored, change->reason)
             : HENGE_BUSY;
     if (status == HENGE_BUSY && round->situation.now_ns < change->deadline_ns) {
         round->situation.next_ns = time_earlier(round->situation.next_ns, change->deadline_ns);

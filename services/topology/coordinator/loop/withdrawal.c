@@ -2,6 +2,8 @@
 #include "services/topology/coordinator/loop/withdrawal.h"
 #include "core/record/quorum.h"
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 bool withdrawal_begin(struct withdrawal *withdrawal, struct memory *memory,
                       const struct topology_record *before, const struct topology_record *after) {
@@ -32,53 +34,56 @@ void withdrawal_release(struct withdrawal *withdrawal, struct memory *memory) {
     *withdrawal = (struct withdrawal){0};
 }
 
-/* A set of table IDs. */
-struct id_set {
-    uint64_t words[(UINT16_MAX + 1) / 64];
-};
-
-static void id_set_add(struct id_set *set, uint16_t id) {
-    set->words[id / 64] |= UINT64_C(1) << id % 64;
+static int compare_names(const void *name, const void *joiner) {
+    return strcmp(name, joiner);
 }
 
-static bool id_set_has(const struct id_set *set, uint16_t id) {
-    return (set->words[id / 64] >> id % 64 & 1) != 0;
+static bool is_joiner(const struct withdrawal *withdrawal, const struct topology_member *member) {
+    return bsearch(member->name, withdrawal->joiners, withdrawal->count, HENGE_NAME_BYTES,
+                   compare_names) != NULL;
 }
 
-/* Returns true if some partition of the joiners has no quorum without them. */
-static bool are_joiners_needed(const struct withdrawal *withdrawal,
-                               const struct topology_record *record) {
-    const struct topology_table *table = &record->tables[HENGE_RING_CURRENT];
-    struct id_set joiners = {{0}}, voters = {{0}};
-    for (uint32_t i = 0; i < withdrawal->count; i++) {
-        const struct topology_member *member = topology_record_find(record, withdrawal->joiners[i]);
-        if (member != NULL) {
-            id_set_add(&joiners, member->table_id);
-        }
-    }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        if (member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
-            !id_set_has(&joiners, member->table_id)) {
-            id_set_add(&voters, member->table_id);
-        }
-    }
-    for (size_t partition = 0; partition < table->partitions; partition++) {
-        const uint16_t *row = table->ids + partition * table->width;
-        uint32_t votes = 0;
+/* Returns true if some partition of the joiners has no quorum. */
+static bool lacks_quorum(const struct withdrawal *withdrawal, const struct topology_record *record,
+                         const uint8_t *states, const struct ring_partitions *table) {
+    for (size_t partition = 0; partition < table->count; partition++) {
+        struct owner_list owners = {.count = table->width};
         bool has_joiner = false;
         for (uint32_t i = 0; i < table->width; i++) {
-            votes += id_set_has(&voters, row[i]);
-            has_joiner |= id_set_has(&joiners, row[i]);
+            const uint16_t index = table->slots[partition * table->width + i];
+            owners.indexes[i] = index;
+            has_joiner |=
+                states[index] == OWNER_ABSENT && is_joiner(withdrawal, &record->members[index]);
         }
-        if (has_joiner && votes < quorum_majority(table->width)) {
+        const struct owner_list rings[2] = {owners, owners};
+        if (has_joiner && !quorum_evaluate(record, states, rings).has_quorum) {
             return true;
         }
     }
     return false;
 }
 
-enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
+/* Evaluates the current ring as if the joiners had stopped. Also returns true if out of memory. */
+static bool are_joiners_needed(const struct withdrawal *withdrawal, struct memory *memory,
+                               const struct topology_record *record) {
+    struct ring_partitions table;
+    uint8_t *states = memory_alloc(memory, record->members_count, HENGE_MEMORY_RING);
+    bool are_needed = true;
+    if (states != NULL &&
+        topology_record_partitions(memory, record, HENGE_RING_CURRENT, NULL, &table)) {
+        for (uint32_t i = 0; i < record->members_count; i++) {
+            const struct topology_member *member = &record->members[i];
+            const bool is_absent = member->status == TOPOLOGY_DOWN || is_joiner(withdrawal, member);
+            states[i] = is_absent ? OWNER_ABSENT : OWNER_SERVING;
+        }
+        are_needed = lacks_quorum(withdrawal, record, states, &table);
+        topology_partitions_release(memory, &table);
+    }
+    memory_release(memory, states, record->members_count, HENGE_MEMORY_RING);
+    return are_needed;
+}
+
+enum henge_status withdrawal_check(const struct withdrawal *withdrawal, struct memory *memory,
                                    const struct topology_record *record,
                                    char reason_out[HENGE_REASON_BYTES]) {
     if (withdrawal->has_joined) {
@@ -88,7 +93,7 @@ enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
                        "after `henge wait --drained` succeeds for it");
         return HENGE_TIMEOUT;
     }
-    if (withdrawal->count == 0 || !are_joiners_needed(withdrawal, record)) {
+    if (withdrawal->count == 0 || !are_joiners_needed(withdrawal, memory, record)) {
         return HENGE_OK;
     }
     (void)snprintf(

@@ -11,7 +11,7 @@
 
 /* All zero if the request has nothing to wait for. */
 struct withdrawal {
-    char (*joiners)[HENGE_NAME_BYTES]; /* that own partitions in the abort's epoch */
+    char (*joiners)[HENGE_NAME_BYTES]; /* that own partitions in the abort's epoch; sorted */
     uint32_t count;
     bool has_joined; /* some join had already ended, which the abort does not undo */
 };
@@ -24,7 +24,7 @@ void withdrawal_release(struct withdrawal *withdrawal, struct memory *memory);
 
 /* `record` is the abort's epoch or a later one. Returns HENGE_OK if no key depends on the joiners.
  * Otherwise it writes the reason, and returns HENGE_BUSY, or HENGE_TIMEOUT if waiting is futile. */
-enum henge_status withdrawal_check(const struct withdrawal *withdrawal,
+enum henge_status withdrawal_check(const struct withdrawal *withdrawal, struct memory *memory,
                                    const struct topology_record *record,
                                    char reason_out[HENGE_REASON_BYTES]);
 
