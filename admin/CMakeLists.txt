@@ -41,7 +41,8 @@ henge_tool_parts(admin_requests
     requests/requests.c requests/stop_request.c support/callback.c)
 henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
 henge_tool_parts(admin_interface admin.c)
-henge_tool_parts(replica_server replica_server/commands.c replica_server/server.c
+henge_tool_parts(replica_server replica_server/commands.c replica_server/cpus.c
+    replica_server/directory.c replica_server/ring_state.c replica_server/server.c
     replica_server/signals.c replica_server/workers.c)
 set(HENGE_ADMIN_PARTS
     admin_server admin_requests admin_core admin_settings admin_log ring_plan tools_common)

@@ -1,8 +1,7 @@
 /* commands.c - see commands.h. */
 #include "admin/replica_server/commands.h"
 
-#include <henge/henge.h>
-#include <stdio.h>
+#include "admin/replica_server/ring_state.h"
 
 static enum henge_status metrics(void *context, struct henge_admin_metrics *out, char *reason_out,
                                  size_t reason_bytes) {
@@ -34,36 +33,9 @@ static enum henge_status leave(void *context, char *reason_out, size_t reason_by
     return HENGE_OK;
 }
 
-/* Moves the member between the ring states ACTIVE and DRAINING. */
 static enum henge_status change_state(const struct commands *commands, enum henge_ring_state state,
                                       char *reason_out, size_t reason_bytes) {
-    struct henge_reader *reader;
-    const struct henge_view *view;
-    struct henge_member self;
-    enum henge_status status = henge_reader_create(commands->node, "server commands", &reader);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    henge_reader_begin(reader, &view);
-    const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
-    status = henge_members_by_slot(view, henge_view_self(view), &self);
-    henge_reader_end(reader);
-    henge_reader_destroy(reader);
-    if (status != HENGE_OK || self.ring_state == state) {
-        return status;
-    }
-    const char *obstacle = NULL;
-    if (commands->replicas == 0) {
-        obstacle = "the cluster has not formed yet";
-    } else if (self.ring_state != HENGE_RING_ACTIVE && self.ring_state != HENGE_RING_DRAINING) {
-        obstacle = "this member is still fetching its keys";
-    } else if (state == HENGE_RING_DRAINING && owners <= commands->replicas) {
-        obstacle = "too few members would remain to take over the keys; add one first";
-    } else {
-        return henge_node_set_ring_state(commands->node, state);
-    }
-    snprintf(reason_out, reason_bytes, "%s", obstacle);
-    return HENGE_REFUSED;
+    return ring_state_change(commands->node, state, commands->replicas, reason_out, reason_bytes);
 }
 
 static enum henge_status drain(void *context, char *reason_out, size_t reason_bytes) {

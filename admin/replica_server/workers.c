@@ -1,16 +1,16 @@
 /* workers.c - see workers.h. */
 #include "admin/replica_server/workers.h"
 
+#include "admin/replica_server/cpus.h"
+#include "admin/replica_server/directory.h"
+
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -139,25 +139,6 @@ static void *worker_main(void *argument) {
 
 /* --- Directories --- */
 
-/* Syncs the parent too, or a power failure could lose the directory and all that was synced in it.
- * Returns the descriptor, or -1. */
-static int directory_open(const char *path) {
-    const bool is_new = mkdir(path, 0700) == 0;
-    const int fd = is_new || errno == EEXIST ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    const int parent = fd >= 0 ? openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    const bool is_synced = parent >= 0 && fsync(parent) == 0;
-    const int error = errno;
-    if (parent >= 0) {
-        close(parent);
-    }
-    if (fd >= 0 && is_new && !is_synced) {
-        close(fd);
-        errno = error;
-        return -1;
-    }
-    return fd;
-}
-
 static enum henge_status directory_failed(const char *path, char reason[HENGE_REASON_BYTES]) {
     snprintf(reason, HENGE_REASON_BYTES, "cannot use the directory %.800s: %s", path,
              strerror(errno));
@@ -203,27 +184,17 @@ static enum henge_status directories_claim(struct workers *workers, const char *
 /* --- CPUs --- */
 
 static void cpus_choose(struct workers *workers) {
-    cpu_set_t allowed;
-    const uint32_t cpus =
-        sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? (uint32_t)CPU_COUNT(&allowed) : 0;
-    const bool owns_machine = workers->count <= cpus && cpus < 2 * workers->count;
-    uint32_t chosen = 0;
-    for (size_t cpu = 0; owns_machine && chosen < workers->count && cpu < CPU_SETSIZE; cpu++) {
-        if (CPU_ISSET(cpu, &allowed)) {
-            workers->each[chosen++].cpu = (int)cpu;
+    const struct cpus cpus = cpus_allowed();
+    if (cpus_suit_pinning(&cpus, workers->count, 0)) {
+        for (uint32_t i = 0; i < workers->count; i++) {
+            workers->each[i].cpu = cpus_at(&cpus, i);
         }
     }
 }
 
 /* Only a CPU that the application has named is required. */
 static enum henge_status pin(const struct worker *worker, char reason[HENGE_REASON_BYTES]) {
-    cpu_set_t one;
-    if (worker->cpu < 0) {
-        return HENGE_OK;
-    }
-    CPU_ZERO(&one);
-    CPU_SET((size_t)worker->cpu, &one);
-    const int error = pthread_setaffinity_np(worker->thread, sizeof(one), &one);
+    const int error = worker->cpu >= 0 ? cpus_pin(worker->thread, worker->cpu) : 0;
     if (error != 0 && worker->all->options.cpus != NULL) {
         snprintf(reason, HENGE_REASON_BYTES, "shard %u cannot run on CPU %d: %s", worker->index,
                  worker->cpu, strerror(error));

@@ -9,16 +9,22 @@ add_library(server_frontend OBJECT
     access/credentials.c access/passwords.c access/tls.c
     commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/replicated.c
     commands/scans.c commands/session.c commands/updates.c
-    connections/client.c connections/closing.c connections/newcomers.c
-    process/admin.c process/drain.c process/server.c process/service.c process/settings.c
+    connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
+    connections/watch.c
+    process/admin.c process/descriptors.c process/drain.c process/info.c process/loop.c
+    process/pinning.c process/ports.c process/process.c process/service.c process/settings_load.c
     process/settings_table.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/routing.c routing/slots.c
-    support/allocator.c support/buffer.c support/log.c support/sizes.c)
+    support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c)
+# libhenge-admin does not export the parts that the servers share with henge/server.h.
+foreach(part cpus directory ring_state)
+    target_sources(server_frontend PRIVATE ${PROJECT_SOURCE_DIR}/admin/replica_server/${part}.c)
+endforeach()
 target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the servers'.
 target_link_libraries(server_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
-    PkgConfig::FRONTEND_TLS)
+    PkgConfig::FRONTEND_TLS Threads::Threads)
 
 # Installs example_ENGINE as henge-ENGINE. It is linked again, because CMake cannot rename a target
 # that it installs. Call it once the server has all its libraries.

@@ -4,12 +4,20 @@
  * nothing about storage or the cluster: a struct engine executes the operations. One thread owns a
  * struct clients and all of its connections, and the engine calls back on that thread.
  *
+ * The folders, each of which uses only those above it in this list:
+ *
+ *     support/      buffers, the clock, the log and other utilities
+ *     protocol/     parses commands, and orders the replies
+ *     access/       passwords and TLS
+ *     routing/      Redis Cluster's slots and redirections
+ *     commands/     the meaning of each command
+ *     connections/  listeners and client sockets
+ *     process/      settings, workers, signals and shutdown; start with process.h
+ *
  * Every queue belongs to one client. A command that cannot start stays in its client's input, and
  * that socket is not read meanwhile, so no other client waits for it. */
 #ifndef SERVERS_FRONTEND_FRONTEND_H
 #define SERVERS_FRONTEND_FRONTEND_H
-
-#include "servers/frontend/connections/newcomers.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -258,7 +266,7 @@ static inline size_t replies_bytes(const struct replies *replies) {
 }
 
 /* --- session.c: commands that set up a connection --- */
-enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128, GET_BUCKETS = 128 };
+enum { CLIENTS_MAX = 4096, GET_BUCKETS = 128 };
 
 struct clients {
     struct engine engine;
@@ -266,7 +274,8 @@ struct clients {
     struct time_limits limits;
     struct routing *routing; /* NULL without a cluster port */
     struct slice *arguments; /* of the command that is running */
-    struct client *by_fd[DESCRIPTORS_MAX];
+    int epoll;
+    LIST_HEAD(all_clients, client) all;
     size_t count;
     size_t last_id;
     size_t rejected, evicted; /* commands; clients */
@@ -283,7 +292,7 @@ struct clients {
     size_t unused_bytes;
     uint64_t retry_ms;
     uint64_t eviction_ms; /* when to look for a stalled client again */
-    struct newcomers newcomers;
+    struct newcomers *newcomers;
 };
 
 /* A command on keys, some of whose operations have not started. It points into the input. */
@@ -357,10 +366,10 @@ void command_run(struct session *session, const struct command *command);
 #define OUT_OF_MEMORY "-OOM command not allowed when used memory > 'maxmemory'; nothing was changed"
 
 /* --- client.c: the sockets --- */
-void clients_open(struct clients *clients, struct engine engine, struct time_limits limits);
-/* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
-void client_open(struct clients *clients, int fd, bool is_cluster_port);
-void client_ready(struct client *client, bool has_hung_up);
+void clients_open(struct clients *clients, int epoll, struct engine engine,
+                  struct time_limits limits);
+/* Takes over a non-blocking socket, unless epoll cannot watch it. */
+bool client_open(struct clients *clients, int fd, bool is_cluster_port);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);
 void clients_finish(struct clients *clients); /* a last turn, for all clients */

@@ -5,7 +5,6 @@
 
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -13,7 +12,6 @@ enum {
     STORE_WAIT_MS = 5000,
     EVENTS_KEPT = 16,
     SETTLE_MS = 100,
-    STOP_MS = 3000, /* the limit of a graceful stop */
     REQUESTS_MAX = 256 * 1024,
     QUEUE_BYTES_MAX = 64 * 1024 * 1024,   /* per member */
     MESSAGE_BYTES_MAX = 256 * 1024 * 1024 /* fits several maximum-size records (handoff.c) */
@@ -46,20 +44,6 @@ bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copie
     struct henge_route route;
     return henge_view_route(view, hash, copies, &route) == HENGE_OK &&
            henge_route_has(&route, slot);
-}
-
-static uint64_t read_clock(clockid_t clock) {
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
-uint64_t now_ns(void) {
-    return read_clock(CLOCK_MONOTONIC);
-}
-
-uint64_t wall_ns(void) {
-    return read_clock(CLOCK_REALTIME);
 }
 
 void cluster_saw_time(struct cluster *cluster, uint64_t time) {
@@ -99,8 +83,8 @@ bool cluster_is_settled(struct cluster *cluster) {
 }
 
 bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
-    if (cluster->is_managed || !cluster_is_settled(cluster)) {
-        return cluster->is_managed;
+    if (!cluster_is_settled(cluster)) {
+        return false;
     }
     /* Without its volume, a member of a managed cluster looks like a new one. */
     if (cluster->replica == NULL || cluster->store.state.bytes != 0 ||
@@ -117,23 +101,10 @@ bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
     return true;
 }
 
-bool cluster_drain(struct cluster *cluster) {
-    const struct place place = cluster_find(cluster, 0);
-    /* A managed topology never goes below its replica count, and a joining member owns nothing. */
-    cluster->is_leaving = cluster->is_managed
-                              ? place.members_count > managed_status(cluster).replicas
-                              : cluster->transfers != NULL && cluster->members_wanted > 1 &&
-                                    place.state != HENGE_RING_JOINING;
-    return cluster->is_leaving &&
-           henge_node_set_ring_state(cluster->node, HENGE_RING_DRAINING) == HENGE_OK;
-}
-
-bool cluster_stop(struct cluster *cluster) {
-    if (cluster->is_managed) {
-        henge_replica_stop(cluster->replica, STOP_MS);
-        cluster->is_leaving = true;
-    }
-    return cluster->is_managed;
+/* A joining member owns nothing. */
+bool cluster_may_drain(struct cluster *cluster) {
+    return cluster->transfers != NULL && cluster->members_wanted > 1 &&
+           cluster_find(cluster, 0).state != HENGE_RING_JOINING;
 }
 
 /* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
@@ -164,6 +135,7 @@ void cluster_follow_mode(struct cluster *cluster) {
     } else if (has_topology) {
         server_log(HENGE_LOG_ERROR, "the cluster has a managed topology; set HENGE_TOPOLOGY_STORE");
         cluster->is_over = cluster->has_failed = true;
+        cluster->failure = HENGE_REFUSED;
     }
 }
 

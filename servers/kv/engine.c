@@ -1,8 +1,7 @@
 /* engine.c - connects the front end to the cluster, and describes this process for INFO. */
 #include "servers/kv/kv.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include "servers/frontend/process/info.h"
 
 static enum admission execute(void *self, struct submission *submission, struct slice key,
                               struct slice value, struct time_limits limits) {
@@ -25,22 +24,13 @@ static uint64_t count_keys(void *self) {
 
 static void describe(void *self, struct buffer *out) {
     struct cluster *cluster = self;
-    const struct henge_topology_status status = managed_status(cluster);
-    char text[2048];
-    int size = snprintf(
-        text, sizeof(text),
-        "# Memory\r\nstore_bytes:%" PRIu64 "\r\nbuffer_bytes:%zu\r\n"
-        "# Cluster\r\nname:%s\r\nmembers:%zu\r\nsettled:%d\r\n"
-        "# Topology\r\nepoch:%" PRIu64 "\r\ndown:%u\r\ncatching_up:%u\r\nempty:%u\r\n"
-        "store_health:%s\r\n",
-        cluster->store.state.bytes, buffers_total(), henge_node_name(cluster->node),
-        cluster_find(cluster, 0).members_count, cluster_is_settled(cluster), status.epoch,
-        status.down, status.catching_up, status.empty, henge_store_health_text(status.store));
-    buffer_append(out, text, (size_t)size);
-    replicated_describe(cluster->replica, out);
-    size = snprintf(text, sizeof(text), "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n",
-                    cluster->store.state.keys);
-    buffer_append(out, text, (size_t)size);
+    const struct server_info info = {.name = henge_node_name(cluster->node),
+                                     .members = cluster_find(cluster, 0).members_count,
+                                     .is_settled = cluster_is_settled(cluster),
+                                     .topology = managed_status(cluster),
+                                     .keys = cluster->store.state.keys,
+                                     .store_bytes = cluster->store.state.bytes};
+    info_describe(&info, cluster->replica, out);
 }
 
 static void config_get(void *self, struct slice name, struct buffer *value) {
@@ -60,7 +50,7 @@ static const char *repair(void *self) {
 
 static void name_primary(void *self, struct slice key, struct buffer *out) {
     const struct cluster *cluster = self;
-    server_name_primary(cluster->reader, cluster->store.slot_hash != NULL, key, out);
+    info_name_primary(cluster->reader, cluster->store.slot_hash != NULL, key, out);
 }
 
 struct engine engine_of(struct cluster *cluster) {

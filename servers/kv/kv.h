@@ -6,10 +6,9 @@
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
 
-#include "servers/frontend/process/admin.h"
-#include "servers/frontend/process/drain.h"
-#include "servers/frontend/process/server.h"
-#include "servers/frontend/process/service.h"
+#include "servers/frontend/commands/replicated.h"
+#include "servers/frontend/routing/routing.h"
+#include "servers/frontend/support/clock.h"
 #include "servers/frontend/support/sizes.h"
 
 #include <henge/henge.h>
@@ -19,7 +18,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-/* --- store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
+/* --- record.c, store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
 enum { STORE_PREFETCHES = 8 };
 enum { LARGE_RECORD_BYTES = 256 * 1024 }; /* copying more would delay the event loop */
@@ -138,7 +137,9 @@ typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct r
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
 /* Like store_find, but the caller must not use the value, which may not be verified. */
 const struct record *store_find_key(struct store *store, uint64_t hash, struct slice key);
-uint64_t store_hash(const struct store *store, struct slice key);
+static inline uint64_t store_hash(const struct store *store, struct slice key) {
+    return (store->slot_hash != NULL ? store->slot_hash : henge_ring_hash)(key.bytes, key.size);
+}
 /* Announces a lookup, so that its cache misses overlap those of others. It first loads the hash's
  * bucket, and STORE_PREFETCHES calls later the bucket's first entry. */
 void store_prefetch(struct store *store, uint64_t hash);
@@ -320,8 +321,6 @@ struct cluster {
     struct henge_messenger *messenger;
     uint32_t self;             /* this member's slot */
     bool is_managed;           /* never returns to false */
-    bool is_hurried;           /* a second signal has arrived */
-    bool is_leaving;           /* a drain or a graceful stop has begun */
     bool is_over, has_failed;  /* the process must exit; with an error */
     enum henge_status failure; /* what henge returned, if that is the reason */
     /* Gossip mode: */
@@ -366,11 +365,9 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
 enum admission cluster_execute(struct cluster *cluster, struct submission *submission,
                                struct slice key, struct slice value, struct time_limits limits);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
+/* In gossip mode: */
 bool cluster_may_serve(struct cluster *cluster, uint64_t now);
-/* Starts to hand off this member's keys. Returns false if there is nothing to wait for. */
-bool cluster_drain(struct cluster *cluster);
-/* Starts to hand over this member's primaries. Returns false if there is nothing to wait for. */
-bool cluster_stop(struct cluster *cluster);
+bool cluster_may_drain(struct cluster *cluster);
 /* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
 void cluster_follow_mode(struct cluster *cluster);
 uint64_t cluster_rings(const struct henge_view *view); /* a fingerprint of both rings */
@@ -380,8 +377,6 @@ bool cluster_is_owner(const struct henge_view *view, uint64_t hash, size_t copie
 /* Returns a timestamp for a new version, higher than any that this process has seen. */
 uint64_t cluster_next_time(struct cluster *cluster);
 void cluster_saw_time(struct cluster *cluster, uint64_t time);
-uint64_t now_ns(void);
-uint64_t wall_ns(void); /* since the Unix epoch */
 
 /* --- handoff.c: range transfers and anti-entropy in gossip mode --- */
 void handoff_turn(struct cluster *cluster);     /* call after henge_transfers_poll */
@@ -414,20 +409,4 @@ struct henge_topology_status managed_status(struct cluster *cluster); /* zero wi
 
 /* --- engine.c: executes the front end's commands on a struct cluster --- */
 struct engine engine_of(struct cluster *cluster);
-
-/* --- kv.c: the event loop --- */
-struct server {
-    struct cluster cluster;
-    int epoll, signals;
-    struct ports ports;
-    struct listeners listeners;
-    struct routing routing;
-    struct clients clients;
-    size_t clients_max;
-    bool is_serving;
-    struct server_settings settings;
-    struct service service;
-    struct drain drain;
-    struct server_admin admin;
-};
 #endif

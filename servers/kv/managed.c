@@ -1,7 +1,7 @@
 /* managed.c - creates and polls the replica, which does all the work of a managed topology. */
 #include "servers/kv/kv.h"
 
-#include "servers/frontend/support/log.h"
+#include "servers/frontend/commands/updates.h"
 
 enum { FETCHES_MAX = 32 };
 
@@ -60,8 +60,6 @@ uint64_t managed_turn(struct cluster *cluster, uint64_t now) {
     storage_poll(&cluster->storage);
     const enum henge_status status = henge_shard_poll(cluster->shard, now, &next_ns);
     if (status != HENGE_OK && status != HENGE_STOPPED) {
-        const char *reason = henge_replica_reason(cluster->replica);
-        server_log(HENGE_LOG_ERROR, "%s%s", reason, routing_advice(reason));
         cluster->has_failed = true;
         cluster->failure = status;
     }

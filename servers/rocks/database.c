@@ -14,6 +14,7 @@
  * depends on KV_MEMTABLE_MB, but hardly on the size of the data. */
 #include "servers/rocks/database.h"
 
+#include "admin/replica_server/directory.h"
 #include "servers/frontend/support/log.h"
 #include "servers/frontend/frontend.h"
 #include "servers/rocks/logs.h"
@@ -25,7 +26,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -227,23 +227,6 @@ static bool has_synced_writes(const struct database *database, rocksdb_t *db) {
     return true;
 }
 
-/* RocksDB syncs the files in its directory, but not the entry of the directory itself. */
-static bool sync_parent(const char *directory) {
-    const int self = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int parent = self < 0 ? -1 : openat(self, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool is_synced = parent >= 0 && fsync(parent) == 0;
-    if (!is_synced) {
-        server_log(HENGE_LOG_ERROR, "cannot sync the parent of %s: %s", directory, strerror(errno));
-    }
-    if (parent >= 0) {
-        close(parent);
-    }
-    if (self >= 0) {
-        close(self);
-    }
-    return is_synced;
-}
-
 /* --- Opening --- */
 static enum henge_status open_checked(const struct database *database,
                                       const rocksdb_options_t *options, bool is_writable,
@@ -290,7 +273,9 @@ static enum henge_status recover(struct database *database, bool is_writable, bo
 static bool open_synced(struct database *database) {
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/SYNCED", database->directory);
-    const bool has_directory = mkdir(database->directory, 0755) == 0 || errno == EEXIST;
+    /* RocksDB's files are world-readable, so it is the directory that keeps a new store private. */
+    const int directory_fd = directory_open(database->directory);
+    const bool has_directory = directory_fd >= 0 && close(directory_fd) == 0;
     database->synced_fd = has_directory ? open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     if (database->synced_fd < 0) {
         char text[PATH_MAX + 128];
@@ -316,7 +301,7 @@ bool database_open(struct database *database, const char *directory, struct sizi
     if (record_synced(database)) { /* allocates its block, which writeback alone does not persist */
         (void)fdatasync(database->synced_fd);
     }
-    return sync_parent(directory);
+    return true;
 }
 
 void database_close(struct database *database) {

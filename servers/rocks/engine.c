@@ -1,5 +1,7 @@
 /* engine.c - connects one worker's front end to its shard, and describes the member for INFO. */
 #include "servers/rocks/rocks.h"
+
+#include "servers/frontend/support/clock.h"
 #include "servers/rocks/storage.h"
 
 #include <stdio.h>
@@ -32,8 +34,8 @@ static uint64_t count_keys(void *self) {
     return totals_of(worker->member).keys;
 }
 
-struct server_info engine_current_info(struct member *member) {
-    struct henge_reader *reader = member->workers[0]->reader;
+static struct server_info current_info(struct member *member) {
+    struct henge_reader *reader = member->workers[0].reader;
     struct server_info info = {.name = henge_node_name(member->node),
                                .topology.size_bytes = sizeof(info.topology)};
     const struct henge_view *view;
@@ -48,7 +50,7 @@ struct server_info engine_current_info(struct member *member) {
 uint64_t engine_refresh_info(struct member *member, uint64_t now) {
     /* Never wait for another worker, which would delay this one's requests. */
     if (now >= member->info_ns + REFRESH_NS && pthread_mutex_trylock(&member->info_lock) == 0) {
-        member->info = engine_current_info(member);
+        member->info = current_info(member);
         member->info_ns = now;
         pthread_mutex_unlock(&member->info_lock);
     }
@@ -66,14 +68,14 @@ static void describe(void *self, struct buffer *text) {
     pthread_mutex_unlock(&member->info_lock);
     info.keys = totals.keys;
     info.store_bytes = totals.bytes;
-    server_describe(&info, member->replica, text);
+    info_describe(&info, member->replica, text);
     text->end += (size_t)snprintf(buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,
                                   "# Threads\r\nshards:%u\r\n", member->shards);
 }
 
 static void name_primary(void *self, struct slice key, struct buffer *name) {
     const struct worker *worker = self;
-    server_name_primary(worker->reader, worker->member->ports.has_cluster, key, name);
+    info_name_primary(worker->reader, worker->member->uses_slots, key, name);
 }
 
 static struct henge_replica *replica_of(const struct worker *worker) {

@@ -9,15 +9,10 @@
 #include <henge/replica.h>
 
 enum { STREAM_MB_MAX = 1000000000 };
-/* The replica's value_bytes_max, which also limits an update's argument. */
-enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
 
 /* Implements struct engine's `execute`. Its tickets are those of henge_shard_cancel. */
 enum admission replicated_execute(struct henge_shard *shard, struct submission *submission,
                                   struct slice key, struct slice value, struct time_limits limits);
-
-/* The update function of struct henge_replica_options: see updates.h. */
-uint32_t replicated_update(void *context, struct henge_update *update);
 
 /* These implement the functions of struct engine. `replica` is NULL without a topology store. */
 void replicated_describe(const struct henge_replica *replica, struct buffer *text);

@@ -5,7 +5,15 @@
 #ifndef SERVERS_FRONTEND_COMMANDS_UPDATES_H
 #define SERVERS_FRONTEND_COMMANDS_UPDATES_H
 
-#include "servers/frontend/commands/replicated.h"
+#include "servers/frontend/frontend.h"
+
+#include <henge/replica.h>
+
+/* The replica's value_bytes_max, which also limits an update's argument. */
+enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
+
+/* The update function of struct henge_replica_options. */
+uint32_t replicated_update(void *context, struct henge_update *update);
 
 enum update_code {
     CODE_OK = 0,

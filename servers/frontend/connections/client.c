@@ -28,6 +28,7 @@
 #include <netinet/tcp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -227,13 +228,14 @@ static void close_client(struct client *client) {
     if (client->tls != NULL) {
         tls_close(client->tls);
     }
+    watch_remove(clients->epoll, client->fd);
     close(client->fd);
-    newcomers_remove(&clients->newcomers, &client->newcomer);
+    newcomers_remove(clients->newcomers, &client->newcomer);
     client->is_ready = true; /* failing its job must not schedule it again */
     operations_close(&client->session);
     buffer_free(&client->session.name);
     buffer_free(&client->in);
-    clients->by_fd[client->fd] = NULL;
+    LIST_REMOVE(client, link);
     clients->count--;
     atomic_fetch_sub_explicit(&total, 1, memory_order_relaxed);
     free(client);
@@ -311,7 +313,7 @@ static void update_newcomer(struct client *client) {
     client->first_turn_ms = client->first_turn_ms != 0 ? client->first_turn_ms : clients->now_ms;
     if (!client->session.needs_password &&
         (client->tls == NULL || tls_is_established(client->tls))) {
-        newcomers_remove(&clients->newcomers, &client->newcomer);
+        newcomers_remove(clients->newcomers, &client->newcomer);
     }
 }
 
@@ -370,15 +372,13 @@ static bool has_stalled(struct client *client) {
 static void evict_heaviest(struct clients *clients) {
     struct client *heaviest = NULL;
     size_t most = HEAVY_BYTES;
-    for (size_t fd = 0; fd < DESCRIPTORS_MAX; fd++) {
-        struct client *client = clients->by_fd[fd];
-        if (client != NULL) {
-            const struct replies *replies = &client->session.replies;
-            const size_t bytes = client->in.room + replies->out.room + replies->held;
-            if (bytes > most && has_stalled(client)) {
-                heaviest = client;
-                most = bytes;
-            }
+    for (struct client *client = LIST_FIRST(&clients->all); client != NULL;
+         client = LIST_NEXT(client, link)) {
+        const struct replies *replies = &client->session.replies;
+        const size_t bytes = client->in.room + replies->out.room + replies->held;
+        if (bytes > most && has_stalled(client)) {
+            heaviest = client;
+            most = bytes;
         }
     }
     if (heaviest != NULL) {
@@ -479,7 +479,9 @@ static bool has_given_up(const struct client *client) {
            (size_t)hangup_age_ms + GAVE_UP_MS;
 }
 
-void client_ready(struct client *client, bool has_hung_up) {
+static void client_ready(struct watcher *watcher, uint32_t epoll_events) {
+    struct client *client = (void *)((char *)watcher - offsetof(struct client, watcher));
+    const bool has_hung_up = (epoll_events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
     struct session *session = &client->session;
     const bool is_waiting = session->replies.count > 0 || operations_have_job(session);
     if (has_hung_up && !client->has_hung_up && is_waiting && has_given_up(client)) {
@@ -503,7 +505,7 @@ void client_evict_newcomer(struct client *client) {
     client_turn(client);
 }
 
-void client_open(struct clients *clients, int fd, bool is_cluster_port) {
+bool client_open(struct clients *clients, int fd, bool is_cluster_port) {
     const int yes = 1;
     struct client *client = allocate(sizeof(*client));
     *client = (struct client){
@@ -511,27 +513,38 @@ void client_open(struct clients *clients, int fd, bool is_cluster_port) {
                     .clients = clients,
                     .id = ++clients->last_id,
                     .needs_password = credentials_require_password()},
+        .watcher.ready = client_ready,
         .fd = fd};
+    if (!watch_add(clients->epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
+                   &client->watcher)) {
+        free(client);
+        return false;
+    }
     if (credentials_require_tls()) {
         client->tls = credentials_open_tls(fd);
         client->is_evicted = client->tls == NULL;
     }
     if (client->session.needs_password || client->tls != NULL) {
-        newcomers_add(&clients->newcomers, &client->newcomer, fd);
+        newcomers_add(clients->newcomers, &client->newcomer, fd);
     }
     operations_open(&client->session);
-    clients->by_fd[fd] = client;
+    LIST_INSERT_HEAD(&clients->all, client, link);
     clients->count++;
     atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+    return true;
 }
 
-void clients_open(struct clients *clients, struct engine engine, struct time_limits limits) {
-    newcomers_open(&clients->newcomers);
+void clients_open(struct clients *clients, int epoll, struct engine engine,
+                  struct time_limits limits) {
+    clients->newcomers = allocate(sizeof(*clients->newcomers));
+    newcomers_open(clients->newcomers);
+    clients->epoll = epoll;
     clients->engine = engine;
     clients->limits = limits;
     /* Only the pages that commands have needed become resident. */
     clients->arguments = allocate_uninitialized(RESP_ARGUMENTS_MAX * sizeof(*clients->arguments));
+    LIST_INIT(&clients->all);
     STAILQ_INIT(&clients->ready.list);
     STAILQ_INIT(&clients->ready_newcomers.list);
     TAILQ_INIT(&clients->waiting);

@@ -1,7 +1,9 @@
-/* client.h - the state of one connection, which only client.c, closing.c and newcomers.c use. */
+/* client.h - the state of one connection, which only the files of this folder use. */
 #ifndef SERVERS_FRONTEND_CONNECTIONS_CLIENT_H
 #define SERVERS_FRONTEND_CONNECTIONS_CLIENT_H
 
+#include "servers/frontend/connections/newcomers.h"
+#include "servers/frontend/connections/watch.h"
 #include "servers/frontend/frontend.h"
 
 #include <time.h>
@@ -10,6 +12,8 @@ struct client {
     struct session session;      /* must be first */
     STAILQ_ENTRY(client) ready;  /* in one of the ready queues, while is_ready */
     TAILQ_ENTRY(client) waiting; /* in clients->waiting, while session.wait has a cause */
+    LIST_ENTRY(client) link;     /* in clients->all */
+    struct watcher watcher;
     int fd;
     struct tls *tls; /* NULL for plaintext */
     struct buffer in;

@@ -76,13 +76,13 @@ void clients_close(struct clients *clients, int interrupt_fd) {
     clients->engine.execute = refuse;
     do {
         remaining = moved = 0;
-        for (size_t fd = 0; fd < DESCRIPTORS_MAX; fd++) {
-            struct client *client = clients->by_fd[fd];
-            if (client != NULL && client->fd >= 0 && wind_down(client, &moved)) {
+        for (struct client *client = LIST_FIRST(&clients->all); client != NULL;
+             client = LIST_NEXT(client, link)) {
+            if (client->fd >= 0 && wind_down(client, &moved)) {
                 close(client->fd);
                 client->fd = -1;
             }
-            remaining += client != NULL && client->fd >= 0;
+            remaining += client->fd >= 0;
         }
     } while (remaining > 0 && monotonic_ms() < deadline_ms &&
              poll(&interrupt, 1, moved > 0 ? 0 : POLL_MS) <= 0);

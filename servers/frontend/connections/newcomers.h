@@ -30,10 +30,8 @@ void newcomers_open(struct newcomers *newcomers); /* once for each thread, befor
 void newcomers_add(struct newcomers *newcomers, struct newcomer *newcomer, int fd);
 void newcomers_remove(struct newcomers *newcomers, struct newcomer *newcomer); /* if it is listed */
 
-struct clients;
-/* Returns false while new connections should stay in the backlog, because a newcomer would have to
- * make way that has not had its chance yet. */
-bool newcomers_may_accept(const struct clients *clients, size_t clients_max);
-/* Disconnects newcomers to make way for the accepted socket `fd`. Returns its new descriptor. */
-int newcomers_make_way(struct clients *clients, size_t clients_max, int fd);
+struct newcomer *newcomers_victim(const struct newcomers *newcomers); /* NULL if there is none */
+/* Returns whether a new connection has to replace a newcomer of this thread. `clients` counts the
+ * connections of the whole process. */
+bool newcomers_are_crowded(const struct newcomers *newcomers, size_t clients, size_t clients_max);
 #endif

@@ -1,6 +1,7 @@
 /* admin.c - see admin.h. `henge leave` acts like SIGINT, and `henge drain` hands off the keys. */
 #include "servers/frontend/process/admin.h"
 
+#include "admin/replica_server/ring_state.h"
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/support/log.h"
 
@@ -8,8 +9,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
-
-enum { STOP_MS = 3000 };
 
 static enum henge_status refuse(const char *why, char *reason_out, size_t reason_bytes) {
     snprintf(reason_out, reason_bytes, "%s", why);
@@ -98,50 +97,24 @@ static enum henge_status leave(void *context, char *reason_out, size_t reason_by
     return HENGE_OK;
 }
 
-/* Changes the ring state to `to` if it is `from` and more than `others` members own keys. */
-static enum henge_status change_state(struct henge_node *node, enum henge_ring_state from,
-                                      enum henge_ring_state to, size_t others, char *reason_out,
-                                      size_t reason_bytes) {
-    struct henge_reader *reader;
-    const struct henge_view *view;
-    struct henge_member self;
-    enum henge_status status = henge_reader_create(node, "kv admin", &reader);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    henge_reader_begin(reader, &view);
-    status = henge_members_by_slot(view, henge_view_self(view), &self);
-    const size_t owners = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
-    henge_reader_end(reader);
-    henge_reader_destroy(reader);
-    if (status != HENGE_OK || self.ring_state == to) {
-        return status;
-    }
-    if (self.ring_state != from) {
-        return refuse("this member is still fetching its keys", reason_out, reason_bytes);
-    }
-    if (owners <= others) {
-        return refuse("too few members would remain to take over the keys; add one first",
-                      reason_out, reason_bytes);
-    }
-    return henge_node_set_ring_state(node, to);
+/* In gossip mode, one remaining member is enough. */
+static enum henge_status change_state(const struct server_admin *admin, enum henge_ring_state state,
+                                      char *reason_out, size_t reason_bytes) {
+    const uint32_t replicas = admin->replicas;
+    return ring_state_change(admin->node, state, replicas != 0 ? replicas : 1, reason_out,
+                             reason_bytes);
 }
 
 /* The process exits once the drain is complete. */
 static enum henge_status drain(void *context, char *reason_out, size_t reason_bytes) {
-    const struct server_admin *admin = context;
-    const uint32_t replicas = admin->replicas;
     const enum henge_status status = check_serving(context, reason_out, reason_bytes);
     return status != HENGE_OK
                ? status
-               : change_state(admin->node, HENGE_RING_ACTIVE, HENGE_RING_DRAINING,
-                              replicas != 0 ? replicas : 1, reason_out, reason_bytes);
+               : change_state(context, HENGE_RING_DRAINING, reason_out, reason_bytes);
 }
 
 static enum henge_status activate(void *context, char *reason_out, size_t reason_bytes) {
-    const struct server_admin *admin = context;
-    return change_state(admin->node, HENGE_RING_DRAINING, HENGE_RING_ACTIVE, 0, reason_out,
-                        reason_bytes);
+    return change_state(context, HENGE_RING_ACTIVE, reason_out, reason_bytes);
 }
 
 void admin_open(struct server_admin *admin, struct henge_node *node,

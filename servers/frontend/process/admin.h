@@ -1,4 +1,4 @@
-/* admin.h - the operator interface (henge/admin.h) of kv and servers/rocks, which the settings
+/* admin.h - the operator interface (henge/admin.h) of kv and rocks, which the settings
  * `control` and `http` enable. Its callbacks run on other threads, so they use only the fields
  * below. */
 #ifndef SERVERS_FRONTEND_PROCESS_ADMIN_H
@@ -9,6 +9,8 @@
 #include <henge/admin.h>
 #include <henge/replica.h>
 #include <stdatomic.h>
+
+enum { STOP_MS = 3000 }; /* the limit of a graceful stop */
 
 struct server_admin {
     struct henge_admin *handle; /* NULL: it is not configured, or could not be opened */

@@ -9,7 +9,6 @@
 #define SECOND_NS UINT64_C(1000000000)
 #define FIRST_REPORT_NS (5 * SECOND_NS)
 #define REPORT_INTERVAL_MAX_NS (600 * SECOND_NS)
-enum { STOP_MS = 3000 };
 enum { REFUSALS_MAX = 3 }; /* leaves the coordinator time to admit a member that is joining */
 
 void drain_begin(struct drain *drain, uint64_t now) {
@@ -53,10 +52,10 @@ static void report(struct drain *drain, struct henge_topology *topology, uint64_
         now + (elapsed_ns < REPORT_INTERVAL_MAX_NS ? elapsed_ns : REPORT_INTERVAL_MAX_NS);
 }
 
-void drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
+bool drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
                  struct henge_replica *replica, uint64_t now) {
-    if (drain->began_ns == 0 || now < drain->check_ns || !is_draining(reader)) {
-        return;
+    if (now < drain->check_ns || !is_draining(reader)) {
+        return true;
     }
     struct henge_topology *topology = henge_replica_topology(replica);
     drain->check_ns = now + SECOND_NS;
@@ -67,9 +66,10 @@ void drain_watch(struct drain *drain, struct henge_node *node, struct henge_read
         server_log(HENGE_LOG_WARN,
                    "stopping without a drain, because the cluster has no member to spare; "
                    "this member keeps its keys");
-        henge_replica_stop(replica, STOP_MS);
-        drain->began_ns = 0;
-    } else if (now >= drain->report_ns) {
+        return false;
+    }
+    if (now >= drain->report_ns) {
         report(drain, topology, now);
     }
+    return true;
 }

@@ -1,5 +1,5 @@
-/* drain.h - watches a drain that SIGTERM has begun under a managed topology, for kv and
- * servers/rocks. Use it on the thread that polls shard 0.
+/* drain.h - watches a drain that SIGTERM has begun under a managed topology. Use it on the thread
+ * that polls shard 0.
  *
  * A topology never goes below its replica count. When several members drain together, as in a
  * shutdown of the whole cluster, the last ones are refused, and have to stop with their keys. */
@@ -10,14 +10,13 @@
 #include <henge/replica.h>
 
 struct drain {
-    uint64_t began_ns; /* 0: there is no drain to watch */
-    uint64_t check_ns, report_ns;
+    uint64_t began_ns, check_ns, report_ns;
     unsigned refusals; /* consecutive checks that found no member to spare */
 };
 
 void drain_begin(struct drain *drain, uint64_t now);
-/* Call it about once a second, or more often. It reports a long drain on stderr, and turns a
- * refused one into a graceful stop. */
-void drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
+/* Call it about once a second, or more often. It reports a long drain on stderr. Returns false
+ * if it has withdrawn a refused one, after which the member has to stop. */
+bool drain_watch(struct drain *drain, struct henge_node *node, struct henge_reader *reader,
                  struct henge_replica *replica, uint64_t now);
 #endif

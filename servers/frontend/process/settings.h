@@ -11,7 +11,7 @@ enum server_kind { SERVER_KV = 1, SERVER_ROCKS = 2 };
 enum { MODE_AUTO, MODE_MANAGED };
 enum { SIGTERM_DRAINS, SIGTERM_STOPS };
 
-/* The table in settings.c describes the fields. A number that has neither a value nor a default is
+/* The table in settings_table.c describes the fields. A number that has neither a value nor a default is
  * SETTING_UNSET, and such a text is "". A choice is the index of its word. */
 struct server_settings {
     uint64_t port, cluster_port;
@@ -20,9 +20,10 @@ struct server_settings {
     const char *password_file, *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     uint64_t mode, sigterm, exit_code_on_conflict;
     uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
-    uint64_t map_mb;                        /* kv */
-    uint64_t shards, cache_mb, memtable_mb; /* rocks */
-    const char *pin;                        /* rocks */
+    uint64_t map_mb;                /* kv */
+    uint64_t cache_mb, memtable_mb; /* rocks */
+    uint64_t shards;                /* 1 in kv */
+    const char *pin;                /* "no" in kv */
 
     /* Not in the table: */
     struct henge_config config;
@@ -32,12 +33,8 @@ struct server_settings {
     bool validates;                      /* check the settings, and call settings_validate */
 };
 
-/* Also opens the log. Exits after --help, --version and --print-config, or if a value is
- * invalid. */
-void settings_load(enum server_kind kind, int argc, char **argv,
-                   struct server_settings *settings_out);
-
-/* Completes --validate, once the server has made its own checks. Returns the exit code. */
-int settings_validate(const struct server_settings *settings);
+static inline bool settings_use_slots(const struct server_settings *settings) {
+    return settings->cluster_port != SETTING_UNSET;
+}
 
 #endif

@@ -50,6 +50,9 @@ foreach(scenario failures ring_changes mistakes)
 endforeach()
 henge_integration_test(kv_shutdown SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> shutdown)
 henge_waits(20 kv_shutdown)
+foreach(scenario many_descriptors permissions)
+    henge_integration_test(kv_${scenario} SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+endforeach()
 henge_integration_test(kv_settings SCRIPT settings.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_volumes SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
@@ -98,8 +101,8 @@ foreach(scenario protocol ring clients)
 endforeach()
 
 set(sources ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
-    ../frontend/support/sizes.c totals.c chain.c disk.c files.c log.c pages.c salvage.c space.c storage.c
-    store.c table.c tree.c worker.c)
+    ../frontend/support/sizes.c totals.c chain.c disk.c files.c log.c pages.c record.c salvage.c
+    space.c storage.c store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/servers/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})

@@ -209,7 +209,6 @@ static void peer_read(struct peer *peer) {
 
 /* --- The event loop --- */
 void rig_step(void) {
-    struct epoll_event events[PEERS_MAX];
     for (size_t i = 0; i < peers_count; i++) {
         if (!peers[i].is_closed) {
             peer_flush(&peers[i]);
@@ -219,12 +218,8 @@ void rig_step(void) {
         }
     }
     const bool is_idle = clients_due_ns(&clients) > 0 && mock.pending == 0;
-    const int count = epoll_wait(epoll, events, PEERS_MAX, is_idle ? 1 : 0);
-    for (int i = 0; i < count; i++) {
-        if (!server_accept(epoll, &listeners, events[i].data.fd, &clients, CLIENTS_MAX)) {
-            client_ready(clients.by_fd[events[i].data.fd], (events[i].events & EPOLLRDHUP) != 0);
-        }
-    }
+    watch_wait(epoll, is_idle ? 1 : 0);
+    listeners_accept(&listeners, &clients, (struct client_limits){CLIENTS_MAX, INT32_MAX});
     /* A missing wakeup makes the test hang. */
     if (clients_due_ns(&clients) <= clock_ms * 1000000) {
         clients_turn(&clients);
@@ -241,7 +236,8 @@ void rig_open(uint32_t delay_ms_max) {
     listeners.plain = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     cr_assert_eq(bind(listeners.plain, (const struct sockaddr *)&address, sizeof(address)), 0);
     cr_assert_eq(listen(listeners.plain, PEERS_MAX), 0);
-    cr_assert(server_watch_listeners(epoll, &listeners));
-    clients_open(&clients, (struct engine){.execute = execute, .cancel = cancel},
+    cr_assert(listeners_watch(&listeners, epoll));
+    listeners_start(&listeners, epoll);
+    clients_open(&clients, epoll, (struct engine){.execute = execute, .cancel = cancel},
                  (struct time_limits){TIMEOUT_MS, delay_ms_max});
 }

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""process.py PROGRAM SCENARIO: signals and resource limits, for servers/kv and servers/rocks."""
+"""process.py PROGRAM SCENARIO: signals, resource limits and permissions, for kv and rocks."""
 import contextlib
 import os
+import resource
 import signal
+import stat
 import sys
 import tempfile
 from pathlib import Path
@@ -79,7 +81,47 @@ def descriptors(program, directory):
         until(lambda: not is_accepted(saturated[0].client()) and "clients are still refused")
 
 
+def many_descriptors(program, directory):
+    """A member of a large cluster has thousands of connections, for which inherited descriptors
+    stand in. It raises its soft limit, and serves clients until few descriptors are left."""
+    held, limit = 4300, 4608
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < limit:
+        print(f"skipped: this test needs `ulimit -Hn` to be at least {limit}")
+        sys.exit(77)
+    script = (f"ulimit -n {limit}; for _ in {{1..{held}}}; do exec {{fd}}</dev/null; done; "
+              'ulimit -Sn 1024; exec "$@"')
+    with KvCluster(program, directory, 1, wrapper=["bash", "-c", script, "-"],
+                   TOPOLOGY_REPLICAS=1) as cluster:
+        member = cluster.members[0]
+        idle = []
+        while is_accepted(client := member.client()):
+            idle.append(client)
+        assert len(idle) > 100, len(idle)
+        assert len(os.listdir(f"/proc/{member.child.pid}/fd")) < limit - 32
+        idle[-1].write(VALUES)
+        idle[-1].check(VALUES)
+        member.stop(signal.SIGINT)
+
+
+def permissions(program, directory):
+    """Other users cannot read a new store, even in a public data_dir. An old one keeps its mode."""
+    os.umask(0o022)
+    with KvCluster(program, directory, 1, TOPOLOGY_REPLICAS=1) as cluster:
+        member = cluster.members[0]
+        member.ask.write(VALUES)
+        member.stop(signal.SIGINT)
+        paths = [*Path(member.directory).glob("kv.*"), *Path(member.directory).glob("shard-*")]
+        assert paths and all(path.stat().st_mode & 0o077 == 0 for path in paths), paths
+        for path in paths:
+            path.chmod(0o750)
+        cluster.restart([member])
+        cluster.settle()
+        member.ask.check(VALUES)
+        assert {stat.S_IMODE(path.stat().st_mode) for path in paths} == {0o750}
+
+
 if __name__ == "__main__":
+    scenarios = {each.__name__: each
+                 for each in (shutdown, descriptors, many_descriptors, permissions)}
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {"shutdown": shutdown, "descriptors": descriptors}[sys.argv[2]](
-            os.path.abspath(sys.argv[1]), scratch)
+        scenarios[sys.argv[2]](os.path.abspath(sys.argv[1]), scratch)

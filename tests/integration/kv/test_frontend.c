@@ -1,6 +1,8 @@
 /* tests/integration/kv/test_frontend.c - flow control in the Redis front end, on a mock engine. */
 #include "tests/integration/kv/frontend_rig.h"
 
+#include "servers/frontend/connections/client.h"
+
 #include <criterion/criterion.h>
 #include <linux/sockios.h>
 #include <string.h>
@@ -296,9 +298,10 @@ Test(frontend, a_client_that_waits_for_memory_is_not_evicted) {
 
 static int send_queue_bytes(void) {
     int total = 0;
-    for (int fd = 0; fd < DESCRIPTORS_MAX; fd++) {
+    for (const struct client *client = LIST_FIRST(&clients.all); client != NULL;
+         client = LIST_NEXT(client, link)) {
         int bytes = 0;
-        total += clients.by_fd[fd] != NULL && ioctl(fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+        total += ioctl(client->fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
     }
     return total;
 }

@@ -5,7 +5,7 @@ set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.
     ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
     ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
-add_library(rocks_storage OBJECT ${storage})
+add_library(rocks_storage OBJECT ${storage} ${PROJECT_SOURCE_DIR}/admin/replica_server/directory.c)
 target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(rocks_storage PRIVATE daemon_parts henge_stores_shared PkgConfig::ROCKSDB)
 foreach(test storage_check damage reclaim worker)
@@ -14,11 +14,11 @@ foreach(test storage_check damage reclaim worker)
 endforeach()
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures rocks_damage)
-foreach(scenario shutdown descriptors)
+foreach(scenario shutdown descriptors many_descriptors permissions)
     henge_integration_test(rocks_${scenario} SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/process.py
         ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})
-    henge_waits(20 rocks_${scenario})
 endforeach()
+henge_waits(20 rocks_shutdown rocks_descriptors)
 henge_integration_test(rocks_settings SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/settings.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_integration_test(rocks_access SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/access.py

@@ -1,5 +1,5 @@
-/* settings.c - see settings.h. It describes the server to the loader, and parses the values. */
-#include "servers/frontend/process/settings.h"
+/* settings_load.c - see settings_load.h. It describes the server to the loader, and parses the values. */
+#include "servers/frontend/process/settings_load.h"
 
 #include "admin/support/listen.h"
 #include "servers/frontend/support/log.h"
@@ -189,8 +189,11 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     server_log_open(HENGE_LOG_WARN, options.log_as_json);
     lint_environment(&program);
     lint_values(&options);
-    *settings_out = (struct server_settings){
-        .config = options.config, .ready_fd = options.ready_fd, .validates = options.validate};
+    *settings_out = (struct server_settings){.shards = 1,
+                                             .pin = "no",
+                                             .config = options.config,
+                                             .ready_fd = options.ready_fd,
+                                             .validates = options.validate};
     arguments_parse(settings_out);
     for (size_t i = 0; i < program.settings_count; i++) {
         value_parse(rows[i], &loader.values[i], settings_out);

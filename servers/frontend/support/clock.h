@@ -1,0 +1,10 @@
+/* clock.h - the time, in nanoseconds. Any thread. */
+#ifndef SERVERS_FRONTEND_SUPPORT_CLOCK_H
+#define SERVERS_FRONTEND_SUPPORT_CLOCK_H
+
+#include <stdint.h>
+
+uint64_t now_ns(void);  /* on CLOCK_MONOTONIC */
+uint64_t wall_ns(void); /* since the Unix epoch */
+
+#endif
