@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The first member of whatever is posted. */
+/* Embedded in whatever is posted. */
 struct mail {
     struct mail *next;
 };

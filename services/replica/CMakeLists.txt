@@ -24,7 +24,7 @@ henge_room(replica
         scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
         space/space.c space/space_level.c space/space_meter.c
         state/fence.c
-        storage/commit.c storage/engine.c
+        storage/commit.c storage/engine.c storage/walker.c
         tasks/tasks.c
         wire/legacy.c
     LINK simulation topology messenger runtime node io record ring base)

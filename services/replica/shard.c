@@ -63,10 +63,13 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     jobs_init(shard);
     settle_init(shard);
     scrub_init(shard);
-    sweep_init(shard);
-    expiry_sweep_init(shard);
-    key_count_init(shard);
     memory_init(&shard->handoff.submissions_memory, &shard->replica->memory.allocator);
+}
+
+/* Returns false if out of memory. */
+static bool drivers_create(struct henge_shard *shard) {
+    return rescan_create(shard) && sweep_create(shard) && expiry_sweep_create(shard) &&
+           key_count_create(shard);
 }
 
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
@@ -89,7 +92,8 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     flows_init(&shard->flows, shard->budgets.of[BUDGET_SUBMITTED].shared / OPERATIONS_MAX,
                replica->options.shards);
     modules_init(shard, storage);
-    if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
+    if (!drivers_create(shard) ||
+        !damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
         return HENGE_NO_MEMORY;
     }
     const struct henge_messenger_options options = {.size_bytes = sizeof(options),

@@ -4,13 +4,12 @@
 #define SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 
 #include "services/replica/dispatch/dispatch.h"
+#include "services/replica/storage/walker.h"
 
 enum {
     PAGE_RECORDS = 1024, /* examined per local scan; bounds the delay of requests */
     PAGE_BYTES_MIN = 4 << 10,
-    PAGE_BYTES_MAX = 128 << 10,
-    /* What repair and tombstone collection charge to the budget for each record that they read. */
-    SCAN_COST_BYTES = 256
+    PAGE_BYTES_MAX = 128 << 10
 };
 
 #define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
@@ -65,24 +64,20 @@ void copy_destroy(struct henge_shard *shard, struct copy *copy);
 
 /* --- purge.c --- */
 
-/* Removes the versions in a range whose epoch is below `drop_before`. Embedded in its owner. */
-struct purge {
-    struct task task;
-    struct cursor cursor, next; /* the start of the page, and of the one after it */
-    bool has_next;
-    uint64_t last, drop_before;
-    uint64_t removed;
-    uint64_t failures; /* the storage's failure count when the page started */
-    uint64_t began_ns; /* of the page; TIME_NEVER: it is empty */
-    struct henge_storage_call *scan;
-    struct call *commit;
-    void (*ended)(struct henge_shard *shard, struct purge *purge);
+struct purge;
+
+struct purge_options {
+    struct hash_range range;
+    uint64_t drop_before; /* the versions of earlier epochs are removed */
+    void (*ended)(struct henge_shard *shard, void *owner, uint64_t removed);
+    void *owner;
 };
 
-/* The caller sets cursor, last, drop_before and `ended`, and zeroes the rest. The purge retries
- * until it is done, and `ended` is called by a later poll. */
-void purge_begin(struct henge_shard *shard, struct purge *purge);
-void purge_cancel(struct henge_shard *shard, struct purge *purge);
+/* Returns NULL if out of memory. The purge retries until it is done, and `ended` is called by a
+ * later poll. */
+struct purge *purge_begin(struct henge_shard *shard, const struct purge_options *options);
+/* Removals that it has queued are still applied. NULL is ignored. */
+void purge_destroy(struct henge_shard *shard, struct purge *purge);
 
 /* --- jobs.c --- */
 
@@ -108,18 +103,30 @@ struct order {
     _Atomic uint32_t unfinished; /* shards; release and acquire */
 };
 
-/* digest.c: adds a listing to the sums of a DIGEST. Returns false if the ring has changed. */
-bool digest_add_page(const struct henge_shard *shard, struct order *order,
-                     const struct byte_buffer *page);
-
 void jobs_init(struct henge_shard *shard);
 /* Takes new orders and cancellations, and begins the jobs that may run. */
 void jobs_step(struct henge_shard *shard);
 void jobs_free(struct henge_shard *shard);
 
+/* --- digest.c --- */
+
+struct digest;
+
+/* Adds this shard's records to the sums of a DIGEST, or fails the order. Returns NULL if out of
+ * memory. `ended` is called by a later poll, and must destroy the digest. */
+struct digest *digest_begin(struct henge_shard *shard, struct order *order,
+                            void (*ended)(struct henge_shard *shard, void *owner), void *owner);
+/* NULL is ignored. */
+void digest_destroy(struct henge_shard *shard, struct digest *digest);
+
 /* --- rescan.c --- */
 
+/* Each of the drivers below keeps its state to itself. Its _create returns false if out of memory,
+ * and its _free may be called even then. */
+bool rescan_create(struct henge_shard *shard);
 void rescan_step(struct henge_shard *shard);
+/* For tests: no further step is scheduled for an earlier time. */
+void rescan_postpone(struct henge_shard *shard, uint64_t until_ns);
 void rescan_free(struct henge_shard *shard);
 
 /* --- restore.c --- */
@@ -142,14 +149,14 @@ void settle_free(struct henge_shard *shard);
 
 /* --- tombstones.c --- */
 
-void sweep_init(struct henge_shard *shard);
+bool sweep_create(struct henge_shard *shard);
 /* Ends the pause between two sweeps. */
 void sweep_hurry(struct henge_shard *shard);
 void sweep_free(struct henge_shard *shard);
 
 /* --- expiry_sweep.c --- */
 
-void expiry_sweep_init(struct henge_shard *shard);
+bool expiry_sweep_create(struct henge_shard *shard);
 void expiry_sweep_step(struct henge_shard *shard);
 void expiry_sweep_free(struct henge_shard *shard);
 

@@ -16,25 +16,27 @@ enum { REST_NS_PER_RECORD = 25000, DUE_WEIGHT = 32 };
 /* A due record that stays, such as one of another primary, is examined again after this long. */
 #define RECHECK_NS (10 * NS_PER_S)
 
+struct expiry_sweep {
+    struct walker walker; /* must be first; idle between two passes */
+    /* No record that was examined since the pass began is due earlier, by shard_steady_ns. */
+    uint64_t due_ns;
+    uint64_t rested_ns;     /* when the next page may be scanned */
+    struct list_link turns; /* of the page in progress */
+};
+
 struct expiry_turn {
     struct turn turn; /* must be first */
     struct list_link link;
 };
 
 static void note_due(struct henge_shard *shard, uint64_t delay_ns) {
-    shard->expiry.due_ns = time_earlier(shard->expiry.due_ns, shard_steady_ns(shard) + delay_ns);
+    struct expiry_sweep *sweep = shard->expiry_sweep;
+    sweep->due_ns = time_earlier(sweep->due_ns, shard_steady_ns(shard) + delay_ns);
 }
 
-static void schedule_page(struct henge_shard *shard) {
-    struct expiry_state *sweep = &shard->expiry;
-    if (!list_is_empty(&sweep->turns)) {
-        return;
-    }
-    sweep->is_sweeping = !cursor_is_at_start(&sweep->cursor);
-    if (sweep->is_sweeping) {
-        task_schedule_paced(shard, &sweep->task, sweep->rested_ns, &shard->receiving, 0);
-    } else {
-        sweep->rested_ns = time_later(sweep->rested_ns, shard->now_ns + PASS_PAUSE_NS);
+static void pass_if_done(struct henge_shard *shard) {
+    if (list_is_empty(&shard->expiry_sweep->turns)) {
+        walker_pass(shard, &shard->expiry_sweep->walker);
     }
 }
 
@@ -56,7 +58,7 @@ static void turn_done(struct henge_shard *shard, struct turn *turn, const struct
         }
     }
     turn_free(shard, (struct expiry_turn *)turn);
-    schedule_page(shard);
+    pass_if_done(shard);
 }
 
 /* Returns whether the record has taken a turn. */
@@ -76,65 +78,86 @@ static bool examine(struct henge_shard *shard, const struct henge_record *record
         note_due(shard, RECHECK_NS);
         return false;
     }
-    list_insert_last(&shard->expiry.turns, &turn->link);
+    list_insert_last(&shard->expiry_sweep->turns, &turn->link);
     return true;
 }
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct expiry_state *sweep = &shard->expiry;
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    if (fence_ready_epoch(shard) == 0 || shard->is_stopping) {
+        walker_continue(shard, walker, shard->now_ns + PASS_PAUSE_NS);
+        return 0;
+    }
+    return page_records_paced(shard);
+}
+
+static void visit(struct henge_shard *shard, struct walker *walker,
+                  struct henge_storage_call *page) {
+    struct expiry_sweep *sweep = (struct expiry_sweep *)walker;
+    struct bytes_reader listing = bytes_reader_of(page->output.bytes, page->output.size);
+    const uint64_t examined = page->listing->examined;
     struct henge_record record;
     uint64_t paid = 0;
-    if (call->status != HENGE_OK) {
-        task_schedule(shard, &sweep->task, shard->now_ns + RECHECK_NS);
-        return;
-    }
     while (listing_next(&listing, &record)) {
         paid += version_has_expiry(record.version) && examine(shard, &record) ? DUE_WEIGHT : 0;
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     sweep->rested_ns =
-        shard->now_ns + (call->listing->examined - time_earlier(paid, call->listing->examined)) *
-                            REST_NS_PER_RECORD;
-    (void)cursor_pass(&shard->blocks, &sweep->cursor, call->listing);
-    schedule_page(shard);
+        shard->now_ns + (examined - time_earlier(paid, examined)) * REST_NS_PER_RECORD;
+    pass_if_done(shard);
 }
 
-static void scan_page(struct henge_shard *shard, struct task *task) {
-    const struct scan scan =
-        cursor_scan(&shard->expiry.cursor, UINT64_MAX, page_records_paced(shard));
-    if (fence_ready_epoch(shard) == 0 || shard->is_stopping ||
-        storage_scan(shard, &scan, 0, scanned, &shard->expiry) == NULL) {
-        task_schedule(shard, task, shard->now_ns + PASS_PAUSE_NS);
+static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
+    struct expiry_sweep *sweep = (struct expiry_sweep *)walker;
+    if (has_more) {
+        walker_continue(shard, walker, sweep->rested_ns);
+    } else {
+        sweep->rested_ns = time_later(sweep->rested_ns, shard->now_ns + PASS_PAUSE_NS);
     }
 }
 
-void expiry_sweep_init(struct henge_shard *shard) {
-    list_init(&shard->expiry.turns);
-    task_init(&shard->expiry.task, scan_page);
+bool expiry_sweep_create(struct henge_shard *shard) {
+    static const struct walker_policy policy = {.prepare = prepare,
+                                                .visit = visit,
+                                                .passed = passed,
+                                                .is_paced = true,
+                                                .is_housekeeping = true};
+    struct expiry_sweep *sweep = shard->expiry_sweep = blocks_alloc(&shard->blocks, sizeof(*sweep));
+    if (sweep == NULL) {
+        return false;
+    }
+    *sweep = (struct expiry_sweep){.due_ns = 0}; /* any stored record may be due */
+    walker_init(&sweep->walker, &policy, ALL_HASHES);
+    list_init(&sweep->turns);
+    return true;
 }
 
 void expiry_sweep_step(struct henge_shard *shard) {
-    struct expiry_state *sweep = &shard->expiry;
-    sweep->is_enabled = expiry_is_enabled(shard);
-    if (!sweep->is_enabled || sweep->is_sweeping || sweep->due_ns == TIME_NEVER) {
+    struct expiry_sweep *sweep = shard->expiry_sweep;
+    if (!expiry_is_enabled(shard) || !walker_is_idle(&sweep->walker)) {
+        return;
+    }
+    sweep->due_ns = time_earlier(sweep->due_ns, storage_take_due_ns(&shard->storage));
+    if (sweep->due_ns == TIME_NEVER) {
         return;
     }
     const uint64_t now_ns = shard_steady_ns(shard);
     const uint64_t begin_ns =
         time_later(shard->now_ns + (time_later(sweep->due_ns, now_ns) - now_ns), sweep->rested_ns);
     if (begin_ns <= shard->now_ns) {
-        sweep->is_sweeping = true;
         sweep->due_ns = TIME_NEVER;
-        task_schedule_paced(shard, &sweep->task, 0, &shard->receiving, 0);
+        walker_continue(shard, &sweep->walker, 0);
     } else {
         shard_wake_at(shard, begin_ns);
     }
 }
 
 void expiry_sweep_free(struct henge_shard *shard) {
-    cursor_set(&shard->blocks, &shard->expiry.cursor, 0);
-    LIST_FOR_EACH(link, &shard->expiry.turns) {
+    struct expiry_sweep *sweep = shard->expiry_sweep;
+    if (sweep == NULL) {
+        return;
+    }
+    walker_stop(shard, &sweep->walker);
+    LIST_FOR_EACH(link, &sweep->turns) {
         turn_free(shard, LIST_ITEM(link, struct expiry_turn, link));
     }
+    blocks_release(&shard->blocks, sweep, sizeof(*sweep));
 }

@@ -3,27 +3,16 @@
  *     FETCH     flush, drop the leftovers, copy from each source that is needed, flush
  *     DELETE    flush, drop
  *     INSPECT   flush, scan
- *     DIGEST    scan everything, a page at a time, and get the records that predate replication
+ *     DIGEST    sum up the records that predate replication
  *
  * A fetched record keeps its old version, so a drop that ran late would remove it. A job therefore
  * waits for the earlier ones that overlap it, and its first flush waits for what they have queued.
  * The last flush also makes durable the records that the copies found already present. */
-#include "base/hash.h"
 #include "services/replica/background/background.h"
 
-enum { DIGEST_GETS = 16 }; /* in flight */
 /* A source rejects requests until it has adopted the change's epoch and reached the receiver. The
  * first one is the nearest, and the one that the step was planned for, so it gets this long. */
 #define FIRST_SOURCE_NS NS_PER_S
-
-/* The page that a DIGEST is reading. */
-struct digest_page {
-    struct byte_buffer listing;
-    struct bytes_reader unread;
-    uint64_t covered;
-    struct byte_buffer existing; /* a listing of what was read, with a hash for each value */
-    struct henge_storage_call *gets[DIGEST_GETS];
-};
 
 struct job {
     struct task task; /* must be first */
@@ -34,9 +23,8 @@ struct job {
     uint64_t failures; /* the storage's failure count when the job started */
     struct call *call;
     struct henge_storage_call *scan;
-    struct purge purge;
-    struct digest_page page;
-    bool reads_singly;    /* a get has failed, perhaps because the values did not fit in memory */
+    struct purge *purge;
+    struct digest *digest;
     uint32_t source;      /* the one that is being copied */
     uint32_t complete;    /* a bit for each source */
     uint64_t failover_ns; /* until then, the first source is retried */
@@ -49,18 +37,15 @@ static void job_reset(struct henge_shard *shard, struct job *job) {
     task_cancel(&job->task);
     call_abandon(&job->call);
     storage_abandon(&job->scan);
-    purge_cancel(shard, &job->purge);
+    purge_destroy(shard, job->purge);
+    job->purge = NULL;
+    digest_destroy(shard, job->digest);
+    job->digest = NULL;
     for (uint32_t i = 0; i < HENGE_ROUTE_OWNERS_MAX; i++) {
         copy_destroy(shard, job->copies[i]);
         job->copies[i] = NULL;
     }
     job->source = job->complete = 0;
-    for (uint32_t i = 0; i < DIGEST_GETS; i++) {
-        storage_abandon(&job->page.gets[i]);
-    }
-    byte_buffer_free(&shard->blocks, &job->page.listing);
-    byte_buffer_free(&shard->blocks, &job->page.existing);
-    job->page = (struct digest_page){.covered = 0};
 }
 
 static void job_free(struct henge_shard *shard, struct job *job) {
@@ -149,101 +134,13 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
     task_schedule(shard, &job->task, is_complete ? 0 : shard->now_ns + BACKGROUND_RETRY_NS / 4);
 }
 
-/* --- Digests --- */
-
-static void digest_page_end(struct henge_shard *shard, struct job *job) {
-    if (!digest_add_page(shard, job->order, &job->page.existing)) {
-        atomic_store_explicit(&job->order->has_failed, true, memory_order_relaxed);
-        job_finish(shard, job);
-    } else if (job->page.covered == job->last) {
-        job_finish(shard, job);
-    } else {
-        job->first = job->page.covered + 1;
-        job_reset(shard, job);
-        task_schedule(shard, &job->task, 0);
-    }
-}
-
-/* Returns false if out of memory. */
-static bool digest_list(struct henge_shard *shard, struct byte_buffer *listing,
-                        const struct henge_storage_call *get) {
-    struct bytes_reader output = bytes_reader_of(get->output.bytes, get->output.size);
-    struct henge_record record;
-    if (get->output.size == 0 || !wire_get_record(&output, &record)) {
-        return true; /* it has been removed since the scan */
-    }
-    const uint64_t hash = htole64(get->key.hash);
-    const uint64_t value = htole64(hash64(record.value, record.value_bytes));
-    record.value = &value;
-    record.value_bytes = record.is_deleted ? 0 : sizeof(value);
-    return byte_buffer_append(&shard->blocks, listing, &hash, sizeof(hash)) &&
-           wire_put_record(&shard->blocks, listing, &record);
-}
-
-static void digest_got(struct henge_shard *shard, struct henge_storage_call *call);
-
-/* A scan may omit the values. */
-static void digest_continue(struct henge_shard *shard, struct job *job) {
-    struct digest_page *page = &job->page;
-    struct henge_record key;
-    bool is_reading = false;
-    for (uint32_t i = 0; i < (job->reads_singly ? 1 : DIGEST_GETS); i++) {
-        while (page->gets[i] == NULL && page->listing.size > 0 &&
-               listing_next(&page->unread, &key)) {
-            if (version_epoch(key.version) == 0 &&
-                (page->gets[i] = storage_get(shard, &key, 0, digest_got, job)) == NULL) {
-                start_over(shard, job);
-                return;
-            }
-        }
-        is_reading |= page->gets[i] != NULL;
-    }
-    if (!is_reading) {
-        digest_page_end(shard, job);
-    }
-}
-
-static void digest_got(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct job *job = call->owner;
-    for (uint32_t i = 0; i < DIGEST_GETS; i++) {
-        job->page.gets[i] = job->page.gets[i] == call ? NULL : job->page.gets[i];
-    }
-    if (call->status == HENGE_OK && digest_list(shard, &job->page.existing, call)) {
-        digest_continue(shard, job);
-    } else {
-        job->reads_singly = true;
-        start_over(shard, job);
-    }
-}
-
-/* After a failed read, the job resumes with the same page. */
-static void digest_scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct job *job = call->owner;
-    job->scan = NULL;
-    if (call->status != HENGE_OK) {
-        start_over(shard, job);
-        return;
-    }
-    byte_buffer_move(&shard->blocks, &job->page.listing, &call->output);
-    job->page.unread = bytes_reader_of(job->page.listing.bytes, job->page.listing.size);
-    job->page.covered = call->listing->covered;
-    digest_continue(shard, job);
-}
-
-static void digest_page(struct henge_shard *shard, struct job *job) {
-    const struct scan scan = {job->first, job->last, LANE_ALL, .records_max = PAGE_RECORDS};
-    job->scan = storage_scan(shard, &scan, 0, digest_scanned, job);
-    if (job->scan == NULL) {
-        start_over(shard, job);
-    }
-}
-
 /* --- Beginning --- */
 
-static void dropped(struct henge_shard *shard, struct job *job) {
+static void dropped(struct henge_shard *shard, void *owner, uint64_t removed) {
+    struct job *job = owner;
     if (job->order->kind == ORDER_DELETE) {
-        COUNT(shard, records_dropped, job->purge.removed);
-        COUNT(shard, ranges_dropped, job->purge.removed > 0);
+        COUNT(shard, records_dropped, removed);
+        COUNT(shard, ranges_dropped, removed > 0);
         job_finish(shard, job);
     } else {
         const bool is_for_change = job->order->event.drop_before != 0;
@@ -253,8 +150,8 @@ static void dropped(struct henge_shard *shard, struct job *job) {
     }
 }
 
-static void purge_ended(struct henge_shard *shard, struct purge *purge) {
-    dropped(shard, LIST_ITEM(purge, struct job, purge));
+static void digested(struct henge_shard *shard, void *owner) {
+    job_finish(shard, owner);
 }
 
 static void inspected(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -286,13 +183,15 @@ static void begin_flushed(struct henge_shard *shard, void *owner, const struct a
         }
     } else if (order->event.drop_before == 0 ||
                (order->kind == ORDER_FETCH && MUTANT(LEFTOVERS_KEPT))) {
-        dropped(shard, job);
+        dropped(shard, job, 0);
     } else {
-        job->purge = (struct purge){.cursor.hash = job->first,
-                                    .last = job->last,
-                                    .drop_before = order->event.drop_before,
-                                    .ended = purge_ended};
-        purge_begin(shard, &job->purge);
+        const struct purge_options options = {.range = {job->first, job->last},
+                                              .drop_before = order->event.drop_before,
+                                              .ended = dropped,
+                                              .owner = job};
+        if ((job->purge = purge_begin(shard, &options)) == NULL) {
+            start_over(shard, job);
+        }
     }
 }
 
@@ -308,7 +207,9 @@ static void saved(struct henge_shard *shard, void *owner, const struct answer *a
 static void begin(struct henge_shard *shard, struct task *task) {
     struct job *job = (struct job *)task;
     if (job->order->kind == ORDER_DIGEST) {
-        digest_page(shard, job);
+        if ((job->digest = digest_begin(shard, job->order, digested, job)) == NULL) {
+            start_over(shard, job);
+        }
         return;
     }
     if (job->order->kind != ORDER_SAVE) {

@@ -1,94 +1,81 @@
-/* services/replica/background/purge.c - removes the old versions in a range, a page at a time.
+/* purge.c - removes the old versions in a range, a page at a time.
  *
  * Each removal names the version that the scan has seen, so it does not affect any later write. A
  * scan also misses the records whose removal is not durable yet, and which a failure may bring
- * back. So each page ends with a sync, and is repeated if the storage has failed since its scan
- * started. */
+ * back. So each page is confirmed by a sync, even if it has nothing to remove. */
 #include "services/replica/background/background.h"
 
 /* A purge transfers no bytes, so it is paced by the time that its pages take. */
 #define REST_NS_MAX NS_PER_S
 
-static void retry(struct henge_shard *shard, struct purge *purge) {
-    task_schedule(shard, &purge->task, shard->now_ns + BACKGROUND_RETRY_NS);
+struct purge {
+    struct walker walker; /* must be first */
+    struct purge_options options;
+    uint64_t removed;
+    uint64_t began_ns; /* of the page; TIME_NEVER: it is empty */
+};
+
+static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    ((struct purge *)walker)->began_ns = slice_begin(shard);
+    return (uint32_t)time_later(page_scaled(shard, PAGE_RECORDS), 1);
 }
 
-static void next_page(struct henge_shard *shard, struct purge *purge) {
-    counter_add(&shard->pages_done, 1);
-    cursor_move(&shard->blocks, &purge->cursor, &purge->next);
-    if (!purge->has_next) {
-        purge->ended(shard, purge);
+static void remove_old(struct henge_shard *shard, struct walker *walker,
+                       struct henge_storage_call *page) {
+    struct purge *purge = (struct purge *)walker;
+    struct bytes_reader listing = bytes_reader_of(page->output.bytes, page->output.size);
+    struct henge_record record;
+    struct batch *batch = NULL;
+    purge->began_ns = page->listing->examined > 0 ? purge->began_ns : TIME_NEVER;
+    while (listing_next(&listing, &record)) {
+        if (version_epoch(record.version) >= purge->options.drop_before &&
+            !MUTANT(DROP_IGNORES_BOUND)) {
+            continue;
+        }
+        batch = batch != NULL ? batch : commit_open(shard, BATCH_REMOVE, 0);
+        if (batch == NULL || !commit_add(shard, batch, &record)) {
+            walker_retry(shard, walker, HENGE_NO_MEMORY);
+            return;
+        }
+        purge->removed++;
+    }
+    if (batch == NULL && MUTANT(DROP_IGNORES_ROLLBACK)) {
+        walker_pass(shard, walker);
     } else {
-        task_schedule(shard, &purge->task, shard->purge_ns);
+        walker_confirm(shard, walker, batch != NULL ? batch : commit_open(shard, BATCH_WAIT, 0));
     }
 }
 
-static void removed(struct henge_shard *shard, void *owner, const struct answer *answer) {
-    struct purge *purge = owner;
-    purge->commit = NULL;
+static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
+    const struct purge *purge = (struct purge *)walker;
+    counter_add(&shard->pages_done, 1);
     if (purge->began_ns != TIME_NEVER) {
         shard->purge_ns =
             shard->now_ns + time_earlier(slice_rest_ns(shard, purge->began_ns), REST_NS_MAX);
         throttle_note_work(&shard->throttle, shard->now_ns);
     }
-    if (answer->status == ANSWER_DONE && purge->failures == shard->commit.failures) {
-        next_page(shard, purge);
+    if (has_more) {
+        walker_continue(shard, walker, shard->purge_ns);
     } else {
-        retry(shard, purge);
+        purge->options.ended(shard, purge->options.owner, purge->removed);
     }
 }
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct purge *purge = call->owner;
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
-    struct henge_record record;
-    struct batch *batch = NULL;
-    bool is_ok = call->status == HENGE_OK;
-    purge->scan = NULL;
-    purge->has_next = cursor_pass(&shard->blocks, &purge->next, call->listing);
-    purge->began_ns = call->listing->examined > 0 ? purge->began_ns : TIME_NEVER;
-    while (is_ok && listing_next(&listing, &record)) {
-        if (version_epoch(record.version) < purge->drop_before || MUTANT(DROP_IGNORES_BOUND)) {
-            batch = batch != NULL ? batch : commit_open(shard, BATCH_REMOVE, 0);
-            is_ok = batch != NULL && commit_add(shard, batch, &record);
-            purge->removed++;
-        }
+struct purge *purge_begin(struct henge_shard *shard, const struct purge_options *options) {
+    static const struct walker_policy policy = {
+        .prepare = prepare, .visit = remove_old, .passed = passed};
+    struct purge *purge = blocks_alloc(&shard->blocks, sizeof(*purge));
+    if (purge != NULL) {
+        *purge = (struct purge){.options = *options};
+        walker_init(&purge->walker, &policy, options->range);
+        walker_continue(shard, &purge->walker, shard->purge_ns);
     }
-    if (is_ok && batch == NULL && MUTANT(DROP_IGNORES_ROLLBACK)) {
-        next_page(shard, purge);
-        return;
-    }
-    if (is_ok && batch == NULL) {
-        batch = commit_open(shard, BATCH_WAIT, 0);
-    }
-    if (!is_ok || (purge->commit = commit_call(shard, batch, removed, purge)) == NULL) {
-        retry(shard, purge);
-    }
+    return purge;
 }
 
-static void scan_page(struct henge_shard *shard, struct task *task) {
-    struct purge *purge = (struct purge *)task;
-    const struct scan scan =
-        cursor_scan(&purge->cursor, purge->last, page_scaled(shard, PAGE_RECORDS));
-    purge->failures = shard->commit.failures;
-    purge->began_ns = slice_begin(shard);
-    purge->scan = storage_scan(shard, &scan, 0, scanned, purge);
-    if (purge->scan == NULL) {
-        retry(shard, purge);
+void purge_destroy(struct henge_shard *shard, struct purge *purge) {
+    if (purge != NULL) {
+        walker_stop(shard, &purge->walker);
+        blocks_release(&shard->blocks, purge, sizeof(*purge));
     }
-}
-
-void purge_begin(struct henge_shard *shard, struct purge *purge) {
-    task_init(&purge->task, scan_page);
-    task_schedule(shard, &purge->task, shard->purge_ns);
-}
-
-void purge_cancel(struct henge_shard *shard, struct purge *purge) {
-    if (purge->task.run != NULL) {
-        task_cancel(&purge->task);
-    }
-    storage_abandon(&purge->scan);
-    call_abandon(&purge->commit);
-    cursor_set(&shard->blocks, &purge->cursor, 0);
-    cursor_set(&shard->blocks, &purge->next, 0);
 }

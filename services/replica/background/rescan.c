@@ -8,33 +8,18 @@
 #include "services/replica/background/background.h"
 #include "services/replica/recovery/list_file.h"
 
-#define FAILURE_PAUSE_NS NS_PER_S
-
-/* rescan_step schedules the next step. */
-static void pause_until(struct henge_shard *shard, uint64_t due_ns) {
-    shard->rescan.is_busy = false;
-    shard->rescan.due_ns = due_ns;
-}
+struct rescan {
+    struct walker walker; /* must be first */
+    bool has_begun, is_flushing, is_flushed;
+    struct gap_mark mark; /* when it began */
+    uint64_t due_ns;      /* of the next step */
+};
 
 static void close_gap(struct henge_shard *shard, struct gap_mark mark) {
     if (gap_close(&shard->gap, mark)) {
         floor_gap_closed(&shard->floor);
-        shard->rescan.is_flushed = false;
+        shard->rescan->is_flushed = false;
     }
-}
-
-static void confirmed(struct henge_shard *shard, void *owner, const struct answer *answer) {
-    struct rescan *rescan = owner;
-    if ((answer->status != ANSWER_DONE || rescan->failures != shard->commit.failures) &&
-        !MUTANT(RESCAN_IGNORES_FAILURE)) {
-        pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
-        return;
-    }
-    cursor_move(&shard->blocks, &rescan->cursor, &rescan->next);
-    if (!rescan->has_next) {
-        close_gap(shard, rescan->mark);
-    }
-    pause_until(shard, 0);
 }
 
 /* Other records are dropped before the member owns them again. */
@@ -45,19 +30,16 @@ static bool is_owned(const struct henge_shard *shard, uint64_t hash) {
 
 /* Once the list is out of capacity, the page ends as soon as a cursor can: before the next key of a
  * slice, and otherwise before the next hash. Returns false if out of memory. */
-static bool list_page(struct henge_shard *shard, struct rescan *rescan,
-                      struct henge_storage_call *call) {
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
-    const bool is_slice = call->listing->scan.is_slice;
+static bool list_page(struct henge_shard *shard, struct walker *walker,
+                      const struct henge_storage_call *page) {
+    struct bytes_reader listing = bytes_reader_of(page->output.bytes, page->output.size);
+    const bool is_slice = page->listing->scan.is_slice;
     struct henge_record record;
     bool is_full = false;
-    rescan->has_next = cursor_pass(&shard->blocks, &rescan->next, call->listing);
     for (uint64_t hash = 0; listing_next(&listing, &record); hash = record.hash) {
         if (is_full && (is_slice || record.hash != hash)) {
-            rescan->has_next = true;
-            cursor_set(&shard->blocks, &rescan->next, record.hash);
-            return !is_slice || byte_buffer_append(&shard->blocks, &rescan->next.key, record.key,
-                                                   record.key_bytes);
+            return walker_cut(shard, walker, record.hash,
+                              is_slice ? key_of_record(&record) : (struct key){0});
         }
         if (gap_has(&shard->gap, shard->floor.value, record.version) &&
             is_owned(shard, record.hash)) {
@@ -68,51 +50,64 @@ static bool list_page(struct henge_shard *shard, struct rescan *rescan,
     return true;
 }
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct rescan *rescan = call->owner;
-    if (call->status != HENGE_OK || !list_page(shard, rescan, call)) {
-        pause_until(shard, shard->now_ns + FAILURE_PAUSE_NS);
-        return;
+static void visit(struct henge_shard *shard, struct walker *walker,
+                  struct henge_storage_call *page) {
+    if (!list_page(shard, walker, page)) {
+        walker_retry(shard, walker, HENGE_NO_MEMORY);
+    } else if (MUTANT(RESCAN_SKIPS_LAST_FLUSH)) {
+        walker_pass(shard, walker);
+    } else {
+        walker_confirm(shard, walker, commit_unsynced(shard));
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
-    if (MUTANT(RESCAN_SKIPS_LAST_FLUSH)) {
-        confirmed(shard, rescan, &(struct answer){.status = ANSWER_DONE});
-    } else if (commit_call(shard, commit_unsynced(shard), confirmed, rescan) == NULL) {
-        pause_until(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+}
+
+/* rescan_step continues the walk, once the list has capacity. */
+static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
+    if (!has_more) {
+        close_gap(shard, ((struct rescan *)walker)->mark);
     }
 }
 
 static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct rescan *rescan = owner;
-    (void)answer; /* even a failed flush has waited for the queued writes */
+    (void)shard, (void)answer; /* even a failed flush has waited for the queued writes */
+    rescan->is_flushing = false;
     rescan->is_flushed = true;
-    pause_until(shard, 0);
 }
 
-static void run(struct henge_shard *shard, struct task *task) {
-    struct rescan *rescan = (struct rescan *)task;
-    bool is_begun;
+static void start_over(struct henge_shard *shard, struct rescan *rescan) {
+    struct batch *batch = MUTANT(RESCAN_SKIPS_FIRST_FLUSH) ? commit_unsynced(shard)
+                                                           : commit_open(shard, BATCH_WAIT, 0);
+    rescan->mark = gap_mark(&shard->gap);
+    walker_seek(shard, &rescan->walker, 0);
+    rescan->is_flushed = false;
+    rescan->is_flushing = commit_call(shard, batch, flushed, rescan) != NULL;
+    rescan->due_ns = rescan->is_flushing ? 0 : shard->now_ns + BACKGROUND_RETRY_NS;
+}
+
+static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    struct rescan *rescan = (struct rescan *)walker;
     if (!rescan->is_flushed || gap_has_grown(&shard->gap, rescan->mark)) {
-        rescan->mark = gap_mark(&shard->gap);
-        cursor_set(&shard->blocks, &rescan->cursor, 0);
-        rescan->is_flushed = false;
-        is_begun = commit_call(shard,
-                               MUTANT(RESCAN_SKIPS_FIRST_FLUSH) ? commit_unsynced(shard)
-                                                                : commit_open(shard, BATCH_WAIT, 0),
-                               flushed, rescan) != NULL;
-    } else {
-        const struct scan scan =
-            cursor_scan(&rescan->cursor, UINT64_MAX, page_records_paced(shard));
-        rescan->failures = shard->commit.failures;
-        is_begun = storage_scan(shard, &scan, 0, scanned, rescan) != NULL;
+        start_over(shard, rescan);
+        return 0;
     }
-    if (!is_begun) {
-        pause_until(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+    return page_records_paced(shard);
+}
+
+bool rescan_create(struct henge_shard *shard) {
+    static const struct walker_policy policy = {
+        .prepare = prepare, .visit = visit, .passed = passed, .is_paced = true};
+    shard->rescan = blocks_alloc(&shard->blocks, sizeof(*shard->rescan));
+    if (shard->rescan == NULL) {
+        return false;
     }
+    *shard->rescan = (struct rescan){.has_begun = false};
+    walker_init(&shard->rescan->walker, &policy, ALL_HASHES);
+    return true;
 }
 
 static void take_saved_list(struct henge_shard *shard) {
-    shard->rescan.has_begun = true;
+    shard->rescan->has_begun = true;
     if (!list_file_load(shard)) {
         return;
     }
@@ -123,7 +118,7 @@ static void take_saved_list(struct henge_shard *shard) {
 }
 
 void rescan_step(struct henge_shard *shard) {
-    struct rescan *rescan = &shard->rescan;
+    struct rescan *rescan = shard->rescan;
     if (!rescan->has_begun && shard->view->topology != NULL) {
         take_saved_list(shard);
     }
@@ -131,19 +126,23 @@ void rescan_step(struct henge_shard *shard) {
         scrub_repair_soon(shard, 0, UINT64_MAX);
     }
     counter_set(STAT(shard, rescans_pending), gap_is_open(&shard->gap));
-    if (rescan->is_busy || !gap_is_open(&shard->gap) || !shard->is_open ||
-        shard->view->topology == NULL) {
+    if (!gap_is_open(&shard->gap) || rescan->is_flushing || !walker_is_idle(&rescan->walker) ||
+        !shard->is_open || shard->view->topology == NULL) {
         return;
     }
     if (gap_note_start(&shard->gap, fence_start_epoch(shard)) &&
         unsettled_has_capacity(&shard->unsettled)) {
-        rescan->is_busy = true;
-        task_init(&rescan->task, run);
-        task_schedule_paced(shard, &rescan->task, rescan->due_ns, &shard->receiving, 0);
+        walker_continue(shard, &rescan->walker, rescan->due_ns);
     }
 }
 
+void rescan_postpone(struct henge_shard *shard, uint64_t until_ns) {
+    shard->rescan->due_ns = until_ns;
+}
+
 void rescan_free(struct henge_shard *shard) {
-    cursor_set(&shard->blocks, &shard->rescan.cursor, 0);
-    cursor_set(&shard->blocks, &shard->rescan.next, 0);
+    if (shard->rescan != NULL) {
+        walker_stop(shard, &shard->rescan->walker);
+        blocks_release(&shard->blocks, shard->rescan, sizeof(*shard->rescan));
+    }
 }

@@ -16,6 +16,14 @@ enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
 /* While the shard is fetching, a sweep takes at most one part in this many of its budget. */
 enum { BUDGET_PARTS = 8 };
 
+struct sweep {
+    struct walker walker;      /* must be first */
+    struct list_link expiries; /* of the page in progress */
+    bool is_running;
+    bool has_found;           /* the current or the last pass has seen a tombstone */
+    uint64_t tombstone_marks; /* commit.tombstone_marks when it began */
+};
+
 struct expiry {
     struct turn turn; /* must be first */
     struct list_link link;
@@ -39,14 +47,19 @@ static uint64_t rest_ns(const struct henge_shard *shard) {
                : (BUDGET_PARTS - 1) * bytes * NS_PER_S / pacer_rate(shard);
 }
 
+static uint64_t pause_ns(const struct henge_shard *shard) {
+    return age_ns(shard) / SWEEPS_PER_AGE;
+}
+
 static void schedule_next(struct henge_shard *shard) {
-    struct sweep *sweep = &shard->sweep;
-    if (list_is_empty(&sweep->expiries)) {
-        /* Even a new sweep waits for the budget, since frequent sweeps would otherwise starve the
-         * fetches. */
-        const uint64_t pause_ns =
-            sweep->is_running ? rest_ns(shard) : age_ns(shard) / SWEEPS_PER_AGE;
-        task_schedule_paced(shard, &sweep->task, shard->now_ns + pause_ns, &shard->receiving, 0);
+    struct sweep *sweep = shard->sweep;
+    walker_continue(shard, &sweep->walker,
+                    shard->now_ns + (sweep->is_running ? rest_ns(shard) : pause_ns(shard)));
+}
+
+static void pass_if_done(struct henge_shard *shard) {
+    if (list_is_empty(&shard->sweep->expiries)) {
+        walker_pass(shard, &shard->sweep->walker);
     }
 }
 
@@ -73,7 +86,7 @@ static bool send_round(struct henge_shard *shard, struct expiry *expiry, enum re
 
 static void expiry_end(struct henge_shard *shard, struct expiry *expiry) {
     expiry_free(shard, expiry);
-    schedule_next(shard);
+    pass_if_done(shard);
 }
 
 static void forgotten(struct henge_shard *shard, void *owner, struct round_result *result) {
@@ -190,7 +203,7 @@ static void examine(struct henge_shard *shard, const struct henge_record *tombst
         return;
     }
     *expiry = (struct expiry){.hash = tombstone->hash, .is_old = is_old};
-    list_insert_last(&shard->sweep.expiries, &expiry->link);
+    list_insert_last(&shard->sweep->expiries, &expiry->link);
     if (!wire_put_record(&shard->blocks, &expiry->record, tombstone) ||
         !(is_old ? take_turn(shard, expiry, DUTY_LOAD, loaded)
                  : take_turn(shard, expiry, DUTY_REWRITE, rewritten))) {
@@ -200,57 +213,74 @@ static void examine(struct henge_shard *shard, const struct henge_record *tombst
 
 /* --- The sweep --- */
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct sweep *sweep = &shard->sweep;
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    struct sweep *sweep = (struct sweep *)walker;
+    const bool is_needed = sweep->is_running || sweep->has_found ||
+                           sweep->tombstone_marks != shard->commit.tombstone_marks;
+    if (!is_needed || fence_ready_epoch(shard) == 0 || shard->is_stopping ||
+        shard->view->topology == NULL) {
+        walker_continue(shard, walker, shard->now_ns + pause_ns(shard));
+        return 0;
+    }
+    if (!sweep->is_running) {
+        sweep->is_running = true;
+        sweep->has_found = false;
+        sweep->tombstone_marks = shard->commit.tombstone_marks;
+    }
+    return page_records_paced(shard);
+}
+
+static void visit(struct henge_shard *shard, struct walker *walker,
+                  struct henge_storage_call *page) {
+    struct bytes_reader listing = bytes_reader_of(page->output.bytes, page->output.size);
     struct henge_record record;
-    const bool is_ok = call->status == HENGE_OK;
-    while (is_ok && listing_next(&listing, &record)) {
+    while (listing_next(&listing, &record)) {
         if (record.is_deleted) {
-            shard->commit.may_have_tombstones = true;
+            ((struct sweep *)walker)->has_found = true;
             examine(shard, &record);
         }
     }
-    pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
-    shard->commit.may_have_tombstones |= !is_ok;
-    sweep->is_running = is_ok && cursor_pass(&shard->blocks, &sweep->cursor, call->listing);
+    pass_if_done(shard);
+}
+
+static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
+    ((struct sweep *)walker)->is_running = has_more;
     schedule_next(shard);
 }
 
-static void scan_page(struct henge_shard *shard, struct task *task) {
-    struct sweep *sweep = &shard->sweep;
-    const struct scan scan = cursor_scan(&sweep->cursor, UINT64_MAX, page_records_paced(shard));
-    (void)task;
-    const bool is_first = cursor_is_at_start(&sweep->cursor);
-    const bool is_needed = !is_first || shard->commit.may_have_tombstones;
-    sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
-                        shard->view->topology != NULL &&
-                        storage_scan(shard, &scan, 0, scanned, sweep) != NULL;
-    if (!sweep->is_running) {
-        schedule_next(shard);
-    } else if (is_first) {
-        shard->commit.may_have_tombstones = false;
+bool sweep_create(struct henge_shard *shard) {
+    static const struct walker_policy policy = {.prepare = prepare,
+                                                .visit = visit,
+                                                .passed = passed,
+                                                .is_paced = true,
+                                                .is_housekeeping = true};
+    struct sweep *sweep = shard->sweep = blocks_alloc(&shard->blocks, sizeof(*sweep));
+    if (sweep == NULL) {
+        return false;
     }
-}
-
-void sweep_init(struct henge_shard *shard) {
-    list_init(&shard->sweep.expiries);
-    task_init(&shard->sweep.task, scan_page);
-    shard->commit.may_have_tombstones = true;
+    *sweep = (struct sweep){.has_found = true}; /* an earlier process may have left some */
+    walker_init(&sweep->walker, &policy, ALL_HASHES);
+    list_init(&sweep->expiries);
     if (shard->replica->options.tombstone_age_s != UINT32_MAX) {
-        task_schedule(shard, &shard->sweep.task, 0);
+        walker_continue(shard, &sweep->walker, 0);
     }
+    return true;
 }
 
 void sweep_hurry(struct henge_shard *shard) {
-    if (task_is_scheduled(&shard->sweep.task)) {
+    if (walker_is_waiting(&shard->sweep->walker)) {
         schedule_next(shard);
     }
 }
 
 void sweep_free(struct henge_shard *shard) {
-    cursor_set(&shard->blocks, &shard->sweep.cursor, 0);
-    LIST_FOR_EACH(link, &shard->sweep.expiries) {
+    struct sweep *sweep = shard->sweep;
+    if (sweep == NULL) {
+        return;
+    }
+    walker_stop(shard, &sweep->walker);
+    LIST_FOR_EACH(link, &sweep->expiries) {
         expiry_free(shard, LIST_ITEM(link, struct expiry, link));
     }
+    blocks_release(&shard->blocks, sweep, sizeof(*sweep));
 }

@@ -16,6 +16,7 @@
  *
  * Only the ranges of the current ring count, so ranges that are moving in or out do no harm. */
 #include "services/replica/load/load.h"
+#include "services/replica/storage/walker.h"
 
 enum { SAMPLE_KEYS_MIN = 32, PAGE_RECORDS_MIN = 128, PAGE_RECORDS_MAX = 512 };
 enum { QUICK_RECORDS = 1 << 18 };
@@ -27,7 +28,32 @@ enum { RESULT_SHIFT = 2, RESTS_PER_PASS = 4, MOVING_DIVISOR = 20 };
 #define SLOW_PAGE_PAUSE_NS (200 * NS_PER_MS)
 #define REST_MIN_NS (5 * NS_PER_S)
 #define REST_MAX_NS (45 * NS_PER_S)
-#define ERROR_REST_NS (3600 * NS_PER_S)
+
+/* What has been listed of a range, or of a part of a large one. */
+struct key_piece {
+    uint64_t last;
+    uint64_t records, keys;
+    uint64_t sample_first, sample_last; /* the hashes of its first key, and of key `sample_keys` */
+    bool is_owned;
+};
+
+struct key_counter {
+    struct walker walker;            /* must be first */
+    counter is_wanted;               /* any thread sets it */
+    counter result;                  /* keys << 2 | enum henge_key_count */
+    uint64_t view_number, view_ring; /* caches ring_of */
+    uint64_t rested_ns;              /* when the next pass may begin */
+
+    uint32_t sample_keys; /* of each piece */
+    bool was_slow;        /* the last pass that has ended */
+    uint64_t total;       /* that it has found */
+
+    /* The current or the last pass, and what had happened when it began. */
+    uint64_t began_ns, syncs, ring;
+    uint64_t examined, counted;
+    double extrapolated, variance;
+    struct key_piece piece;
+};
 
 static bool can_extrapolate(const struct henge_shard *shard) {
     return shard->replica->options.hash_id == 0;
@@ -58,24 +84,23 @@ static double hashes_between(const struct henge_shard *shard, uint64_t after, ui
 /* --- A pass --- */
 
 static void pass_begin(struct henge_shard *shard) {
-    struct key_counter *keys = &shard->load.keys;
-    keys->is_running = true;
+    struct key_counter *keys = shard->load.keys;
     keys->syncs = counter_get(STAT(shard, syncs));
     keys->ring = keys->view_ring;
     keys->examined = keys->counted = 0;
     keys->extrapolated = keys->variance = 0;
     keys->piece = (struct key_piece){0};
-    cursor_set(&shard->blocks, &keys->cursor, 0);
-    task_schedule(shard, &keys->task, 0);
+    walker_seek(shard, &keys->walker, 0);
+    walker_continue(shard, &keys->walker, 0);
 }
 
 /* Every write is followed by a sync. */
 static bool has_written(struct henge_shard *shard) {
-    return shard->load.keys.syncs != counter_get(STAT(shard, syncs));
+    return shard->load.keys->syncs != counter_get(STAT(shard, syncs));
 }
 
 static void pass_end(struct henge_shard *shard, enum henge_key_count count) {
-    struct key_counter *keys = &shard->load.keys;
+    struct key_counter *keys = shard->load.keys;
     const uint64_t total = keys->counted + (uint64_t)(keys->extrapolated + 0.5);
     /* A number that moves quickly is soon outdated. It takes many writes to move it so far, so the
      * extra pass is cheap in comparison. */
@@ -84,19 +109,19 @@ static void pass_end(struct henge_shard *shard, enum henge_key_count count) {
     const uint64_t rest_ns = is_moving ? 0 : RESTS_PER_PASS * (shard->now_ns - keys->began_ns);
     keys->total = total;
     counter_set(&keys->result, count != HENGE_KEYS_UNKNOWN ? total << RESULT_SHIFT | count : 0);
-    keys->is_running = false;
     keys->was_slow = keys->examined > QUICK_RECORDS;
     keys->rested_ns = shard->now_ns + time_earlier(time_later(rest_ns, REST_MIN_NS), REST_MAX_NS);
 }
 
 /* Ends the pass without a result. The next one does not wait for a write. */
 static void pass_fail(struct henge_shard *shard) {
+    walker_stop(shard, &shard->load.keys->walker);
     pass_end(shard, HENGE_KEYS_UNKNOWN);
-    shard->load.keys.ring = 0;
+    shard->load.keys->ring = 0;
 }
 
 static void pass_finish(struct henge_shard *shard) {
-    struct key_counter *keys = &shard->load.keys;
+    struct key_counter *keys = shard->load.keys;
     const double error_max = STANDARD_ERROR_MAX * ((double)keys->counted + keys->extrapolated);
     if (keys->variance > error_max * error_max) {
         /* The variance is inversely proportional to the sample. The margin saves a third pass. */
@@ -110,7 +135,7 @@ static void pass_finish(struct henge_shard *shard) {
 }
 
 static void count_page(struct henge_shard *shard, const struct byte_buffer *page) {
-    struct key_counter *keys = &shard->load.keys;
+    struct key_counter *keys = shard->load.keys;
     struct key_piece *piece = &keys->piece;
     struct bytes_reader listing = bytes_reader_of(page->bytes, page->size);
     struct henge_record record;
@@ -133,7 +158,7 @@ static void count_page(struct henge_shard *shard, const struct byte_buffer *page
 
 /* Returns false if more of the piece has to be listed. */
 static bool skip_piece(struct henge_shard *shard) {
-    struct key_counter *keys = &shard->load.keys;
+    struct key_counter *keys = shard->load.keys;
     const struct key_piece *piece = &keys->piece;
     if (piece->records == 0 || !piece->is_owned) {
         return piece->records > 0;
@@ -153,21 +178,31 @@ static bool skip_piece(struct henge_shard *shard) {
     return true;
 }
 
-static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct key_counter *keys = &shard->load.keys;
-    if (call->status != HENGE_OK || call->is_incomplete || keys->ring != ring_of(shard)) {
+/* A count is not worth a second error, so it goes straight to the longest backoff. */
+static void failed(struct henge_shard *shard, struct walker *walker, enum henge_status status) {
+    pass_fail(shard);
+    if (status != HENGE_NO_MEMORY) {
+        ((struct key_counter *)walker)->rested_ns =
+            shard->now_ns + WALKER_HOUSEKEEPING_BACKOFF_MAX_NS;
+    }
+}
+
+static void visit(struct henge_shard *shard, struct walker *walker,
+                  struct henge_storage_call *page) {
+    struct key_counter *keys = (struct key_counter *)walker;
+    if (page->is_incomplete || keys->ring != ring_of(shard)) {
         pass_fail(shard);
-        /* Each error sets the member aside for a while, so a bad block must not be read often. */
-        if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
-            keys->rested_ns = shard->now_ns + ERROR_REST_NS;
-        }
         return;
     }
-    count_page(shard, &call->output);
-    bool has_more = cursor_pass(&shard->blocks, &keys->cursor, call->listing);
-    keys->examined += call->listing->examined;
-    if (has_more && keys->piece.last >= keys->cursor.hash && skip_piece(shard)) {
-        cursor_set(&shard->blocks, &keys->cursor, keys->piece.last + 1);
+    count_page(shard, &page->output);
+    keys->examined += page->listing->examined;
+    walker_pass(shard, walker);
+}
+
+static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
+    struct key_counter *keys = (struct key_counter *)walker;
+    if (has_more && keys->piece.last >= walker->cursor.hash && skip_piece(shard)) {
+        walker_seek(shard, walker, keys->piece.last + 1);
         has_more = keys->piece.last != UINT64_MAX;
         keys->piece = (struct key_piece){0};
     }
@@ -180,13 +215,12 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     if (is_slow && !keys->was_slow) {
         counter_set(&keys->result, 0);
     }
-    task_schedule(shard, &keys->task,
-                  shard->now_ns + (is_slow ? SLOW_PAGE_PAUSE_NS : PAGE_PAUSE_NS));
+    walker_continue(shard, walker, shard->now_ns + (is_slow ? SLOW_PAGE_PAUSE_NS : PAGE_PAUSE_NS));
 }
 
 /* Returns about as many records as it takes to complete the sample. */
 static uint32_t page_records(const struct henge_shard *shard) {
-    const struct key_counter *keys = &shard->load.keys;
+    const struct key_counter *keys = shard->load.keys;
     const struct key_piece *piece = &keys->piece;
     if (!can_extrapolate(shard) || piece->keys >= keys->sample_keys) {
         return PAGE_RECORDS_MAX;
@@ -196,24 +230,32 @@ static uint32_t page_records(const struct henge_shard *shard) {
     return (uint32_t)time_earlier(time_later(records, PAGE_RECORDS_MIN), PAGE_RECORDS_MAX);
 }
 
-static void scan_page(struct henge_shard *shard, struct task *task) {
-    struct key_counter *keys = &shard->load.keys;
-    const struct scan scan = cursor_scan(&keys->cursor, UINT64_MAX, page_records(shard));
-    (void)task;
-    if (shard->is_stopping || storage_scan(shard, &scan, 0, scanned, keys) == NULL) {
+static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    (void)walker;
+    if (shard->is_stopping) {
         pass_fail(shard);
+        return 0;
     }
+    return page_records(shard);
 }
 
 /* --- Starting one --- */
 
-void key_count_init(struct henge_shard *shard) {
-    task_init(&shard->load.keys.task, scan_page);
+bool key_count_create(struct henge_shard *shard) {
+    static const struct walker_policy policy = {
+        .prepare = prepare, .visit = visit, .passed = passed, .failed = failed};
+    struct key_counter *keys = shard->load.keys = blocks_alloc(&shard->blocks, sizeof(*keys));
+    if (keys == NULL) {
+        return false;
+    }
+    memset(keys, 0, sizeof(*keys));
+    walker_init(&keys->walker, &policy, ALL_HASHES);
+    return true;
 }
 
 void key_count_step(struct henge_shard *shard) {
-    struct key_counter *keys = &shard->load.keys;
-    if (counter_get(&keys->is_wanted) == 0 || keys->is_running) {
+    struct key_counter *keys = shard->load.keys;
+    if (counter_get(&keys->is_wanted) == 0 || !walker_is_idle(&keys->walker)) {
         return;
     }
     if (keys->view_number != shard->view->number) {
@@ -241,11 +283,14 @@ void key_count_step(struct henge_shard *shard) {
 }
 
 void key_count_free(struct henge_shard *shard) {
-    cursor_set(&shard->blocks, &shard->load.keys.cursor, 0);
+    if (shard->load.keys != NULL) {
+        walker_stop(shard, &shard->load.keys->walker);
+        blocks_release(&shard->blocks, shard->load.keys, sizeof(*shard->load.keys));
+    }
 }
 
 void key_count_collect(struct henge_shard *shard, struct henge_load *load) {
-    struct key_counter *keys = &shard->load.keys;
+    struct key_counter *keys = shard->load.keys;
     const uint64_t result = counter_get(&keys->result);
     const enum henge_key_count count = (enum henge_key_count)(result % (1 << RESULT_SHIFT));
     /* A sum is only as good as its worst part. */

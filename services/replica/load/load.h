@@ -59,7 +59,8 @@ void hot_keys_collect(const struct henge_shard *shard, uint64_t now_ns, struct h
 
 /* --- key_count.c --- */
 
-void key_count_init(struct henge_shard *shard);
+/* Returns false if out of memory. key_count_free may be called even then. */
+bool key_count_create(struct henge_shard *shard);
 void key_count_step(struct henge_shard *shard);
 void key_count_free(struct henge_shard *shard);
 /* Adds the shard's keys to those in `load`, and starts counting if it has not yet. Any thread. */

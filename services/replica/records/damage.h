@@ -29,6 +29,7 @@ struct hash_range {
 };
 
 #define NO_HASHES ((struct hash_range){UINT64_MAX, 0})
+#define ALL_HASHES ((struct hash_range){0, UINT64_MAX})
 
 static inline bool ranges_overlap(struct hash_range one, struct hash_range other) {
     return one.first <= one.last && one.first <= other.last && other.first <= one.last;

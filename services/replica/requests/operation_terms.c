@@ -66,7 +66,7 @@ static bool has_obstacle(const struct henge_view *view) {
 }
 
 bool expiry_is_possible(struct henge_shard *shard) {
-    struct expiry_state *expiry = &shard->expiry;
+    struct expiry_support *expiry = &shard->expiry_support;
     if (expiry_is_enabled(shard) || MUTANT(EXPIRY_IGNORES_OLDER)) {
         return true;
     }

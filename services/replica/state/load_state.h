@@ -1,13 +1,11 @@
 /* load_state.h - the state of load/load.h, which state.h embeds.
  *
- * Only the shard's thread writes it, except for `is_wanted`. Other threads read the counters. */
+ * Only the shard's thread writes it. Other threads read the counters. */
 #ifndef SERVICES_REPLICA_STATE_LOAD_STATE_H
 #define SERVICES_REPLICA_STATE_LOAD_STATE_H
 
 #include "core/runtime/durations.h"
 #include "henge/load.h"
-#include "services/replica/records/listing.h"
-#include "services/replica/state/task_state.h"
 
 enum { LOAD_RUNS_MAX = 64, HOT_CANDIDATES = 64 };
 
@@ -38,34 +36,6 @@ struct hot_keys {
     counter published[HENGE_HOT_KEYS_MAX * COUNTERS_OF(struct henge_hot_key)];
 };
 
-/* What has been listed of a range, or of a part of a large one. */
-struct key_piece {
-    uint64_t last;
-    uint64_t records, keys;
-    uint64_t sample_first, sample_last; /* the hashes of its first key, and of key `sample_keys` */
-    bool is_owned;
-};
-
-struct key_counter {
-    struct task task;
-    counter is_wanted;
-    counter result;                  /* keys << 2 | enum henge_key_count */
-    uint64_t view_number, view_ring; /* caches ring_of */
-    bool is_running;
-    uint64_t rested_ns; /* when the next pass may begin */
-
-    uint32_t sample_keys; /* of each piece */
-    bool was_slow;        /* the last pass that has ended */
-    uint64_t total;       /* that it has found */
-
-    /* The current or the last pass, and what had happened when it began. */
-    uint64_t began_ns, syncs, ring;
-    struct cursor cursor;
-    uint64_t examined, counted;
-    double extrapolated, variance;
-    struct key_piece piece;
-};
-
 struct shard_load {
     uint32_t runs_count;
     struct load_run runs[LOAD_RUNS_MAX]; /* that await the next reading of the clock */
@@ -73,7 +43,7 @@ struct shard_load {
     counter submitted_failures[HENGE_LOAD_KINDS_MAX], executed_failures[HENGE_LOAD_KINDS_MAX];
     counter read_bytes, written_bytes;
     struct hot_keys hot;
-    struct key_counter keys;
+    struct key_counter *keys;
 };
 
 #endif

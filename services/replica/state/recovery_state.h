@@ -1,10 +1,9 @@
-/* recovery_state.h - the state of checkpoints, rescans and catch-ups, which make up for a
- * lost list. Only the shard's thread may use it. */
+/* recovery_state.h - the state of checkpoints and catch-ups, which make up for a lost list.
+ * Only the shard's thread may use it. */
 #ifndef SERVICES_REPLICA_STATE_RECOVERY_STATE_H
 #define SERVICES_REPLICA_STATE_RECOVERY_STATE_H
 
 #include "base/clock.h"
-#include "services/replica/records/listing.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/state/task_state.h"
 
@@ -18,18 +17,6 @@ struct checkpoint {
     uint64_t closing_ns; /* when it began that save, or 0 */
 
     uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
-};
-
-struct rescan {
-    struct task task; /* must be first */
-    bool has_begun, is_busy, is_flushed;
-    struct gap_mark mark; /* when it began */
-    struct cursor cursor;
-    uint64_t due_ns;
-    /* Of the current page. */
-    struct cursor next;
-    bool has_next;
-    uint64_t failures;
 };
 
 /* A walk over the ring that requests the primaries' lists. */

@@ -18,6 +18,7 @@
  *                 routes.c            which connection a forwarded request uses
  *   storage/      engine.c            calls to the engine
  *                 commit.c            the queue of writes, and the group commit
+ *                 walker.c            pages through a range, for background work
  *   space/        space*.c            disk space
  *   load/         *.c                 measures latency, and finds hot keys and the number of keys
  *   recovery/     trust.c             when a primary may rely on its own copy
@@ -78,6 +79,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/log_pace.h"
+#include "base/mailbox.h"
 #include "base/map.h"
 #include "base/mutant.h"
 #include "core/node/counters.h"
@@ -101,7 +103,6 @@
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
-#include "services/replica/state/expiry_state.h"
 #include "services/replica/state/handoff_state.h"
 #include "services/replica/state/lag_state.h"
 #include "services/replica/state/leases.h"
@@ -149,8 +150,8 @@ struct relaying {
 struct storage {
     struct henge_storage engine;
     struct list_link running, completed; /* `running` is in the order in which they began */
-    _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
-    _Atomic uint64_t unreserved_bytes; /* relaxed: results of gets that no budget covers yet */
+    struct mailbox completed_elsewhere;  /* on other threads */
+    _Atomic uint64_t unreserved_bytes;   /* relaxed: results of gets that no budget covers yet */
     uint64_t calls_begun, watched_call;
     uint64_t gets_running;
     uint32_t listed_records_max;        /* by one scan; only tests lower it */
@@ -160,6 +161,8 @@ struct storage {
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
     struct task write_probe;
+    bool tracks_expiry; /* see storage_take_due_ns */
+    uint64_t due_ns;
 
     /* Damage is discarded one range at a time, while the calls that have found some are parked. */
     enum { DISCARD_NONE = 0, DISCARD_SAVING, DISCARD_DUE, DISCARD_RUNNING } discard;
@@ -183,8 +186,8 @@ struct commit {
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
     struct sync_limit limit;
-    uint64_t failures; /* each may have lost the unsynced writes */
-    bool may_have_tombstones;
+    uint64_t failures;        /* each may have lost the unsynced writes */
+    uint64_t tombstone_marks; /* advances whenever tombstones may have appeared in the storage */
 };
 
 struct handover {
@@ -226,11 +229,10 @@ struct restore {
     struct copy *copy;
 };
 
-struct sweep {
-    struct task task;
-    struct list_link expiries;
-    struct cursor cursor;
-    bool is_running;
+/* operation_terms.c: whether all members allow expiry, as of this view. */
+struct expiry_support {
+    uint64_t view_number;
+    bool is_possible;
 };
 
 struct henge_shard {
@@ -282,6 +284,7 @@ struct henge_shard {
     struct lag lag;
     struct handover handover;
     struct leases leases;
+    struct expiry_support expiry_support;
     struct scans scans;
     struct list_link origins; /* forward.c */
     uint64_t forwarded_ns;    /* when the last FORWARD arrived */
@@ -298,11 +301,11 @@ struct henge_shard {
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
-    struct rescan rescan;
+    struct rescan *rescan;
     struct restore restore;
     struct scrub scrub;
-    struct sweep sweep;
-    struct expiry_state expiry;
+    struct sweep *sweep;
+    struct expiry_sweep *expiry_sweep;
 
     bool is_stopping, is_closed;
     uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */

@@ -314,7 +314,8 @@ static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
     struct commit *commit = &shard->commit;
     commit->failures++;
     floor_roll_back(&shard->floor);
-    commit->is_dirty = commit->may_have_tombstones = true;
+    commit->is_dirty = true;
+    commit->tombstone_marks++;
     if (commit->applying != NULL) {
         commit->applying->status = status;
     }
@@ -338,9 +339,8 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
     commit->applying = NULL;
     commit->is_dirty = true;
-    /* Set the flag no earlier than this, or a sweep that started in between would miss the
-     * tombstones and clear it. */
-    commit->may_have_tombstones |= batch->has_tombstones;
+    /* Count it no earlier than this, or a sweep that began in between would miss the tombstones. */
+    commit->tombstone_marks += batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {
         floor_write_failed(&shard->floor);

@@ -202,28 +202,20 @@ void henge_storage_done(struct henge_storage_call *call, enum henge_status statu
         list_insert_last(&shard->storage.completed, &call->completed);
         return;
     }
-    _Atomic(struct henge_storage_call *) *stack = &shard->storage.completed_elsewhere;
-    struct henge_storage_call *top = atomic_load_explicit(stack, memory_order_relaxed);
-    do {
-        call->next = top;
-        /* Release: pairs with collect. */
-    } while (!atomic_compare_exchange_weak_explicit(stack, &top, call, memory_order_release,
-                                                    memory_order_relaxed));
+    mailbox_post(&shard->storage.completed_elsewhere, &call->mail);
     messenger_wake(shard->messenger);
 }
 
 /* --- Completing --- */
 
 static void collect(struct storage *storage) {
-    if (atomic_load_explicit(&storage->completed_elsewhere, memory_order_relaxed) == NULL) {
+    if (mailbox_is_empty(&storage->completed_elsewhere)) {
         return;
     }
-    /* The stack has the newest first. Acquire: pairs with henge_storage_done. */
-    struct list_link *place = storage->completed.previous;
-    for (struct henge_storage_call *call =
-             atomic_exchange_explicit(&storage->completed_elsewhere, NULL, memory_order_acquire);
-         call != NULL; call = call->next) {
-        list_insert_after(place, &call->completed);
+    for (struct mail *mail = mailbox_take_all(&storage->completed_elsewhere); mail != NULL;
+         mail = mail_next(mail)) {
+        list_insert_last(&storage->completed,
+                         &LIST_ITEM(mail, struct henge_storage_call, mail)->completed);
     }
 }
 
@@ -323,11 +315,11 @@ static void adjust_loads(struct henge_shard *shard, struct henge_storage_call *e
     shard->budgets.has_released = true;
 }
 
-/* Tells the sweep what a write or a sync has changed. After a failure, any record may be back. */
+/* See storage_take_due_ns. After a failure, any record may be back. */
 static void note_expiry(struct henge_shard *shard, const struct henge_storage_call *call) {
     const struct henge_record *records = call->argument;
     const uint64_t now_ns = shard_steady_ns(shard);
-    uint64_t *due_ns = &shard->expiry.due_ns;
+    uint64_t *due_ns = &shard->storage.due_ns;
     *due_ns = call->status == HENGE_OK ? *due_ns : 0;
     for (size_t i = 0; call->kind == STORAGE_MERGE && i < call->count; i++) {
         if (version_has_expiry(records[i].version) && !MUTANT(EXPIRY_NOT_SWEPT)) {
@@ -337,7 +329,7 @@ static void note_expiry(struct henge_shard *shard, const struct henge_storage_ca
 }
 
 static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
-    if (shard->expiry.is_enabled && call->kind >= STORAGE_SYNC) {
+    if (shard->storage.tracks_expiry && call->kind >= STORAGE_SYNC) {
         note_expiry(shard, call);
     }
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
@@ -489,7 +481,7 @@ bool storage_complete(struct henge_shard *shard) {
 
 bool storage_has_completions(const struct henge_shard *shard) {
     return !list_is_empty(&shard->storage.completed) || has_damage_work(&shard->storage) ||
-           atomic_load_explicit(&shard->storage.completed_elsewhere, memory_order_relaxed) != NULL;
+           !mailbox_is_empty(&shard->storage.completed_elsewhere);
 }
 
 /* A read or a write that never completes is as bad as a hung sync, which commit.c times. */

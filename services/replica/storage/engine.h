@@ -26,7 +26,7 @@ struct get {
 struct henge_storage_call {
     const struct call_handler *handler; /* must be first, and NULL: see call_handler.h */
     struct list_link link, completed;
-    struct henge_storage_call *next; /* in completed_elsewhere */
+    struct mail mail; /* in completed_elsewhere */
     struct henge_shard *shard;
     enum storage_kind kind;
     uint64_t number, hold;
@@ -84,6 +84,14 @@ bool storage_complete(struct henge_shard *shard);
 bool storage_has_completions(const struct henge_shard *shard);
 /* Call this at the end of each poll. */
 void storage_watch(struct henge_shard *shard);
+/* Returns a time, by shard_steady_ns, before which no record expires that has appeared in the
+ * storage since the last call. Writes are not examined before the first call, which returns 0. */
+static inline uint64_t storage_take_due_ns(struct storage *storage) {
+    const uint64_t due_ns = storage->due_ns;
+    storage->tracks_expiry = true;
+    storage->due_ns = TIME_NEVER;
+    return due_ns;
+}
 /* storage->restoring is this piece until more damage is reported within it. */
 void storage_begin_restore(struct storage *storage, struct hash_range piece);
 void storage_init(struct henge_shard *shard, const struct henge_storage *engine);

@@ -235,3 +235,17 @@ Test(existing, an_empty_member_follows_the_replica_count_of_the_coordinator) {
     REPLICAS_AWAIT(replicas_are_settled());
     cr_expect_eq(status_of(4).replicas, MEMBERS);
 }
+
+Test(existing, summing_them_up_follows_the_budget) {
+    enum { BUDGET = 200000, CHARGED_MS = KEYS * 256 * 1000LL / BUDGET };
+    replicas.options.stream_bytes_per_s = BUDGET;
+    replicas.copies = replicas.init_members = 1;
+    const struct table *table = replicas_add(0, 1)->tables;
+    load(0, 0);
+    start(0);
+    REPLICAS_AWAIT(table->scanned > 1);
+    replicas_run(CHARGED_MS / 2);
+    cr_expect_lt(table->scanned, KEYS * 2 / 3);
+    REPLICAS_AWAIT(replicas_are_settled());
+    cr_expect_eq(replicas_count(0), KEYS);
+}

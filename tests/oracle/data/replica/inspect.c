@@ -1,6 +1,6 @@
 /* tests/oracle/data/replica/inspect.c - see inspect.h. */
 #include "tests/oracle/data/replica/inspect.h"
-#include "services/replica/recovery/recovery.h"
+#include "services/replica/background/background.h"
 
 enum { ENTRY_BYTES = 128, ALL_TURNS = 1 << 30 };
 
@@ -27,7 +27,7 @@ void inspect_share_connections(struct henge_replica *replica) {
 }
 
 void inspect_delay_rescan(struct henge_shard *shard, uint64_t until_ns) {
-    shard->rescan.due_ns = until_ns;
+    rescan_postpone(shard, until_ns);
 }
 
 bool inspect_is_listed(const struct henge_shard *shard, const struct henge_record *record) {
