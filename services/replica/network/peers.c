@@ -1,10 +1,8 @@
 /* peers.c - other shards, and the requests that are sent to them.
  *
  * A member advertises `henge.replica = SHARDS+SERVICE+` in its metadata, and its shard i serves
- * SERVICE + i. Without the second plus sign, a shard rejects a FORWARD for another shard's key
- * instead of passing it on. With a space instead of the first, it runs a release without lists,
- * which lacks kinds 18 and up. It appends e if its engine allows expiry, and E to ask the
- * coordinators to enable it.
+ * SERVICE + i. Release 0.2 writes `SHARDS SERVICE`, and lacks kinds 17 and up. A member appends e
+ * if its engine allows expiry, and E to ask the coordinators to enable it.
  *
  * Small requests may overtake large ones on a connection. The exceptions are a FORGET, and the
  * other requests that every owner must answer: they arrive after all earlier WRITEs, which could

@@ -28,14 +28,11 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
     struct henge_version version;
     const bool is_0_3 = henge_member_version(member, &version) == HENGE_OK &&
                         (version.major > 0 || version.minor >= 3);
-    struct shard_offer offer = {.protocol = is_0_3 ? PROTOCOL_0_3 : PROTOCOL_0_2};
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
-    const bool has_lists = is_0_3 && *end == '+';
+    struct shard_offer offer = {.protocol =
+                                    is_0_3 && *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_0_2};
     const unsigned long service = strtoul(end, &end, 10);
-    if (has_lists) {
-        offer.protocol = *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_LISTS;
-    }
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
         offer.service = (uint16_t)service;
@@ -49,10 +46,6 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
         return kind <= REQUEST_FORWARD;
     case PROTOCOL_0_2:
         return kind <= REQUEST_RELAYED;
-    case PROTOCOL_0_3:
-        return kind <= REQUEST_FORWARD_EXTENDED;
-    case PROTOCOL_LISTS:
-        return kind <= REQUEST_SERIAL;
     case PROTOCOL_HANDOFF:
         break;
     }

@@ -13,10 +13,9 @@
 enum shard_protocol {
     /* Has no FORWARD_EXTENDED, and ignores the token of a FORWARD and the flags of all requests. */
     PROTOCOL_0_2 = 0,
-    PROTOCOL_0_3,
-    PROTOCOL_LISTS,   /* adds CHECK, SETTLED, REPORT and LIST, and sends no MISSED */
-    PROTOCOL_HANDOFF, /* any shard accepts a FORWARD for any key; adds scans */
-    PROTOCOL_KV       /* a kv from before the replica layer */
+    /* Since 0.3. Adds lists, which replace MISSED, and scans. Any shard accepts any FORWARD. */
+    PROTOCOL_HANDOFF,
+    PROTOCOL_KV /* a kv from before the replica layer */
 };
 
 /* What a member offers, according to its gossip record. */
