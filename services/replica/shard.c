@@ -62,14 +62,13 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     copies_init(shard);
     jobs_init(shard);
     settle_init(shard);
-    scrub_init(shard);
     memory_init(&shard->handoff.submissions_memory, &shard->replica->memory.allocator);
 }
 
 /* Returns false if out of memory. */
 static bool drivers_create(struct henge_shard *shard) {
-    return rescan_create(shard) && sweep_create(shard) && expiry_sweep_create(shard) &&
-           key_count_create(shard);
+    return rescan_create(shard) && scrub_create(shard) && sweep_create(shard) &&
+           expiry_sweep_create(shard) && key_count_create(shard);
 }
 
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,

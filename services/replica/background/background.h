@@ -1,5 +1,8 @@
 /* background.h - the background work that moves, repairs and removes data, and the
- * work that shard 0 does for the whole member. See state.h. */
+ * work that shard 0 does for the whole member. See state.h.
+ *
+ * A driver with a _create function keeps its state private. That function returns false if out of
+ * memory, and _free may be called even then. */
 #ifndef SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 #define SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 
@@ -121,8 +124,6 @@ void digest_destroy(struct henge_shard *shard, struct digest *digest);
 
 /* --- rescan.c --- */
 
-/* Each of the drivers below keeps its state to itself. Its _create returns false if out of memory,
- * and its _free may be called even then. */
 bool rescan_create(struct henge_shard *shard);
 void rescan_step(struct henge_shard *shard);
 /* For tests: no further step is scheduled for an earlier time. */
@@ -135,10 +136,13 @@ void restore_step(struct henge_shard *shard);
 
 /* --- scrub.c --- */
 
-void scrub_init(struct henge_shard *shard);
+bool scrub_create(struct henge_shard *shard);
 void scrub_step(struct henge_shard *shard);
 /* Compares a range with its other owners within seconds, even while the periodic pass is paused. */
 void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last);
+/* Any thread. Whether a requested pass has yet to end, and whether a comparison keeps failing. */
+bool scrub_is_pending(const struct henge_shard *shard);
+bool scrub_is_failing(const struct henge_shard *shard);
 void scrub_free(struct henge_shard *shard);
 
 /* --- settle.c --- */

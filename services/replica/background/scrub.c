@@ -29,6 +29,40 @@
 enum { BUDGET_PARTS = 10 };
 enum { RANGES_PER_STEP = 1024 };
 
+/* The hashes that remain to be visited. */
+struct walk {
+    struct hash_range now, next;
+    uint64_t due_ns; /* when it may begin or continue */
+};
+
+/* The start of a walk's `now`: about a page of keys, which have the same owners. */
+struct piece {
+    struct walk *walk; /* NULL: there is no piece */
+    uint64_t last;
+    struct henge_route route;
+    uint64_t rings_epoch;       /* of the route */
+    struct byte_buffer listing; /* the keys whose values are to be read */
+    struct bytes_reader unread;
+    struct byte_buffer rest; /* if the listing is a slice, where the next one begins */
+    uint32_t owner;          /* the next one to compare with */
+    bool has_failed;
+};
+
+struct scrub {
+    struct task task;
+    struct walk pass;  /* `next` is the part before the hash at which it began */
+    struct walk retry; /* `next` covers the pieces that have failed since it began */
+    struct piece piece;
+    struct copy *copy;
+    uint64_t step_began_ns, retry_began_ns;
+    uint64_t worked_ns, read_bytes; /* by the pass, since its last pause */
+    uint64_t request;               /* replica->repair_requests when the pass began */
+
+    /* Any thread may read these. */
+    counter served_request; /* `request` of the last pass that has ended */
+    counter has_failed;     /* the last piece that was retried */
+};
+
 static bool is_empty(struct hash_range range) {
     return range.first > range.last;
 }
@@ -44,14 +78,14 @@ static bool is_requested(const struct scrub *scrub) {
 }
 
 static bool has_worked_enough(const struct henge_shard *shard) {
-    const struct scrub *scrub = &shard->scrub;
+    const struct scrub *scrub = shard->scrub;
     return !is_requested(scrub) && (scrub->worked_ns >= WORK_NS ||
                                     BUDGET_PARTS * scrub->read_bytes / pacer_ceiling(shard) >=
                                         shard->replica->options.repair_interval_s);
 }
 
 static void pass_pause(struct henge_shard *shard, uint64_t pause_ns) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     const bool is_periodic = shard->replica->options.repair_interval_s != UINT32_MAX;
     scrub->pass.due_ns = is_periodic ? shard->now_ns + pause_ns : TIME_NEVER;
     scrub->worked_ns = scrub->read_bytes = 0;
@@ -67,14 +101,14 @@ static uint64_t random_hash(const struct henge_shard *shard) {
 }
 
 static void pass_begin(struct henge_shard *shard, uint64_t origin) {
-    shard->scrub.pass =
+    shard->scrub->pass =
         (struct walk){.now = {origin, UINT64_MAX},
                       .next = origin == 0 ? NO_HASHES : (struct hash_range){0, origin - 1},
                       .due_ns = shard->now_ns};
 }
 
 static void pass_advanced(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     if (is_empty(scrub->pass.now)) {
         scrub->pass.now = scrub->pass.next;
         scrub->pass.next = NO_HASHES;
@@ -89,7 +123,7 @@ static void pass_advanced(struct henge_shard *shard) {
 }
 
 void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last) {
-    struct walk *retry = &shard->scrub.retry;
+    struct walk *retry = &shard->scrub->retry;
     if (is_empty(retry->next)) { /* wait, so that one retry covers the whole outage */
         retry->due_ns = time_later(retry->due_ns, shard->now_ns + POSTPONE_NS);
     }
@@ -99,7 +133,7 @@ void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last)
 
 /* A retry stops at its first failure, so a lasting fault costs one piece per pause. */
 static void retry_advanced(struct henge_shard *shard, bool has_failed) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     struct walk *retry = &scrub->retry;
     counter_set(&scrub->has_failed, has_failed);
     if (has_failed && !is_empty(retry->now)) {
@@ -114,7 +148,7 @@ static void retry_advanced(struct henge_shard *shard, bool has_failed) {
 
 /* Begins what has become due. Returns the walk that takes the next piece, or NULL. */
 static struct walk *due_walk(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     struct walk *pass = &scrub->pass, *retry = &scrub->retry;
     const uint64_t request = counter_get(&shard->replica->repair_requests);
     if (request != scrub->request && !is_requested(scrub)) { /* it replaces a periodic pass */
@@ -134,13 +168,13 @@ static struct walk *due_walk(struct henge_shard *shard) {
 /* --- A piece --- */
 
 static void piece_drop(struct henge_shard *shard) {
-    byte_buffer_free(&shard->blocks, &shard->scrub.piece.listing);
-    byte_buffer_free(&shard->blocks, &shard->scrub.piece.rest);
-    shard->scrub.piece = (struct piece){.walk = NULL};
+    byte_buffer_free(&shard->blocks, &shard->scrub->piece.listing);
+    byte_buffer_free(&shard->blocks, &shard->scrub->piece.rest);
+    shard->scrub->piece = (struct piece){.walk = NULL};
 }
 
 static void piece_end(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     const struct piece *piece = &scrub->piece;
     struct hash_range *left = &piece->walk->now;
     if (piece->has_failed) {
@@ -157,15 +191,15 @@ static void piece_end(struct henge_shard *shard) {
 }
 
 static void piece_fail(struct henge_shard *shard) {
-    if (shard->scrub.piece.rings_epoch == rings_epoch(shard)) {
+    if (shard->scrub->piece.rings_epoch == rings_epoch(shard)) {
         COUNT(shard, repair_failures, 1);
-        shard->scrub.piece.has_failed = true;
+        shard->scrub->piece.has_failed = true;
     }
 }
 
 /* The step has occupied a thread for `weight` times its duration. */
 static void step_end(struct henge_shard *shard, uint32_t weight) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     if (scrub->piece.walk == &scrub->pass) {
         scrub->worked_ns += weight * (slice_begin(shard) - scrub->step_began_ns);
     }
@@ -175,7 +209,7 @@ static void step_end(struct henge_shard *shard, uint32_t weight) {
 static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
     struct piece *piece = call->owner;
     /* An engine without `discard` cannot report damage. */
-    const bool verifies = piece->walk == &shard->scrub.pass &&
+    const bool verifies = piece->walk == &shard->scrub->pass &&
                           shard->storage.engine.discard != NULL && !MUTANT(VALUES_NOT_VERIFIED);
     byte_buffer_free(&shard->blocks, &piece->rest);
     if (call->status != HENGE_OK) {
@@ -194,7 +228,7 @@ static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
 
 /* Returns false if out of memory. */
 static bool list_piece(struct henge_shard *shard) {
-    struct piece *piece = &shard->scrub.piece;
+    struct piece *piece = &shard->scrub->piece;
     const struct cursor cursor = {piece->walk->now.first, piece->rest};
     const struct scan scan = cursor_scan(&cursor, piece->last, page_records_paced(shard));
     return storage_scan(shard, &scan, 0, listed, piece) != NULL;
@@ -202,7 +236,7 @@ static bool list_piece(struct henge_shard *shard) {
 
 /* Skips the ranges of other members. Returns false if it has begun no scan. */
 static bool list_next(struct henge_shard *shard) {
-    struct piece *piece = &shard->scrub.piece;
+    struct piece *piece = &shard->scrub->piece;
     const struct pieces pieces = current_pieces(shard->view);
     struct walk *walk;
     for (uint32_t i = 0; i < RANGES_PER_STEP && (walk = due_walk(shard)) != NULL; i++) {
@@ -236,7 +270,7 @@ static void compared(struct henge_shard *shard, void *owner, bool is_complete) {
 }
 
 static bool compare_next(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     struct piece *piece = &scrub->piece;
     for (; piece->owner < piece->route.owners_count; piece->owner++) {
         const uint32_t slot = piece->route.owners[piece->owner].slot;
@@ -265,22 +299,22 @@ static void verified(struct henge_shard *shard, struct henge_storage_call *call)
     struct piece *piece = call->owner;
     const uint64_t bytes = SCAN_COST_BYTES + call->output.size;
     COUNT(shard, records_verified, call->status == HENGE_OK);
-    shard->scrub.read_bytes += bytes;
+    shard->scrub->read_bytes += bytes;
     pacer_charge(shard, &shard->receiving, bytes);
     step_end(shard, 1);
     piece->last = has_worked_enough(shard) ? call->key.hash : piece->last;
 }
 
 static bool list_next_slice(struct henge_shard *shard) {
-    const bool has_rest = shard->scrub.piece.rest.size > 0;
+    const bool has_rest = shard->scrub->piece.rest.size > 0;
     if (has_rest && !list_piece(shard)) {
-        task_schedule(shard, &shard->scrub.task, shard->now_ns + BACKGROUND_RETRY_NS);
+        task_schedule(shard, &shard->scrub->task, shard->now_ns + BACKGROUND_RETRY_NS);
     }
     return has_rest;
 }
 
 static bool verify_next(struct henge_shard *shard) {
-    struct piece *piece = &shard->scrub.piece;
+    struct piece *piece = &shard->scrub->piece;
     struct bytes_reader ahead = piece->unread;
     struct henge_record key;
     if (piece->listing.size == 0 || !listing_next(&ahead, &key) || key.hash > piece->last) {
@@ -289,7 +323,7 @@ static bool verify_next(struct henge_shard *shard) {
     if (storage_get(shard, &key, 0, verified, piece) != NULL) {
         piece->unread = ahead;
     } else {
-        task_schedule(shard, &shard->scrub.task, shard->now_ns + BACKGROUND_RETRY_NS);
+        task_schedule(shard, &shard->scrub->task, shard->now_ns + BACKGROUND_RETRY_NS);
     }
     return true;
 }
@@ -303,7 +337,7 @@ static bool must_wait(struct henge_shard *shard) {
 }
 
 static void step(struct henge_shard *shard, struct task *task) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     copy_destroy(shard, scrub->copy);
     scrub->copy = NULL;
     scrub->step_began_ns = slice_begin(shard);
@@ -327,14 +361,19 @@ static void step(struct henge_shard *shard, struct task *task) {
 
 /* --- The shard's entry points --- */
 
-void scrub_init(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+bool scrub_create(struct henge_shard *shard) {
+    struct scrub *scrub = shard->scrub = blocks_alloc(&shard->blocks, sizeof(*scrub));
+    if (scrub == NULL) {
+        return false;
+    }
+    memset(scrub, 0, sizeof(*scrub));
     task_init(&scrub->task, step);
     scrub->pass = scrub->retry = (struct walk){.now = NO_HASHES, .next = NO_HASHES};
+    return true;
 }
 
 void scrub_step(struct henge_shard *shard) {
-    struct scrub *scrub = &shard->scrub;
+    struct scrub *scrub = shard->scrub;
     if (shard->epoch == 0 || scrub->piece.walk != NULL || task_is_scheduled(&scrub->task)) {
         return;
     }
@@ -350,7 +389,20 @@ void scrub_step(struct henge_shard *shard) {
     shard_wake_at(shard, is_empty(scrub->retry.next) ? TIME_NEVER : scrub->retry.due_ns);
 }
 
+bool scrub_is_pending(const struct henge_shard *shard) {
+    return counter_get(&shard->scrub->served_request) !=
+           counter_get(&shard->replica->repair_requests);
+}
+
+bool scrub_is_failing(const struct henge_shard *shard) {
+    return counter_get(&shard->scrub->has_failed) != 0;
+}
+
 void scrub_free(struct henge_shard *shard) {
-    copy_destroy(shard, shard->scrub.copy);
-    piece_drop(shard);
+    if (shard->scrub != NULL) {
+        task_cancel(&shard->scrub->task);
+        copy_destroy(shard, shard->scrub->copy);
+        piece_drop(shard);
+        blocks_release(&shard->blocks, shard->scrub, sizeof(*shard->scrub));
+    }
 }

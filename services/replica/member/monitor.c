@@ -29,8 +29,7 @@ void henge_replica_stats(const struct henge_replica *replica,
             totals[j] += counter_get(&shard->stats[j]);
         }
         passes = time_earlier(passes, counter_get(STAT(shard, repair_passes)));
-        pending +=
-            counter_get(&shard->scrub.served_request) != counter_get(&replica->repair_requests);
+        pending += scrub_is_pending(shard);
         memory_bytes += blocks_held(&shard->blocks);
     }
     memcpy(&stats, totals, sizeof(stats));
@@ -67,7 +66,7 @@ static struct replica_health health_of(struct henge_replica *replica,
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
         pages += counter_get(&shard->pages_done);
-        health.is_repair_incomplete |= counter_get(&shard->scrub.has_failed) != 0;
+        health.is_repair_incomplete |= scrub_is_failing(shard);
         is_overdue |= now_ns < counter_get(&shard->overdue_ns) + RECENT_NS;
     }
     /* A client that waits for each result fails only once per timeout. */

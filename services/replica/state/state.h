@@ -110,7 +110,6 @@
 #include "services/replica/state/load_state.h"
 #include "services/replica/state/recovery_state.h"
 #include "services/replica/state/scan_state.h"
-#include "services/replica/state/scrub_state.h"
 #include "services/replica/state/space_state.h"
 #include "services/replica/state/task_state.h"
 #include "services/replica/wire/wire.h"
@@ -303,7 +302,7 @@ struct henge_shard {
     bool has_job_changes;
     struct rescan *rescan;
     struct restore restore;
-    struct scrub scrub;
+    struct scrub *scrub;
     struct sweep *sweep;
     struct expiry_sweep *expiry_sweep;
 
