@@ -67,7 +67,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
 
 /* Returns false if out of memory. */
 static bool drivers_create(struct henge_shard *shard) {
-    return rescan_create(shard) && scrub_create(shard) && sweep_create(shard) &&
+    return rescan_create(shard) && scrub_create(shard) && tombstone_sweep_create(shard) &&
            expiry_sweep_create(shard) && key_count_create(shard);
 }
 
@@ -133,7 +133,7 @@ void shard_destroy(struct henge_shard *shard) {
     copy_destroy(shard, shard->restore.copy);
     rescan_free(shard);
     scrub_free(shard);
-    sweep_free(shard);
+    tombstone_sweep_free(shard);
     expiry_sweep_free(shard);
     key_count_free(shard);
     source_free(shard);
@@ -416,7 +416,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
         member_step(shard, !had_events);
     }
     if (space_step(shard)) {
-        sweep_hurry(shard);
+        tombstone_sweep_hurry(shard);
     }
     jobs_step(shard);
     scrub_step(shard);

@@ -151,12 +151,12 @@ void settle_init(struct henge_shard *shard);
 void settle_step(struct henge_shard *shard);
 void settle_free(struct henge_shard *shard);
 
-/* --- tombstones.c --- */
+/* --- tombstone_sweep.c --- */
 
-bool sweep_create(struct henge_shard *shard);
+bool tombstone_sweep_create(struct henge_shard *shard);
 /* Ends the pause between two sweeps. */
-void sweep_hurry(struct henge_shard *shard);
-void sweep_free(struct henge_shard *shard);
+void tombstone_sweep_hurry(struct henge_shard *shard);
+void tombstone_sweep_free(struct henge_shard *shard);
 
 /* --- expiry_sweep.c --- */
 

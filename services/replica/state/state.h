@@ -56,7 +56,7 @@
  *                 restore.c           restores the damaged ranges
  *                 scrub.c             periodic and requested repair passes
  *                 settle.c            settles the other entries, which repairs missed writes
- *                 tombstones.c        collects tombstones
+ *                 tombstone_sweep.c   collects tombstones
  *                 expiry_sweep.c      deletes expired keys
  *   member/       orders.c            work that shard 0 hands to all shards
  *                 epoch_file.c        an epoch that all storages have saved
@@ -103,7 +103,7 @@
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
-#include "services/replica/state/handoff_state.h"
+#include "services/replica/state/mail_state.h"
 #include "services/replica/state/lag_state.h"
 #include "services/replica/state/leases.h"
 #include "services/replica/state/list_state.h"
@@ -303,7 +303,7 @@ struct henge_shard {
     struct rescan *rescan;
     struct restore restore;
     struct scrub *scrub;
-    struct sweep *sweep;
+    struct tombstone_sweep *tombstone_sweep;
     struct expiry_sweep *expiry_sweep;
 
     bool is_stopping, is_closed;

@@ -1,6 +1,6 @@
-/* handoff_state.h - what a shard exchanges with the other threads of its member. */
-#ifndef SERVICES_REPLICA_STATE_HANDOFF_STATE_H
-#define SERVICES_REPLICA_STATE_HANDOFF_STATE_H
+/* mail_state.h - what a shard exchanges with the other threads of its member. */
+#ifndef SERVICES_REPLICA_STATE_MAIL_STATE_H
+#define SERVICES_REPLICA_STATE_MAIL_STATE_H
 
 #include "base/list.h"
 #include "base/mailbox.h"

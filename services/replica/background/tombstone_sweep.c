@@ -1,4 +1,4 @@
-/* services/replica/background/tombstones.c - collects old tombstones.
+/* tombstone_sweep.c - collects old tombstones.
  *
  * Age alone is not enough, because an owner that missed the deletion would bring the key back. And
  * removing a tombstone exposes its deletion, so that must have committed. The key's primary
@@ -12,19 +12,19 @@
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 
-enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
+enum { ROUND_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
 /* While the shard is fetching, a sweep takes at most one part in this many of its budget. */
 enum { BUDGET_PARTS = 8 };
 
-struct sweep {
+struct tombstone_sweep {
     struct walker walker;      /* must be first */
-    struct list_link expiries; /* of the page in progress */
+    struct list_link removals; /* of the page in progress */
     bool is_running;
     bool has_found;           /* the current or the last pass has seen a tombstone */
     uint64_t tombstone_marks; /* commit.tombstone_marks when it began */
 };
 
-struct expiry {
+struct removal {
     struct turn turn; /* must be first */
     struct list_link link;
     struct henge_quorum quorum;
@@ -52,60 +52,60 @@ static uint64_t pause_ns(const struct henge_shard *shard) {
 }
 
 static void schedule_next(struct henge_shard *shard) {
-    struct sweep *sweep = shard->sweep;
+    struct tombstone_sweep *sweep = shard->tombstone_sweep;
     walker_continue(shard, &sweep->walker,
                     shard->now_ns + (sweep->is_running ? rest_ns(shard) : pause_ns(shard)));
 }
 
 static void pass_if_done(struct henge_shard *shard) {
-    if (list_is_empty(&shard->sweep->expiries)) {
-        walker_pass(shard, &shard->sweep->walker);
+    if (list_is_empty(&shard->tombstone_sweep->removals)) {
+        walker_pass(shard, &shard->tombstone_sweep->walker);
     }
 }
 
 /* --- One tombstone --- */
 
-static void expiry_free(struct henge_shard *shard, struct expiry *expiry) {
-    list_remove(&expiry->link);
-    byte_buffer_free(&shard->blocks, &expiry->record);
-    blocks_release(&shard->blocks, expiry, sizeof(*expiry));
+static void removal_free(struct henge_shard *shard, struct removal *removal) {
+    list_remove(&removal->link);
+    byte_buffer_free(&shard->blocks, &removal->record);
+    blocks_release(&shard->blocks, removal, sizeof(*removal));
 }
 
-static bool send_round(struct henge_shard *shard, struct expiry *expiry, enum request_kind kind,
+static bool send_round(struct henge_shard *shard, struct removal *removal, enum request_kind kind,
                        void (*ended)(struct henge_shard *, void *, struct round_result *)) {
     const struct round_options options = {.kind = kind,
-                                          .quorum = &expiry->quorum,
-                                          .hash = expiry->hash,
-                                          .record = &expiry->record,
-                                          .timeout_ms = EXPIRY_MS,
+                                          .quorum = &removal->quorum,
+                                          .hash = removal->hash,
+                                          .record = &removal->record,
+                                          .timeout_ms = ROUND_MS,
                                           .needs_all = !MUTANT(FORGETS_ON_QUORUM),
                                           .ended = ended,
-                                          .owner = expiry};
+                                          .owner = removal};
     return round_start(shard, &options) != NULL;
 }
 
-static void expiry_end(struct henge_shard *shard, struct expiry *expiry) {
-    expiry_free(shard, expiry);
+static void removal_end(struct henge_shard *shard, struct removal *removal) {
+    removal_free(shard, removal);
     pass_if_done(shard);
 }
 
 static void forgotten(struct henge_shard *shard, void *owner, struct round_result *result) {
     COUNT(shard, tombstones_collected, result->status == HENGE_OK);
-    expiry_end(shard, owner);
+    removal_end(shard, owner);
 }
 
 /* An operation in flight may have read an older version, which only the tombstone supersedes. */
-static bool is_in_use(struct henge_shard *shard, const struct expiry *expiry) {
-    struct henge_record key = record_in(&expiry->record);
-    key.hash = expiry->hash;
+static bool is_in_use(struct henge_shard *shard, const struct removal *removal) {
+    struct henge_record key = record_in(&removal->record);
+    key.hash = removal->hash;
     return queue_exists(shard, &key);
 }
 
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
-    const struct expiry *expiry = owner;
-    if (result->status != HENGE_OK || is_in_use(shard, expiry) ||
+    const struct removal *removal = owner;
+    if (result->status != HENGE_OK || is_in_use(shard, removal) ||
         !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
-        expiry_end(shard, owner);
+        removal_end(shard, owner);
     }
 }
 
@@ -138,49 +138,49 @@ static bool may_collect(struct henge_shard *shard, uint64_t hash) {
            !is_moving(&quorum) && are_all_up(shard, &quorum);
 }
 
-static bool take_turn(struct henge_shard *shard, struct expiry *expiry, enum duty duty,
+static bool take_turn(struct henge_shard *shard, struct removal *removal, enum duty duty,
                       turn_ended *ended) {
-    struct henge_record key = record_in(&expiry->record);
-    key.hash = expiry->hash;
-    return turn_take(shard, &expiry->turn, &key, duty, ended);
+    struct henge_record key = record_in(&removal->record);
+    key.hash = removal->hash;
+    return turn_take(shard, &removal->turn, &key, duty, ended);
 }
 
 static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue);
 
 /* The rewritten tombstone is not left to age again, because the token may change once more. */
 static void rewritten(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
-    struct expiry *expiry = (struct expiry *)turn;
-    expiry->is_rewritten = true;
-    if (queue == NULL || !expiry->is_old || !take_turn(shard, expiry, DUTY_LOAD, loaded)) {
-        expiry_end(shard, expiry);
+    struct removal *removal = (struct removal *)turn;
+    removal->is_rewritten = true;
+    if (queue == NULL || !removal->is_old || !take_turn(shard, removal, DUTY_LOAD, loaded)) {
+        removal_end(shard, removal);
     }
 }
 
 /* Returns false if the tombstone is left to a later sweep. */
-static bool collect(struct henge_shard *shard, struct expiry *expiry, const struct queue *queue) {
+static bool collect(struct henge_shard *shard, struct removal *removal, const struct queue *queue) {
     const struct henge_record copy = queue_copy(queue);
     const bool is_replaced =
-        henge_record_version_is_newer(copy.version, record_in(&expiry->record).version);
+        henge_record_version_is_newer(copy.version, record_in(&removal->record).version);
     if (queue->base.size == 0 || !record_in(&queue->base).is_deleted ||
-        (is_replaced && !expiry->is_rewritten) || !may_collect(shard, expiry->hash)) {
+        (is_replaced && !removal->is_rewritten) || !may_collect(shard, removal->hash)) {
         return false;
     }
     const enum trust trust = trust_of(shard, &queue->quorum, &copy);
     if (trust == TRUST_NONE && !MUTANT(FORGETS_ORPHAN)) {
-        return !expiry->is_rewritten && take_turn(shard, expiry, DUTY_REWRITE, rewritten);
+        return !removal->is_rewritten && take_turn(shard, removal, DUTY_REWRITE, rewritten);
     }
-    expiry->quorum = queue->quorum;
-    expiry->record.size = 0;
-    return wire_put_record(&shard->blocks, &expiry->record, &copy) &&
+    removal->quorum = queue->quorum;
+    removal->record.size = 0;
+    return wire_put_record(&shard->blocks, &removal->record, &copy) &&
            (trust == TRUST_SETTLED || MUTANT(COLLECTS_UNSETTLED)
-                ? send_round(shard, expiry, REQUEST_FORGET, forgotten)
-                : send_round(shard, expiry, REQUEST_WRITE, written));
+                ? send_round(shard, removal, REQUEST_FORGET, forgotten)
+                : send_round(shard, removal, REQUEST_WRITE, written));
 }
 
 static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
-    struct expiry *expiry = (struct expiry *)turn;
-    if (queue == NULL || !collect(shard, expiry, queue)) {
-        expiry_end(shard, expiry);
+    struct removal *removal = (struct removal *)turn;
+    if (queue == NULL || !collect(shard, removal, queue)) {
+        removal_end(shard, removal);
     }
 }
 
@@ -196,25 +196,25 @@ static void examine(struct henge_shard *shard, const struct henge_record *tombst
     }
     /* A time in the future is from another process's clock, so a rewrite starts its age. */
     (void)henge_view_primary(shard->view, tombstone->hash, &token);
-    struct expiry *expiry = is_old || version_epoch(version) < token
-                                ? blocks_alloc(&shard->blocks, sizeof(*expiry))
-                                : NULL;
-    if (expiry == NULL) {
+    struct removal *removal = is_old || version_epoch(version) < token
+                                  ? blocks_alloc(&shard->blocks, sizeof(*removal))
+                                  : NULL;
+    if (removal == NULL) {
         return;
     }
-    *expiry = (struct expiry){.hash = tombstone->hash, .is_old = is_old};
-    list_insert_last(&shard->sweep->expiries, &expiry->link);
-    if (!wire_put_record(&shard->blocks, &expiry->record, tombstone) ||
-        !(is_old ? take_turn(shard, expiry, DUTY_LOAD, loaded)
-                 : take_turn(shard, expiry, DUTY_REWRITE, rewritten))) {
-        expiry_free(shard, expiry);
+    *removal = (struct removal){.hash = tombstone->hash, .is_old = is_old};
+    list_insert_last(&shard->tombstone_sweep->removals, &removal->link);
+    if (!wire_put_record(&shard->blocks, &removal->record, tombstone) ||
+        !(is_old ? take_turn(shard, removal, DUTY_LOAD, loaded)
+                 : take_turn(shard, removal, DUTY_REWRITE, rewritten))) {
+        removal_free(shard, removal);
     }
 }
 
 /* --- The sweep --- */
 
 static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
-    struct sweep *sweep = (struct sweep *)walker;
+    struct tombstone_sweep *sweep = (struct tombstone_sweep *)walker;
     const bool is_needed = sweep->is_running || sweep->has_found ||
                            sweep->tombstone_marks != shard->commit.tombstone_marks;
     if (!is_needed || fence_ready_epoch(shard) == 0 || shard->is_stopping ||
@@ -236,7 +236,7 @@ static void visit(struct henge_shard *shard, struct walker *walker,
     struct henge_record record;
     while (listing_next(&listing, &record)) {
         if (record.is_deleted) {
-            ((struct sweep *)walker)->has_found = true;
+            ((struct tombstone_sweep *)walker)->has_found = true;
             examine(shard, &record);
         }
     }
@@ -244,43 +244,45 @@ static void visit(struct henge_shard *shard, struct walker *walker,
 }
 
 static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
-    ((struct sweep *)walker)->is_running = has_more;
+    ((struct tombstone_sweep *)walker)->is_running = has_more;
     schedule_next(shard);
 }
 
-bool sweep_create(struct henge_shard *shard) {
+bool tombstone_sweep_create(struct henge_shard *shard) {
     static const struct walker_policy policy = {.prepare = prepare,
                                                 .visit = visit,
                                                 .passed = passed,
                                                 .is_paced = true,
                                                 .is_housekeeping = true};
-    struct sweep *sweep = shard->sweep = blocks_alloc(&shard->blocks, sizeof(*sweep));
+    struct tombstone_sweep *sweep = shard->tombstone_sweep =
+        blocks_alloc(&shard->blocks, sizeof(*sweep));
     if (sweep == NULL) {
         return false;
     }
-    *sweep = (struct sweep){.has_found = true}; /* an earlier process may have left some */
+    *sweep =
+        (struct tombstone_sweep){.has_found = true}; /* an earlier process may have left some */
     walker_init(&sweep->walker, &policy, ALL_HASHES);
-    list_init(&sweep->expiries);
+    list_init(&sweep->removals);
     if (shard->replica->options.tombstone_age_s != UINT32_MAX) {
         walker_continue(shard, &sweep->walker, 0);
     }
     return true;
 }
 
-void sweep_hurry(struct henge_shard *shard) {
-    if (walker_is_waiting(&shard->sweep->walker)) {
+void tombstone_sweep_hurry(struct henge_shard *shard) {
+    if (walker_is_waiting(&shard->tombstone_sweep->walker)) {
         schedule_next(shard);
     }
 }
 
-void sweep_free(struct henge_shard *shard) {
-    struct sweep *sweep = shard->sweep;
+void tombstone_sweep_free(struct henge_shard *shard) {
+    struct tombstone_sweep *sweep = shard->tombstone_sweep;
     if (sweep == NULL) {
         return;
     }
     walker_stop(shard, &sweep->walker);
-    LIST_FOR_EACH(link, &sweep->expiries) {
-        expiry_free(shard, LIST_ITEM(link, struct expiry, link));
+    LIST_FOR_EACH(link, &sweep->removals) {
+        removal_free(shard, LIST_ITEM(link, struct removal, link));
     }
     blocks_release(&shard->blocks, sweep, sizeof(*sweep));
 }
