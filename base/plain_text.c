@@ -91,3 +91,24 @@ bool plain_text_is_utf8(const char *text, size_t size) {
     }
     return true;
 }
+
+void plain_text_copy_line(char *line_out, size_t line_bytes, const char *text) {
+    const uint8_t *bytes = (const uint8_t *)text;
+    const size_t size = strlen(text);
+    size_t at = 0;
+    while (at < size) {
+        const size_t character = character_bytes(bytes + at, size - at);
+        if (at + (character > 0 ? character : 1) >= line_bytes) {
+            break;
+        }
+        if (character == 0) {
+            line_out[at++] = '?';
+        } else if (bytes[at] < ' ' || bytes[at] == 0x7f) {
+            line_out[at++] = ' ';
+        } else {
+            memcpy(line_out + at, text + at, character);
+            at += character;
+        }
+    }
+    line_out[at] = '\0';
+}

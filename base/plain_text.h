@@ -16,4 +16,8 @@ const char *plain_text_make(char *bytes, size_t *size);
 
 bool plain_text_is_utf8(const char *text, size_t size);
 
+/* Copies as many whole characters as fit, and a NUL. Control characters become spaces, and bytes
+ * that are not UTF-8 become question marks. */
+void plain_text_copy_line(char *line_out, size_t line_bytes, const char *text);
+
 #endif

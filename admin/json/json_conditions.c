@@ -3,6 +3,7 @@
 #include "admin/common/json_tools.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static json_t *condition_json(const struct henge_condition_state *condition) {
     json_t *object = json_object();
@@ -14,6 +15,19 @@ static json_t *condition_json(const struct henge_condition_state *condition) {
     json_put_bool(object, "blocks_readiness", condition->blocks_readiness);
     json_put_bool(object, "blocks_stability", condition->blocks_stability);
     return object;
+}
+
+static void put_defined_names(json_t *document, const struct henge_node *node) {
+    struct henge_condition_state defined = {.size_bytes = sizeof(defined)};
+    json_t *names = json_array();
+    for (size_t i = 0; henge_condition_defined_at(node, i, &defined) == HENGE_OK; i++) {
+        (void)json_array_append_new(names, json_string(defined.name));
+    }
+    if (json_array_size(names) > 0) {
+        json_put(document, "application_conditions", names);
+    } else {
+        json_decref(names);
+    }
 }
 
 enum henge_status json_put_conditions(json_t *document, struct henge_node *node) {
@@ -32,12 +46,14 @@ enum henge_status json_put_conditions(json_t *document, struct henge_node *node)
         (void)json_array_append_new(list, condition_json(&active[i]));
     }
     json_put(document, "conditions", list);
+    put_defined_names(document, node);
     json_put_u64(document, "members_down", down);
     return HENGE_OK;
 }
 
+/* An application's condition, whose name has a dot, says nothing about the node's view. */
 static bool deserves_hint(const struct henge_condition_state *condition) {
-    return condition->severity == HENGE_SEVERITY_CRITICAL &&
+    return condition->severity == HENGE_SEVERITY_CRITICAL && strchr(condition->name, '.') == NULL &&
            (condition->blocks_readiness || condition->blocks_stability);
 }
 

@@ -7,7 +7,8 @@
 #include <jansson.h>
 
 /* Adds "members_down" (a count) and "conditions", the most severe first. Each condition has "name",
- * "severity", "cause", "remedy", "since", "blocks_readiness" and "blocks_stability". */
+ * "severity", "cause", "remedy", "since", "blocks_readiness" and "blocks_stability". If the
+ * application has defined conditions, "application_conditions" has their names. */
 enum henge_status json_put_conditions(json_t *document, struct henge_node *node);
 
 /* Adds "hint" if a critical condition means that this node's view cannot be trusted. */

@@ -33,6 +33,7 @@ ADDRESS_TEXT_BYTES = 56
 PRESETS = {"lan": 0, "wan": 1, "local": 2}
 STATUSES = ("ALIVE", "SUSPECT", "DEAD", "LEFT")
 RING_STATES = ("joining", "active", "draining")
+SEVERITIES = {"warning": 1, "critical": 2}
 OWNERS_MAX = 8
 OWNER_UP = 1
 ALL_EVENTS = 0xFFFFFFFF
@@ -150,6 +151,9 @@ def _load():
         "henge_reader_destroy": (None, c_void_p),
         "henge_node_set_metadata": (c_uint32, c_void_p, c_char_p, c_char_p),
         "henge_node_set_ring_state": (c_uint32, c_void_p, c_uint32),
+        "henge_condition_define": (c_uint32, c_void_p, c_char_p, c_uint32, c_bool),
+        "henge_condition_raise": (c_uint32, c_void_p, c_char_p, c_char_p, c_char_p),
+        "henge_condition_clear": (c_uint32, c_void_p, c_char_p),
         "henge_node_leave": (c_uint32, c_void_p, c_uint32),
         "henge_events_subscribe": (c_uint32, c_void_p, c_uint32, c_size_t, POINTER(c_void_p)),
         "henge_events_unsubscribe": (None, c_void_p),
@@ -515,6 +519,24 @@ class Node:
         Only the probe decides, so wrong or repeated hints are harmless.
         """
         self._call(_henge.henge_node_hint_failure, _c_string(name))
+
+    def define_condition(self, name: str, severity: str, blocks_readiness: bool = False) -> None:
+        """Defines a health condition, such as "shop.database_down", which the node reports like its own.
+
+        The name needs one dot. `severity` is "warning" or "critical".
+        """
+        _check(f"define the {severity} condition {name!r}",
+               self._call(_henge.henge_condition_define, _c_string(name), SEVERITIES.get(severity, 0),
+                          blocks_readiness))
+
+    def raise_condition(self, name: str, cause: str, remedy: str) -> None:
+        """Activates a defined condition until it is cleared, or updates its texts."""
+        _check(f"raise the condition {name!r}",
+               self._call(_henge.henge_condition_raise, _c_string(name), _c_string(cause), _c_string(remedy)))
+
+    def clear_condition(self, name: str) -> None:
+        """Deactivates a defined condition."""
+        _check(f"clear the condition {name!r}", self._call(_henge.henge_condition_clear, _c_string(name)))
 
     def drain(self):
         """Announces that this node is about to leave. It keeps its keys until it does."""

@@ -1,5 +1,7 @@
 /* core/api/conditions_api.c - the functions of henge/conditions.h. */
 #include "base/caller_struct.h"
+#include "base/plain_text.h"
+#include "core/health/application_conditions.h"
 #include "core/health/conditions.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
@@ -71,12 +73,77 @@ enum henge_status henge_condition_catalog_at(size_t index,
 }
 
 bool henge_condition_is_active(const struct henge_node *node, const char *name) {
-    for (enum condition_id id = 0; name != NULL && id < CONDITION_COUNT; id++) {
+    if (name == NULL) {
+        return false;
+    }
+    for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
         if (strcmp(condition_rules[id].name, name) == 0) {
             return condition_is_active(&node->conditions, id);
         }
     }
-    return false;
+    const struct application_condition *own = application_condition_find(&node->conditions, name);
+    return own != NULL && application_condition_is_active(own);
+}
+
+/* A name needs no escaping in a metric's label or in a URL. */
+static bool is_application_name(const char *name) {
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789_";
+    const size_t dot = strspn(name, letters);
+    if (dot == 0 || name[dot] != '.') {
+        return false;
+    }
+    const size_t end = dot + 1 + strspn(name + dot + 1, letters);
+    return end > dot + 1 && name[end] == '\0' && end < HENGE_CONDITION_NAME_BYTES;
+}
+
+static enum henge_status call_application(struct henge_node *node,
+                                          const struct application_call *application) {
+    const struct conditions_call call = {.application = application};
+    struct control control = {.kind = CONTROL_CONDITIONS, .conditions = &call};
+    return application->name != NULL ? node_call(node, &control) : HENGE_INVALID;
+}
+
+enum henge_status henge_condition_define(struct henge_node *node, const char *name,
+                                         enum henge_severity severity, bool blocks_readiness) {
+    if (name == NULL || !is_application_name(name) ||
+        (severity != HENGE_SEVERITY_WARNING && severity != HENGE_SEVERITY_CRITICAL)) {
+        return HENGE_INVALID;
+    }
+    const struct application_call call = {.action = APPLICATION_DEFINE,
+                                          .name = name,
+                                          .severity = severity,
+                                          .blocks_readiness = blocks_readiness};
+    return call_application(node, &call);
+}
+
+enum henge_status henge_condition_raise(struct henge_node *node, const char *name,
+                                        const char *cause, const char *remedy) {
+    if (cause == NULL || cause[0] == '\0' || remedy == NULL || remedy[0] == '\0') {
+        return HENGE_INVALID;
+    }
+    struct application_call call = {.action = APPLICATION_RAISE, .name = name};
+    plain_text_copy_line(call.texts.cause, sizeof(call.texts.cause), cause);
+    plain_text_copy_line(call.texts.remedy, sizeof(call.texts.remedy), remedy);
+    return call_application(node, &call);
+}
+
+enum henge_status henge_condition_clear(struct henge_node *node, const char *name) {
+    const struct application_call call = {.action = APPLICATION_CLEAR, .name = name};
+    return call_application(node, &call);
+}
+
+enum henge_status henge_condition_defined_at(const struct henge_node *node, size_t index,
+                                             struct henge_condition_state *condition_out) {
+    if (!caller_struct_has_size(condition_out, CONDITION_FIRST_BYTES)) {
+        return HENGE_INVALID;
+    }
+    const struct application_condition *own = application_condition_at(&node->conditions, index);
+    if (own == NULL) {
+        return HENGE_NOT_FOUND;
+    }
+    const struct henge_condition_state state = application_condition_state(own);
+    caller_struct_write(condition_out, CONDITION_FIRST_BYTES, &state, sizeof(state));
+    return HENGE_OK;
 }
 
 static bool is_array(const void *array, size_t count, size_t first_bytes) {

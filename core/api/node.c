@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "core/health/application_conditions.h"
 #include "core/health/condition_posts.h"
 #include "core/health/health_report.h"
 #include "core/config/config.h"
@@ -49,6 +50,7 @@ void node_free(struct henge_node *node) {
     node_join_forget(node);
     health_report_free(node);
     condition_posts_free(node);
+    application_conditions_free(node);
     evidence_deinit(&node->evidence, memory);
     node_files_close(&node->files);
     seed_names_destroy(node->seeds, memory);

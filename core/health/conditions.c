@@ -1,8 +1,10 @@
 /* core/health/conditions.c - see conditions.h. */
 #include "core/health/conditions.h"
+#include "core/health/application_conditions.h"
 #include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/condition_epochs.h"
+#include "core/health/condition_log.h"
 #include "core/health/condition_posts.h"
 #include "core/health/condition_readers.h"
 #include "core/health/down_members.h"
@@ -41,10 +43,7 @@ static void log_raised(const struct henge_node *node, enum condition_id id) {
     const struct condition_rule *rule = &condition_rules[id];
     struct henge_condition_state state = {0};
     condition_describe(node, id, &state);
-    log_write(&node->runtime->log,
-              rule->severity == HENGE_SEVERITY_CRITICAL ? HENGE_LOG_ERROR : HENGE_LOG_WARN,
-              "%s: condition %s raised: %s; %s", node->config.name, rule->name, state.cause,
-              state.remedy);
+    condition_log_raised(node, rule->name, rule->severity, state.cause, state.remedy);
 }
 
 /* Returns whether an exclusive condition hides the others, which are then not known to have
@@ -70,9 +69,7 @@ static void log_changes(struct henge_node *node, uint64_t now_ns) {
         } else if (!is_active && is_logged &&
                    (rule->is_exclusive || !is_out_of_cluster(conditions))) {
             conditions->each[id].is_logged = false;
-            /* A log that shows only warnings must not end on a condition that is over. */
-            log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: condition %s cleared",
-                      node->config.name, rule->name);
+            condition_log_cleared(node, rule->name);
         }
     }
 }
@@ -131,7 +128,8 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     const struct membership_counters *counters = &conditions->inputs.counters;
     gossip_node_sole_member_set(node->gossip, counters->alive + counters->suspect == 1 &&
                                                   counter_get(&node->down.count) == 0);
-    const bool has_changed = evaluate(node, now_ns);
+    const bool has_changed = evaluate(node, now_ns) || conditions->application.has_changed;
+    conditions->application.has_changed = false;
     if (has_changed || (is_thorough && conditions->present_count > 0)) {
         conditions->report.conditions.is_current = false;
     }
@@ -177,8 +175,19 @@ uint64_t conditions_deadline(const struct henge_node *node) {
     return stall_ns > conditions->tick_ns ? stall_ns : conditions->tick_ns;
 }
 
+static enum henge_status serve_application(struct henge_node *node,
+                                           const struct application_call *call, uint64_t now_ns) {
+    const enum henge_status status = application_conditions_apply(node, call);
+    update(node, false, now_ns);
+    health_report_publish(node, false); /* even if pending events have postponed the update */
+    return status;
+}
+
 enum henge_status conditions_serve(struct henge_node *node, const struct conditions_call *call,
                                    uint64_t now_ns) {
+    if (call->application != NULL) {
+        return serve_application(node, call->application, now_ns);
+    }
     struct health_report *report = &node->conditions.report;
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < call->count && status == HENGE_OK; i++) {

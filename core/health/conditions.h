@@ -17,8 +17,10 @@ void conditions_refresh(struct henge_node *node, uint64_t now_ns);
 /* Returns when the node needs another step for its conditions, or TIME_NEVER. */
 uint64_t conditions_deadline(const struct henge_node *node);
 
-/* Restores `count` down members, and starts the health report. */
+/* Changes a condition of the application. Without one, restores `count` down members, and starts
+ * the health report. */
 struct conditions_call {
+    const struct application_call *application;
     const struct henge_down_member *saved;
     size_t count;
 };

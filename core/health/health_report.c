@@ -1,6 +1,7 @@
 /* core/health/health_report.c - see health_report.h. */
 #include "core/health/health_report.h"
 #include "base/caller_struct.h"
+#include "core/health/application_conditions.h"
 #include "core/health/condition_rules.h"
 #include "core/health/down_members.h"
 #include "core/runtime/registry.h"
@@ -33,11 +34,30 @@ static void list_free(struct henge_node *node, struct report_list *list) {
     }
 }
 
+/* Appends the application's active conditions of one severity at `state`, and returns their end. */
+static struct henge_condition_state *list_application(const struct conditions *conditions,
+                                                      enum henge_severity severity,
+                                                      struct henge_condition_state *state,
+                                                      const struct henge_condition_state *end) {
+    const struct application_condition *condition;
+    for (size_t i = 0; state < end && (condition = application_condition_at(conditions, i)) != NULL;
+         i++) {
+        if (condition->severity == severity && application_condition_is_active(condition)) {
+            *state = application_condition_state(condition);
+            state->since_ms = condition->raised_ms;
+            CONDITION_CAUSE(state, "%s", condition->texts.cause);
+            CONDITION_REMEDY(state, "%s", condition->texts.remedy);
+            state++;
+        }
+    }
+    return state;
+}
+
 /* The count is capped, because callers copy the list into an array of HENGE_CONDITIONS_MAX. */
 static struct report_list *list_conditions(struct henge_node *node) {
     const struct conditions *conditions = &node->conditions;
-    const size_t count = conditions->active_count < HENGE_CONDITIONS_MAX ? conditions->active_count
-                                                                         : HENGE_CONDITIONS_MAX;
+    const size_t active = conditions->active_count + conditions->application.active_count;
+    const size_t count = active < HENGE_CONDITIONS_MAX ? active : HENGE_CONDITIONS_MAX;
     struct report_list *list = list_create(node, count, sizeof(struct henge_condition_state));
     if (list == NULL) {
         return NULL;
@@ -53,6 +73,7 @@ static struct report_list *list_conditions(struct henge_node *node) {
                 condition_describe(node, id, state++);
             }
         }
+        state = list_application(conditions, (enum henge_severity)severity, state, end);
     }
     return list;
 }

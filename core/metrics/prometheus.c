@@ -4,6 +4,7 @@
  * needs escaping. */
 #include "base/clock.h"
 #include "core/metrics/metric_table.h"
+#include "core/runtime/condition_list.h"
 #include "henge/conditions.h"
 #include "henge/stats.h"
 #include <inttypes.h>
@@ -85,13 +86,21 @@ static bool is_original_condition(const char *name) {
     return false;
 }
 
+/* Enumerates the library's conditions, and then the application's. */
+static bool condition_at(const struct henge_node *node, size_t index,
+                         struct henge_condition_state *condition_out) {
+    return (index < CONDITION_COUNT ? henge_condition_catalog_at(index, condition_out)
+                                    : henge_condition_defined_at(node, index - CONDITION_COUNT,
+                                                                 condition_out)) == HENGE_OK;
+}
+
 /* The documented buffer sizes account only for the original conditions, so the others take what
  * space is left at the end. They are inserted at `offset`, since a family's samples must be
  * adjacent. Without `with_inactive`, only the active ones are. Returns false if any did not fit. */
 static bool newer_conditions_insert(struct text *text, size_t offset, const struct henge_node *node,
                                     bool with_inactive) {
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
-    for (size_t index = 0; henge_condition_catalog_at(index, &condition) == HENGE_OK; index++) {
+    for (size_t index = 0; condition_at(node, index, &condition); index++) {
         const bool is_active = henge_condition_is_active(node, condition.name);
         if (is_original_condition(condition.name) || !(is_active || with_inactive)) {
             continue;

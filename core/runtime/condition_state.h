@@ -72,6 +72,13 @@ struct condition_status {
     uint64_t present_since_ns, raised_ms;
 };
 
+/* application_conditions.h */
+struct application_conditions {
+    _Atomic(struct application_condition *) first; /* any thread */
+    uint32_t active_count;
+    bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
+};
+
 struct conditions {
     struct condition_status each[CONDITION_COUNT];
     uint32_t present_count, active_count;
@@ -79,6 +86,7 @@ struct conditions {
     struct condition_inputs inputs;
     struct condition_mailbox mailboxes[CONDITION_COUNT], next_step;
     _Atomic bool has_posts; /* some mailbox has a post that is not taken yet */
+    struct application_conditions application;
     struct health_report report;
 };
 

@@ -12,7 +12,8 @@
  * A node without active conditions is healthy. The log, the metrics and henged's status reports are
  * all derived from this list. The event HENGE_CONDITIONS_CHANGED (henge/events.h) fires whenever a
  * condition is raised or cleared. Names are stable and later versions may add more; causes and
- * remedies are meant for people and may be reworded.
+ * remedies are meant for people and may be reworded. An application can add conditions of its own:
+ * see henge_condition_define.
  *
  * Any thread may call these functions. Those that fill an array take the element size from
  * size_bytes of its first element, and set it in the others. Only a node's first query waits
@@ -29,16 +30,18 @@ extern "C" {
 #endif
 
 enum {
-    HENGE_MISSING_GRACE_MS = 10000,  /* see henge_down_members_restore */
-    HENGE_CONDITIONS_MAX = 32,       /* no version reports more active conditions */
-    HENGE_CONDITION_TEXT_BYTES = 384 /* a cause or a remedy, and its NUL */
+    HENGE_MISSING_GRACE_MS = 10000,       /* see henge_down_members_restore */
+    HENGE_CONDITIONS_MAX = 32,            /* no version reports more active conditions */
+    HENGE_CONDITION_TEXT_BYTES = 384,     /* a cause or a remedy, and its NUL */
+    HENGE_CONDITION_NAME_BYTES = 48,      /* a name, and its NUL */
+    HENGE_APPLICATION_CONDITIONS_MAX = 16 /* see henge_condition_define */
 };
 
 enum henge_severity { HENGE_SEVERITY_WARNING = 1, HENGE_SEVERITY_CRITICAL };
 
 struct henge_condition_state {
     size_t size_bytes; /* set by the caller */
-    const char *name;  /* "no_majority"; a static string */
+    const char *name;  /* "no_majority"; static, or for an application's, as durable as the node */
     enum henge_severity severity;
     bool blocks_readiness; /* while it is active, the node should not receive requests */
     bool blocks_stability; /* while it is active, nodes may disagree about who owns a key */
@@ -70,6 +73,50 @@ henge_condition_at(size_t index, struct henge_condition_state *condition_out);
 
 /* Returns whether the named condition is active; false for an unknown name. [wait-free] */
 HENGE_PUBLIC bool henge_condition_is_active(const struct henge_node *node, const char *name);
+
+/* Defines a condition of the application, which the node then reports like its own: in the log,
+ * the metric henge_condition, henge_conditions_get and the operator interface (henge/admin.h). It
+ * starts inactive, is not gossiped, and moves no keys (for that, see henge/health.h). Define it at
+ * startup, so that monitoring knows it before it is first raised.
+ *
+ * A name has the form "shop.database_down": lowercase letters, digits and underscores on both sides
+ * of one dot. The library's names never contain a dot. With `blocks_readiness`, /readyz fails while
+ * the condition is active, so do not set it for one that an unauthenticated peer can cause.
+ *
+ *   HENGE_INVALID   The name or the severity is malformed.
+ *   HENGE_CONFLICT  The name is already defined differently. The same definition may be repeated.
+ *   HENGE_FULL      The node already has HENGE_APPLICATION_CONDITIONS_MAX.
+ *
+ * See henge/node.h for threading and for other status codes. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_condition_define(struct henge_node *node,
+                                                                       const char *name,
+                                                                       enum henge_severity severity,
+                                                                       bool blocks_readiness);
+
+/* Raises a condition of the application, which stays active until it is cleared. `cause` says what
+ * is wrong, and `remedy` what an operator should do. Both are copied as single lines, and truncated
+ * to HENGE_CONDITION_TEXT_BYTES. If the condition is already active, only the texts are updated,
+ * and nothing is logged. There is no debouncing, so clear it only once the problem has stayed away.
+ *
+ *   HENGE_NOT_FOUND  The application has not defined the name.
+ *   HENGE_INVALID    A text is NULL or empty.
+ *
+ * [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_condition_raise(struct henge_node *node,
+                                                                      const char *name,
+                                                                      const char *cause,
+                                                                      const char *remedy);
+
+/* Clears a condition of the application, if it is active. HENGE_NOT_FOUND: the application has not
+ * defined the name. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_condition_clear(struct henge_node *node,
+                                                                      const char *name);
+
+/* Like henge_condition_catalog_at, for the conditions that the application has defined.
+ * [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_condition_defined_at(const struct henge_node *node, size_t index,
+                           struct henge_condition_state *condition_out);
 
 /* A member is down from the moment it is declared dead until it returns or is evicted, long after
  * views have stopped listing it. A node remembers up to members_max of them and forgets the oldest

@@ -172,6 +172,22 @@ class node {
      * immediately. Any thread; never blocks. */
     void hint_failure(const char *name) const noexcept { henge_node_hint_failure(self, name); }
 
+    /* The application's own health conditions: see henge_condition_define. Any thread. They may
+     * block for about a millisecond, and throw henge::error. */
+    void define_condition(const std::string &name, henge_severity severity,
+                          bool blocks_readiness = false) const {
+        require(henge_condition_define(self, name.c_str(), severity, blocks_readiness),
+                "cannot define the condition " + name);
+    }
+    void raise_condition(const std::string &name, const std::string &cause,
+                         const std::string &remedy) const {
+        require(henge_condition_raise(self, name.c_str(), cause.c_str(), remedy.c_str()),
+                "cannot raise the condition " + name);
+    }
+    void clear_condition(const std::string &name) const {
+        require(henge_condition_clear(self, name.c_str()), "cannot clear the condition " + name);
+    }
+
   private:
     detail::runtime runtime;
     henge_node *self = nullptr;

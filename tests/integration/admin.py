@@ -116,6 +116,23 @@ class Application(Case):
         self.assertFalse((self.directory / "a.sock").exists())
         self.assertRaises(ConnectionError, get, self.port, "/")
 
+    def test_a_condition_of_the_application(self):
+        self.start("a", control="a.sock", http=0)
+        port = int(re.search(r"open \[http://127.0.0.1:(\d+)/", self.log())[1])
+        expect("^200 ready", get, port, "/readyz?exclude=app.database_down")
+        expect("^400 unknown condition", get, port, "/readyz?exclude=app.databse_down")
+        expect('name="app.database_down",severity="critical"} 0', get, port, "/metrics")
+
+        self.touch("database.fail")
+        expect("^503 app.database_down: db1 is down; start it", get, port, "/readyz")
+        expect("^200 ready", get, port, "/readyz?exclude=app.database_down")
+        expect('name="app.database_down",severity="critical"} 1', get, port, "/metrics")
+        expect(r"CRITICAL.*db1 is down.*\[app.database_down\]", self.henge, "check")
+        expect(r"(?s)db1 is down \[app.database_down\].*start it", self.henge, "status")
+
+        self.remove("database.fail")
+        expect("^200 ready\n$", get, port, "/readyz")
+
     def test_a_stalled_event_loop_is_reported(self):
         self.start_managed()
         self.touch("loop.hang")

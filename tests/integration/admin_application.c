@@ -3,7 +3,8 @@
  *
  *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs
  *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed
- *     children.ignored  SIGCHLD is ignored   children.reaped  a signal handler reaps them all */
+ *     children.ignored  SIGCHLD is ignored   children.reaped  a signal handler reaps them all
+ *     database.fail  the condition app.database_down is active */
 #include <henge/admin.h>
 #include <henge/henge.h>
 #include <errno.h>
@@ -56,6 +57,12 @@ static enum henge_status leave(void *context, char *reason_out, size_t reason_by
     (void)context;
     is_leaving = true;
     return behave("leave", reason_out, reason_bytes);
+}
+
+static enum henge_status check_database(struct henge_node *node) {
+    return exists("database", "fail")
+               ? henge_condition_raise(node, "app.database_down", "db1 is down", "start it")
+               : henge_condition_clear(node, "app.database_down");
 }
 
 /* Prints each epoch. Returns false if it gets the result of a change, as it has requested none. */
@@ -135,11 +142,14 @@ int main(void) {
          (henge_topology_configure(&config, &settings, &store, reason, bytes) == HENGE_OK &&
           henge_topology_create(node, &settings, &options.topology, reason, bytes) == HENGE_OK)) &&
         (!exists("stdin", "closed") || close(STDIN_FILENO) == 0) &&
+        henge_condition_define(node, "app.database_down", HENGE_SEVERITY_CRITICAL, true) ==
+            HENGE_OK &&
         henge_admin_open(node, &config, &options, &admin, reason, bytes) == HENGE_OK;
     if (is_ok) {
         fprintf(stderr, "open [%s]\n", henge_admin_url(admin));
         is_ok = !has_topology || run(options.topology);
         while (is_ok && !is_leaving) {
+            is_ok = check_database(node) == HENGE_OK;
             usleep(100000);
         }
         henge_admin_close(admin);

@@ -184,6 +184,17 @@ class Binding(unittest.TestCase):
             c.close(0)
         self.assertRaisesRegex(henge.Error, "closed", c.hint_failure, "d")
 
+    def test_conditions_of_the_application(self):
+        with open_node("c") as c, c.events() as events:
+            self.assertRaisesRegex(henge.Error, "'down'", c.define_condition, "down", "critical")
+            self.assertRaisesRegex(henge.Error, "fatal", c.define_condition, "shop.down", "fatal")
+            self.assertRaisesRegex(henge.Error, "'shop.down'", c.raise_condition, "shop.down", "cause", "remedy")
+            c.define_condition("shop.down", "critical", blocks_readiness=True)
+            c.raise_condition("shop.down", "db1 is down", "start it")
+            self.expect(events, lambda event: event[0] == "conditions-changed")
+            c.clear_condition("shop.down")
+            self.expect(events, lambda event: event[0] == "conditions-changed")
+
     def test_bad_metadata(self):
         self.assertRaisesRegex(henge.Error, "'disk'", self.node.set_metadata, "disk", "x" * 2000)
         self.assertRaisesRegex(henge.Error, "NUL", self.node.set_metadata, "disk", "a\0b")

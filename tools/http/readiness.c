@@ -29,7 +29,14 @@ static bool is_listed(const char *list, const char *name) {
     return false;
 }
 
-static bool is_condition(const char *item, size_t length) {
+static bool is_condition(const json_t *info, const char *item, size_t length) {
+    size_t index;
+    const json_t *name;
+    json_array_foreach(json_object_get(info, "application_conditions"), index, name) {
+        if (json_is_string(name) && is_item(item, length, json_string_value(name))) {
+            return true;
+        }
+    }
     struct henge_condition_state known = {.size_bytes = sizeof(known)};
     for (size_t i = 0; henge_condition_catalog_at(i, &known) == HENGE_OK; i++) {
         if (is_item(item, length, known.name)) {
@@ -40,10 +47,10 @@ static bool is_condition(const char *item, size_t length) {
 }
 
 /* A misspelled name would silently weaken the probe. */
-static bool has_only_conditions(const char *list) {
+static bool has_only_conditions(const json_t *info, const char *list) {
     const char *item;
     for (size_t length; list != NULL && (length = next_item(&list, &item)) > 0;) {
-        if (!is_condition(item, length)) {
+        if (!is_condition(info, item, length)) {
             return false;
         }
     }
@@ -58,7 +65,7 @@ static void condition_print(const json_t *condition, FILE *out) {
 
 enum readiness readiness_of(const json_t *info, const char *include, const char *exclude,
                             FILE *out) {
-    if (!has_only_conditions(include) || !has_only_conditions(exclude)) {
+    if (!has_only_conditions(info, include) || !has_only_conditions(info, exclude)) {
         fputs("unknown condition: include and exclude take comma-separated condition names, such "
               "as no_majority or not_joined\n",
               out);

@@ -1,6 +1,8 @@
-//! Calls that change this node: metadata, hints, draining and leaving. Any thread may make them.
+//! Calls that change this node: metadata, hints, health conditions, draining and leaving. Any
+//! thread may make them.
 
 use crate::sys::henge_node_hint_failure;
+use crate::sys::{henge_condition_clear, henge_condition_define, henge_condition_raise};
 use crate::sys::{henge_node_leave, henge_node_set_metadata, henge_node_set_ring_state};
 use crate::{c_text, explained, Error, Member, Node, OK, TIMEOUT};
 use std::os::raw::c_char;
@@ -15,6 +17,15 @@ pub enum RingState {
     Active,
     /// Still owns keys, but has announced that it is about to leave.
     Draining,
+}
+
+/// How serious a health condition is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// Needs attention soon.
+    Warning = 1,
+    /// Needs attention now.
+    Critical,
 }
 
 impl Member<'_> {
@@ -59,6 +70,40 @@ impl Node {
             // SAFETY: the node is open, and the library does not keep the string.
             unsafe { henge_node_hint_failure(self.0, name.as_ptr()) }
         }
+    }
+
+    /// Defines a health condition, such as `shop.database_down`, which the node reports like its
+    /// own. The name needs one dot. With `blocks_readiness`, `/readyz` fails while it is active.
+    pub fn define_condition(
+        &self,
+        name: &str,
+        severity: Severity,
+        blocks_readiness: bool,
+    ) -> Result<(), Error> {
+        let c_name = c_text(name)?;
+        // SAFETY: the node is open, and the library copies the string.
+        let status = unsafe {
+            henge_condition_define(self.0, c_name.as_ptr(), severity as u32, blocks_readiness)
+        };
+        check(&format!("define the condition {name:?}"), status)
+    }
+
+    /// Activates a defined condition until it is cleared, or updates its texts.
+    pub fn raise_condition(&self, name: &str, cause: &str, remedy: &str) -> Result<(), Error> {
+        let (c_name, cause, remedy) = (c_text(name)?, c_text(cause)?, c_text(remedy)?);
+        // SAFETY: the node is open, and the library copies the strings.
+        let status = unsafe {
+            henge_condition_raise(self.0, c_name.as_ptr(), cause.as_ptr(), remedy.as_ptr())
+        };
+        check(&format!("raise the condition {name:?}"), status)
+    }
+
+    /// Deactivates a defined condition.
+    pub fn clear_condition(&self, name: &str) -> Result<(), Error> {
+        let c_name = c_text(name)?;
+        // SAFETY: the node is open, and the library does not keep the string.
+        let status = unsafe { henge_condition_clear(self.0, c_name.as_ptr()) };
+        check(&format!("clear the condition {name:?}"), status)
     }
 
     /// Announces that this node is about to leave. It keeps its keys until it does.

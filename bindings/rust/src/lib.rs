@@ -42,7 +42,7 @@ mod routing;
 #[rustfmt::skip]
 pub mod sys;
 
-pub use control::RingState;
+pub use control::{RingState, Severity};
 pub use events::{Event, EventKind, Events};
 pub use routing::{Endpoint, Owner, Route};
 

@@ -94,6 +94,18 @@ fn changes_reach_another_member() -> Result<(), Error> {
 }
 
 #[test]
+fn the_application_raises_a_condition() -> Result<(), Error> {
+    let node = open("a", None)?;
+    assert!(node.define_condition("down", henge::Severity::Critical, true).is_err());
+    assert!(node.raise_condition("shop.down", "db1 is down", "start it").is_err());
+    node.define_condition("shop.down", henge::Severity::Critical, true)?;
+    assert!(node.define_condition("shop.down", henge::Severity::Warning, true).is_err());
+    node.raise_condition("shop.down", "db1 is down", "start it")?;
+    node.clear_condition("shop.down")?;
+    Ok(())
+}
+
+#[test]
 fn an_idle_queue_times_out() -> Result<(), Error> {
     let node = open("a", None)?;
     assert!(node.events(16)?.recv_timeout(Duration::from_millis(20))?.is_none());

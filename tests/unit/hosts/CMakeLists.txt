@@ -43,5 +43,6 @@ henge_unit_test(test_attacks
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_conditions
-    SOURCES test_conditions.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    SOURCES test_application_conditions.c test_conditions.c
+        ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
