@@ -23,29 +23,46 @@ static ssize_t read_length(const char *bytes, size_t size, size_t max, size_t *l
     return size < LENGTH_LINE_MAX && memchr(bytes, '\n', size) == NULL ? 0 : -1;
 }
 
-static ssize_t read_array(const char *bytes, size_t size, struct command *command) {
-    size_t count;
-    ssize_t line = read_length(bytes, size, RESP_ARGUMENTS_MAX, &count);
-    size_t used = (size_t)line;
-    while (line > 0 && command->count < count) {
-        size_t length = 0;
-        if (used == size) {
-            return 0;
-        }
-        line = bytes[used] == '$' ? read_length(bytes + used, size - used, RESP_VALUE_MAX, &length)
-                                  : -1;
-        if (line > 0 && size - used - (size_t)line < length + 2) {
-            command->missing = length + 2 - (size - used - (size_t)line);
-            return 0;
-        }
-        command->arguments[command->count++] = (struct slice){bytes + used + line, length};
-        used += (size_t)line + length + 2;
+/* Parses "$<length>\r\n<bytes>\r\n", and appends it to the arguments. */
+static ssize_t read_bulk(const char *bytes, size_t size, struct command *command) {
+    size_t length;
+    if (size == 0) {
+        return 0;
     }
-    return line > 0 ? (ssize_t)used : line;
+    const ssize_t line = bytes[0] == '$' ? read_length(bytes, size, RESP_VALUE_MAX, &length) : -1;
+    if (line <= 0) {
+        return line;
+    }
+    const size_t end = (size_t)line + length;
+    if (size < end + 2) {
+        command->missing = end + 2 - size;
+        return 0;
+    }
+    /* The length is wrong, so the argument would be truncated or include what follows it. */
+    if (memcmp(bytes + end, "\r\n", 2) != 0) {
+        return -1;
+    }
+    command->arguments[command->count++] = (struct slice){bytes + line, length};
+    return (ssize_t)end + 2;
+}
+
+static ssize_t read_array(const char *bytes, size_t size, struct command *command) {
+    size_t count = 0;
+    ssize_t part = read_length(bytes, size, RESP_ARGUMENTS_MAX, &count);
+    ssize_t used = part;
+    while (part > 0 && command->count < count) {
+        part = read_bulk(bytes + used, size - (size_t)used, command);
+        used += part;
+    }
+    /* The count is too low, so the command would run without its last arguments. */
+    if (part > 0 && (size_t)used < size && bytes[used] == '$') {
+        return -1;
+    }
+    return part > 0 ? used : part;
 }
 
 static bool is_separator(char byte) {
-    return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n' || byte == '\0';
+    return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
 }
 
 static bool is_escape(const char *at, char quote) {
@@ -85,11 +102,20 @@ static struct slice unquote(char *word, const char *closing) {
 }
 
 static ssize_t read_inline(char *bytes, size_t size, struct command *command) {
+    /* It is the rest of an array whose count was too low. Its values must not run as commands. */
+    if (bytes[0] == '$') {
+        return -1;
+    }
     const char *end = memchr(bytes, '\n', size < RESP_INLINE_MAX ? size : RESP_INLINE_MAX);
     if (end == NULL) {
         return size < RESP_INLINE_MAX ? 0 : -1;
     }
-    for (char *word = bytes; word < end;) {
+    char *word = bytes;
+    while (*word ==
+           '\0') { /* a client may have sent the terminator of the previous line's string */
+        word++;
+    }
+    while (word < end) {
         const char *closing = closing_quote(word, end);
         size_t length = closing != NULL ? (size_t)(closing + 1 - word) : 0;
         while (!is_separator(word[length])) {

@@ -89,6 +89,25 @@ def bulk_load(member):
                       "e": "HTTP/1.1"})
 
 
+def wrong_lengths(member):
+    """Nothing is stored, and nothing that follows runs, including values that look like commands."""
+    member.ask.write({"kept": "value"})
+    start, later = b"$3\r\nSET\r\n$3\r\ncut\r\n", encode(["DEL", "kept"])
+    for wrong in (b"*3\r\n" + start + b"$4\r\ncaf\xc3\xa9\r\n",  # characters instead of bytes
+                  b"*3\r\n" + start + b"$3\r\nvalue\r\n",
+                  b"*3\r\n" + start + b"$6\r\nvalue\r\n",
+                  b"*3\r\n" + start + b"$7\r\nvalue\r\n",
+                  b"*3\r\n" + start + b"$5\r\nvalue\n",
+                  b"*3\r\n$3\r\nSET\r\n$3\r\ncut..$1\r\nv\r\n",
+                  b"*3\r\n" + start + b"$1\r\nv\r\n$2\r\nXX\r\n",
+                  b"*4\r\n" + start + b"$1\r\nv\r\n",
+                  b"$8\r\nDEL kept\r\n"):
+        assert send(member, wrong + later) == b"-ERR Protocol error\r\n", wrong
+    expect(member, ("EXISTS cut", b":0"), (b"DEL kept\0too\r\n", b":0"), (b"SET nul a\0\r\n", OK),
+           (b"\0PING\r\n", rb"\+PONG"))
+    member.ask.check({"kept": "value", "nul": "a\0"})
+
+
 def http(member):
     for header in (b"POST / HTTP/1.1\r\nHost: kv", b"PUT /a HTTP/1.0", b"GET /a HTTP/1.1",
                    b"EXISTS / HTTP/1.1\r\nhost:kv"):
@@ -99,6 +118,6 @@ def http(member):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch, \
             KvCluster(os.path.abspath(sys.argv[1]), scratch, DATA_DIR="") as cluster:
-        for check in (handshakes, nulls, increments, transactions, bulk_load, http):
+        for check in (handshakes, nulls, increments, transactions, bulk_load, wrong_lengths, http):
             for process in cluster.members:  # on the primary, and forwarded to it
                 check(process)
