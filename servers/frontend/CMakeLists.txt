@@ -15,7 +15,7 @@ add_library(server_frontend OBJECT
     process/pinning.c process/ports.c process/process.c process/service.c process/settings_load.c
     process/settings_table.c
     protocol/replies.c protocol/resp.c
-    routing/endpoints.c routing/layout.c routing/routing.c routing/slots.c
+    routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
     support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c)
 # libhenge-admin does not export the parts that the servers share with henge/server.h.
 foreach(part cpus directory ring_state)

@@ -319,6 +319,7 @@ struct session {
     uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
     size_t dropped;             /* replies that are STALE or DROPPED */
     size_t newcomer_commands;   /* sent while needs_password */
+    uint64_t table_members;     /* a digest of those in its last table of slots; 0: it has none */
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;

@@ -116,36 +116,53 @@ static enum henge_status submit_change(struct henge_shard *shard,
 
 /* --- Scans --- */
 struct page_read {
+    struct henge_shard *shard;
     struct submission *submission;
     struct page_request request;
     struct buffer pattern;
+    struct page_reply reply;
 };
 
 static void page_read_free(struct page_read *read) {
     buffer_free(&read->pattern);
+    buffer_free(&read->reply.text);
     free(read);
 }
 
 static void page_read_completed(void *context, const struct henge_page *page) {
     struct page_read *read = context;
     const struct slice pattern = {buffer_bytes(&read->pattern), buffer_size(&read->pattern)};
-    struct buffer text = {0};
+    enum henge_status status = page->status;
+    if (status == HENGE_OK) {
+        switch (scans_add_page(&read->request, pattern, page, &read->reply)) {
+        case PAGE_COMPLETE:
+            break;
+        case PAGE_CONTINUES:
+            status = henge_shard_scan(read->shard, page->next);
+            if (status == HENGE_OK) {
+                return;
+            }
+            break;
+        case PAGE_NO_MEMORY:
+            status = HENGE_FULL;
+            break;
+        }
+    }
     struct result result = {0};
-    if (page->status != HENGE_OK) {
-        result.outcome = page->status == HENGE_FULL ? NO_MEMORY : outcome_of_failure(page->status);
-    } else if (scans_write_page(&read->request, pattern, page, &text)) {
-        result.value = (struct slice){buffer_bytes(&text), buffer_size(&text)};
+    if (status == HENGE_OK) {
+        result.value =
+            (struct slice){buffer_bytes(&read->reply.text), buffer_size(&read->reply.text)};
     } else {
-        result.outcome = NO_MEMORY;
+        result.outcome = status == HENGE_FULL ? NO_MEMORY : outcome_of_failure(status);
     }
     finish(read->submission, &result);
-    buffer_free(&text);
     page_read_free(read);
 }
 
 static enum henge_status read_page(struct henge_shard *shard,
                                    const struct henge_operation *operation) {
     struct page_read *read = allocate(sizeof(*read));
+    read->shard = shard;
     read->submission = operation->context;
     memcpy(&read->request, operation->value, sizeof(read->request));
     buffer_append(&read->pattern, operation->key, operation->key_bytes);

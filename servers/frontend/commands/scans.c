@@ -1,9 +1,20 @@
 /* scans.c - see scans.h.
  *
- * A COUNT is raised to 100 or lowered to 4,096. On the cluster port, a scan covers this member's
- * slots. As in Valkey Cluster, a client can then miss the keys of a slot that moves meanwhile. */
+ * A COUNT is raised to 100 or lowered to 4,096.
+ *
+ * A cluster client scans each member in its table of slots, so on the cluster port a scan normally
+ * covers only the slots of which this member is the primary. But that loses keys if the table lacks
+ * a member, or if a slot moves to a member that has already been scanned. SCAN may repeat a key but
+ * must not omit one, so the scan then covers all slots:
+ *
+ * - It does so from the start if the client's table may be outdated, or if primaries have recently
+ *   moved, perhaps since the client scanned the previous member.
+ * - It starts again with all slots if primaries move while it is in progress.
+ *
+ * One scan of all slots completes the client's result, however long it takes. */
 #include "servers/frontend/commands/scans.h"
 
+#include "servers/frontend/routing/moves.h"
 #include "servers/frontend/routing/routing.h"
 
 #include <inttypes.h>
@@ -13,6 +24,7 @@
 enum {
     KEYS_MIN = 100, /* COUNT is only a hint, and a smaller page would cost as much */
     DIGITS_BYTES = 24,
+    HEADER_MAX = 4 * DIGITS_BYTES,
     ENTRY_FRAME_MAX = 96 /* the bytes around the key and the value of an exported SET */
 };
 
@@ -20,6 +32,10 @@ enum {
 /* Some clients keep the cursor in a double, which has 53 bits. So the cursor is the hash rotated by
  * the other 11, and a page ends at a hash in which those are 0 whenever it can. */
 enum { LOW_BITS = 11 };
+
+/* On the cluster port, the next bits are always 0 too, and the cursor has the scope in their place.
+ * That is ALL_SLOTS, or identifies the last move before a scan of this member's slots began. */
+enum { SCOPE_BITS = 12, SCOPES = 1 << SCOPE_BITS, ALL_SLOTS = 1 };
 
 static uint64_t cursor_of(uint64_t hash) {
     return hash >> LOW_BITS | hash << (64 - LOW_BITS);
@@ -38,23 +54,77 @@ static bool parse_cursor(struct slice text, uint64_t *hash_out) {
     return text.size > 0;
 }
 
-/* Returns where the next page begins, or 0 at the end, and how many entries precede that. */
-static uint64_t end_of(const struct page_request *request, const struct henge_page *page,
-                       size_t *count_out) {
-    const uint64_t exact = page->next != NULL ? page->next->hash : 0;
-    const uint64_t rounded = exact >> LOW_BITS << LOW_BITS;
-    size_t count = *count_out = page->count;
-    if (rounded <= request->hash) {
+/* Where the next page begins, and how many entries precede that. */
+struct page_end {
+    uint64_t hash;
+    size_t count;
+    bool is_rounded;
+};
+
+static struct page_end end_of(const struct page_request *request, const struct henge_page *page) {
+    if (page->next == NULL) {
+        return (struct page_end){0, page->count, true};
+    }
+    const unsigned bits = request->scope != 0 ? LOW_BITS + SCOPE_BITS : LOW_BITS;
+    const struct page_end exact = {page->next->hash, page->count, false};
+    struct page_end rounded = {exact.hash >> bits << bits, page->count, true};
+    if (rounded.hash <= request->hash) {
         return exact;
     }
-    while (count > 0 && page->entries[count - 1].hash >= rounded) {
-        count--;
+    while (rounded.count > 0 && page->entries[rounded.count - 1].hash >= rounded.hash) {
+        rounded.count--;
     }
-    if (count == 0 && page->count > 0) { /* a single large entry would be read twice */
-        return exact;
+    /* A single large entry would be read twice. */
+    return rounded.count == 0 && page->count > 0 && request->scope == 0 ? exact : rounded;
+}
+
+/* --- The scope of a scan on the cluster port --- */
+static uint32_t local_scope(const struct clients *clients, const struct henge_view *view) {
+    const uint64_t move_epoch = moves_observe(view, clients->now_ms);
+    return ALL_SLOTS + 1 + (uint32_t)(move_epoch % (SCOPES - ALL_SLOTS - 1));
+}
+
+static bool may_skip_members(const struct session *session, const struct henge_view *view) {
+    return moves_are_recent(session->clients->now_ms) || routing_stands_in(view) ||
+           layout_is_outdated(session, view);
+}
+
+/* Splits the cursor in request->hash into the position and the scope. */
+static void set_scope(const struct session *session, struct page_request *request) {
+    struct henge_reader *reader = session->clients->routing->reader;
+    const struct henge_view *view;
+    henge_reader_begin(reader, &view);
+    const uint32_t local = local_scope(session->clients, view);
+    if (request->hash == 0) {
+        request->scope = may_skip_members(session, view) ? ALL_SLOTS : local;
+    } else {
+        request->scope = (uint32_t)(request->hash >> LOW_BITS) % SCOPES;
+        request->hash = request->hash >> (LOW_BITS + SCOPE_BITS) << (LOW_BITS + SCOPE_BITS);
     }
-    *count_out = count;
-    return rounded;
+    henge_reader_end(reader);
+    if (request->scope != ALL_SLOTS && request->scope != local) {
+        request->scope = ALL_SLOTS;
+        request->hash = 0;
+    }
+    request->is_local = request->scope != ALL_SLOTS;
+}
+
+static bool have_primaries_moved(const struct page_request *request) {
+    struct henge_reader *reader = request->clients->routing->reader;
+    const struct henge_view *view;
+    henge_reader_begin(reader, &view);
+    const bool have_moved = local_scope(request->clients, view) != request->scope;
+    henge_reader_end(reader);
+    return have_moved;
+}
+
+/* `end` is the hash at which a page has ended, or 0 if it was the last. */
+static uint64_t next_cursor(const struct page_request *request, uint64_t end) {
+    /* A move while the last page was being read would not be noticed by a later request. */
+    if (end == 0 && request->is_local && have_primaries_moved(request)) {
+        return ALL_SLOTS;
+    }
+    return end != 0 ? cursor_of(end) | request->scope : 0;
 }
 
 /* --- Commands --- */
@@ -90,16 +160,15 @@ static bool parse_options(struct session *session, const struct command *command
 }
 
 static void start(struct session *session, const struct command *command, bool is_export) {
-    struct routing *routing = session->clients->routing;
     struct slice pattern = {"*", 1};
-    struct page_request request = {.keys_max = KEYS_MIN, .is_export = is_export};
+    struct page_request request = {
+        .keys_max = KEYS_MIN, .clients = session->clients, .is_export = is_export};
     if (!parse_cursor(command->arguments[1], &request.hash)) {
         session_reply(session, "-ERR invalid cursor");
     } else if (parse_options(session, command, &request, &pattern)) {
-        /* A cluster client scans every member in the table of slots. While that leaves out a
-         * primary, the others return all keys, because SCAN may repeat a key but not omit one. */
-        request.is_local =
-            !is_export && session->replies.is_cluster_port && !routing_stands_in(routing);
+        if (!is_export && session->replies.is_cluster_port) {
+            set_scope(session, &request);
+        }
         buffer_append(&session->argument, &request, sizeof(request));
         operations_start(session, SCAN, PAGE, &pattern, 1,
                          (struct slice){buffer_bytes(&session->argument), sizeof(request)});
@@ -132,34 +201,34 @@ static void write_set(struct buffer *out, const struct henge_entry *entry) {
 
 /* SCAN replies with the cursor and an array of keys. EXPORT replies with the cursor, the number of
  * keys, and a string that holds a SET command for each. */
-static void write_header(const struct page_request *request, uint64_t next_hash, size_t keys,
+static void write_header(const struct page_request *request, uint64_t cursor, size_t keys,
                          size_t body_bytes, struct buffer *out) {
     resp_write_number(out, '*', request->is_export ? 3 : 2);
-    write_decimal(out, cursor_of(next_hash));
+    write_decimal(out, cursor);
     resp_write_number(out, request->is_export ? ':' : '*', keys);
     if (request->is_export) {
         resp_write_number(out, '$', body_bytes);
     }
 }
 
-bool scans_write_page(const struct page_request *request, struct slice pattern,
-                      const struct henge_page *page, struct buffer *out) {
-    enum { HEADER_MAX = 4 * DIGITS_BYTES };
-    size_t count, keys = 0, size = HEADER_MAX + RESP_FRAME_MAX;
-    const uint64_t next_hash = end_of(request, page, &count);
+/* Returns false if there is no memory. */
+static bool add_entries(const struct page_request *request, struct slice pattern,
+                        const struct henge_entry *entries, size_t count, struct page_reply *reply) {
+    struct buffer *out = &reply->text;
+    const size_t used = out->end > 0 ? out->end : HEADER_MAX; /* the header depends on the body */
+    size_t size = used + RESP_FRAME_MAX;
     for (size_t i = 0; i < count; i++) {
-        const struct henge_entry *entry = &page->entries[i];
-        size += entry->key_bytes +
-                (request->is_export ? entry->value_bytes + ENTRY_FRAME_MAX : RESP_FRAME_MAX);
+        size += entries[i].key_bytes +
+                (request->is_export ? entries[i].value_bytes + ENTRY_FRAME_MAX : RESP_FRAME_MAX);
     }
     if (!buffer_resize(out, size)) {
         return false;
     }
-    out->begin = out->end = HEADER_MAX; /* the header depends on the body */
+    out->end = used;
     for (size_t i = 0; i < count && !request->wants_other; i++) {
-        const struct henge_entry *entry = &page->entries[i];
+        const struct henge_entry *entry = &entries[i];
         if (glob_matches(pattern, (struct slice){entry->key, entry->key_bytes})) {
-            keys++;
+            reply->keys++;
             if (request->is_export) {
                 write_set(out, entry);
             } else {
@@ -167,13 +236,27 @@ bool scans_write_page(const struct page_request *request, struct slice pattern,
             }
         }
     }
-    struct buffer header = {0};
-    write_header(request, next_hash, keys, buffer_size(out), &header);
-    out->begin -= buffer_size(&header);
+    return true;
+}
+
+enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
+                                  const struct henge_page *page, struct page_reply *reply) {
+    const struct page_end end = end_of(request, page);
+    if (!add_entries(request, pattern, page->entries, end.count, reply)) {
+        return PAGE_NO_MEMORY;
+    }
+    if (!end.is_rounded && request->scope != 0) {
+        request->hash = end.hash;
+        return PAGE_CONTINUES;
+    }
+    struct buffer header = {0}, *out = &reply->text;
+    write_header(request, next_cursor(request, end.hash), reply->keys, out->end - HEADER_MAX,
+                 &header);
+    out->begin = HEADER_MAX - buffer_size(&header);
     memcpy(buffer_bytes(out), buffer_bytes(&header), buffer_size(&header));
     buffer_free(&header);
     if (request->is_export) {
         buffer_append(out, "\r\n", 2);
     }
-    return true;
+    return PAGE_COMPLETE;
 }

@@ -1,7 +1,8 @@
 /* scans.h - SCAN and EXPORT, each of which replies with one page of a scan (henge/scan.h).
  *
  * The cursor is a position in the hash space, so it is valid on every member and after a failover.
- * The functions run on the session's thread. */
+ * On the cluster port, that of SCAN also holds its scope: see scans.c. The functions run on the
+ * session's thread. */
 #ifndef SERVERS_FRONTEND_COMMANDS_SCANS_H
 #define SERVERS_FRONTEND_COMMANDS_SCANS_H
 
@@ -13,6 +14,8 @@
 struct page_request {
     uint64_t hash; /* the first */
     uint32_t keys_max;
+    uint32_t scope;          /* which slots a SCAN on the cluster port covers; otherwise 0 */
+    struct clients *clients; /* outlives the session */
     bool is_export;
     bool is_local;    /* only this member's slots */
     bool wants_other; /* a TYPE other than string, which no key has */
@@ -20,9 +23,21 @@ struct page_request {
 
 void scans_scan(struct session *session, const struct command *command);
 void scans_export(struct session *session, const struct command *command);
-/* Writes the reply to an empty buffer. Returns false if there is no memory for it. */
-bool scans_write_page(const struct page_request *request, struct slice pattern,
-                      const struct henge_page *page, struct buffer *out);
+
+/* Start with all zero. */
+struct page_reply {
+    struct buffer text;
+    size_t keys;
+};
+
+enum page_progress {
+    PAGE_COMPLETE,
+    PAGE_CONTINUES, /* no cursor can mark its end: add the page at the updated request->hash */
+    PAGE_NO_MEMORY
+};
+
+enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
+                                  const struct henge_page *page, struct page_reply *reply);
 
 /* --- glob.c: the patterns of MATCH, with *, ?, [a-z], [^a] and \ --- */
 bool glob_matches(struct slice pattern, struct slice text);

@@ -432,7 +432,7 @@ static void take_turns(struct clients *clients, uint64_t limit_ms) {
     clients->now_ms = monotonic_ms();
     clients->is_out_of_memory = !buffers_restore_reserve();
     if (clients->routing != NULL) {
-        routing_turn(clients->routing);
+        routing_turn(clients->routing, clients->now_ms);
     }
     const bool retries = should_retry(clients) || clients->now_ms >= clients->retry_ms;
     clients->has_completed = false;

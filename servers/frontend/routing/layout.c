@@ -6,6 +6,7 @@
  * that it cannot reach. In a minority it would attract commands that it cannot serve, and its epoch
  * may be outdated, so it then gives no table, and the client asks another member. */
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/routing/moves.h"
 #include "servers/frontend/routing/routing.h"
 
 #include <inttypes.h>
@@ -81,6 +82,38 @@ static struct endpoint endpoint_at(const struct layout *layout, size_t index) {
     struct endpoint endpoint;
     return endpoint_find(layout->view, layout->ranges[index].member, &endpoint) ? endpoint
                                                                                 : layout->self;
+}
+
+/* Call it while the ranges are sorted by member. Never returns 0. */
+static uint64_t digest_members(const struct layout *layout) {
+    uint64_t digest = 0;
+    struct henge_member member;
+    for (size_t i = 0; i < layout->count; i = member_end(layout, i)) {
+        if (henge_members_by_slot(layout->view, layout->ranges[i].member, &member) == HENGE_OK) {
+            digest += henge_ring_hash(member.name, strlen(member.name));
+        }
+    }
+    return digest | 1;
+}
+
+bool layout_is_outdated(const struct session *session, const struct henge_view *view) {
+    if (session->table_members == 0) {
+        return false;
+    }
+    struct layout *layout = allocate(sizeof(*layout));
+    layout->view = view;
+    find_ranges(layout);
+    const bool is_outdated = digest_members(layout) != session->table_members;
+    free(layout);
+    return is_outdated;
+}
+
+/* A later SCAN has to cover the members that this table leaves out. */
+static void note_table(struct session *session, const struct layout *layout) {
+    session->table_members = digest_members(layout);
+    if (routing_stands_in(layout->view)) {
+        moves_note_incomplete_table(session->clients->now_ms);
+    }
 }
 
 /* A node ID is 40 hexadecimal digits. It is derived from the name, so it survives a restart. */
@@ -246,6 +279,9 @@ static void answer(struct session *session, const struct subcommand *subcommand,
         resp_write_text(out, "-CLUSTERDOWN this member reaches too few of the others; ask another");
     } else if (endpoint_find(layout->view, henge_view_self(layout->view), &layout->self)) {
         find_ranges(layout);
+        if (subcommand->is_table) {
+            note_table(session, layout);
+        }
         subcommand->write(layout, out);
     } else {
         resp_write_text(out,

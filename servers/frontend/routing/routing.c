@@ -27,6 +27,8 @@
  * the variable, and restart them with it. */
 #include "servers/frontend/routing/routing.h"
 
+#include "servers/frontend/routing/moves.h"
+
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -78,25 +80,23 @@ static bool are_all_listed(const struct henge_view *view) {
     return henge_members_count(view) >= henge_ring_members_count(ring);
 }
 
-bool routing_stands_in(const struct routing *routing) {
-    const struct henge_view *view;
+bool routing_stands_in(const struct henge_view *view) {
     bool stands_in = false;
-    henge_reader_begin(routing->reader, &view);
     uint32_t listed = henge_view_self(view);
     for (uint32_t slot = are_all_listed(view) ? SLOTS : 0; slot < SLOTS && !stands_in; slot++) {
         const uint32_t primary = henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), NULL);
         stands_in = primary != listed && !is_listed(view, primary);
         listed = primary;
     }
-    henge_reader_end(routing->reader);
     return stands_in;
 }
 
-void routing_turn(struct routing *routing) {
+void routing_turn(struct routing *routing, uint64_t now_ms) {
     const struct henge_view *view;
     struct timespec time;
     henge_reader_begin(routing->reader, &view);
     const uint64_t epoch = henge_view_epoch(view);
+    (void)moves_observe(view, now_ms);
     henge_reader_end(routing->reader);
     if (routing->stable_epoch == 0) { /* a process that has just started is not ahead of others */
         routing->stable_epoch = routing->next_epoch = epoch;

@@ -34,8 +34,9 @@ void routing_set_hash(struct henge_replica_options *options);
 /* Returns the slot's primary, or this member if that is not alive. */
 uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out);
 /* Whether the table of slots names this member for a slot of which it is not the primary. */
-bool routing_stands_in(const struct routing *routing);
-void routing_turn(struct routing *routing); /* call it before each batch of commands */
+bool routing_stands_in(const struct henge_view *view);
+/* Call it before each batch of commands. */
+void routing_turn(struct routing *routing, uint64_t now_ms);
 /* Replies with MOVED and returns true if the client should send a command on these keys
  * elsewhere. Of `count` arguments, every `step`th is a key. */
 bool routing_redirect(struct session *session, const struct slice *keys, size_t count, size_t step);
@@ -46,4 +47,6 @@ void routing_describe(struct buffer *text); /* appends a section of INFO */
 #define ROUTING_DISABLED "-ERR This instance has cluster support disabled"
 
 void layout_command(struct session *session, const struct command *command);
+/* Whether the session has fetched a table of slots, and today's would list other members. */
+bool layout_is_outdated(const struct session *session, const struct henge_view *view);
 #endif

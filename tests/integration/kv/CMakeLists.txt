@@ -69,6 +69,9 @@ endif()
 henge_integration_test(kv_frontend SOURCES test_frontend.c frontend_rig.c ARGUMENTS --jobs=1
     LINK server_frontend PkgConfig::CRITERION)
 target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
+henge_integration_test(kv_moves SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c
+    ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
+target_include_directories(kv_moves PRIVATE ${PROJECT_SOURCE_DIR}/include)
 foreach(scenario managed gossip)
     henge_integration_test(kv_memory_${scenario} SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
@@ -80,7 +83,7 @@ if(HENGE_SANITIZE STREQUAL "")
 endif()
 henge_integration_test(kv_ordering SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
-foreach(scenario managed gossip)
+foreach(scenario managed gossip moving_slots)
     henge_integration_test(kv_keys_${scenario} SCRIPT commands.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_keys_${scenario})

@@ -4,6 +4,7 @@
 differential.py compares many more of them with Valkey."""
 import fnmatch
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -27,9 +28,9 @@ def expect(client, *steps):
             reply in wanted if isinstance(wanted, range) else reply == wanted), (command, reply)
 
 
-def scan(clients, *options):
+def scan(clients, *options, cursor=0):
     """Takes each page from the next client, and keeps the cursor in a float, as some clients do."""
-    cursor, keys = 0, []
+    keys = []
     for page in range(10**4):
         cursor, found = clients[page % len(clients)]("scan", int(float(cursor)), *options)
         keys += found
@@ -128,6 +129,36 @@ def managed(program, directory):
         scans(cluster)
 
 
+def listed(client):
+    return {node[1] for _, _, node in client("CLUSTER", "SLOTS")}
+
+
+def moving_slots(program, directory):
+    """A restart moves slots twice. No scan on the cluster ports may miss a key because of that."""
+    with KvCluster(program, directory, variables={"KV_CLUSTER_PORT": "0"}) as cluster:
+        first, second, restarted = cluster.members
+        # A page ends at each of the long keys, even if no cursor can mark that position.
+        keys = sorted([f"key{number}" for number in range(1500)] +
+                      [f"long{number}" + "." * (1 << 20) for number in range(3)])
+        first.ask.write(dict.fromkeys(keys, "value"))
+        assert len(listed(first.direct)) == 3
+        assert sorted(key for each in cluster.members for key in scan([each.direct])) == keys
+
+        cursor, page = second.direct("SCAN", 0)
+        assert cursor != "0"
+        restarted.stop(signal.SIGTERM)
+        until(lambda: len(listed(first.ask)) != 2 and "the member still has slots")
+        restarted.start()
+        cluster.settle()
+        until(lambda: len(listed(first.ask)) != 3 and "the member has no slots")
+
+        # A scan that was in progress, and one by a client whose table has only two members.
+        assert sorted({*page, *scan([second.direct], cursor=cursor)}) == keys
+        assert sorted({*scan([first.direct]), *scan([second.direct])}) == keys
+        # A client may have scanned the others before they took over this member's slots.
+        assert scan([restarted.direct]) == keys
+
+
 def gossip(program, directory):
     with KvCluster(program, directory, DATA_DIR=None, TOPOLOGY_STORE=None,
                    TOPOLOGY_INIT_MEMBERS=None) as cluster:
@@ -142,4 +173,5 @@ def gossip(program, directory):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {"managed": managed, "gossip": gossip}[sys.argv[2]](os.path.abspath(sys.argv[1]), scratch)
+        {each.__name__: each for each in (managed, gossip, moving_slots)}[sys.argv[2]](
+            os.path.abspath(sys.argv[1]), scratch)
