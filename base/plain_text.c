@@ -3,6 +3,9 @@
 #include <stdint.h>
 #include <string.h>
 
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define UTF16_PROBLEM "is UTF-16: save it as UTF-8"
+
 static bool begins_with(const char *bytes, size_t size, const char *mark, size_t mark_size) {
     return size >= mark_size && memcmp(bytes, mark, mark_size) == 0;
 }
@@ -32,17 +35,37 @@ static bool narrow_utf16(char *bytes, size_t *size) {
     return true;
 }
 
+static bool has_only_cr_endings(const char *bytes, size_t size) {
+    return size > 0 && bytes[size - 1] == '\r' && memchr(bytes, '\n', size) == NULL &&
+           plain_text_is_utf8(bytes, size);
+}
+
+const char *plain_text_decode(char *bytes, size_t *size) {
+    /* Without a NUL, it may be a binary secret that happens to start like UTF-16. */
+    if (is_utf16(bytes, *size) && !narrow_utf16(bytes, size) && memchr(bytes, '\0', *size)) {
+        return UTF16_PROBLEM;
+    }
+    if (has_only_cr_endings(bytes, *size)) {
+        for (size_t i = 0; i < *size; i++) {
+            bytes[i] = bytes[i] == '\r' ? '\n' : bytes[i];
+        }
+    }
+    return NULL;
+}
+
 const char *plain_text_make(char *bytes, size_t *size) {
     if (is_utf16(bytes, *size) && !narrow_utf16(bytes, size)) {
-        return "is UTF-16: save it as UTF-8";
+        return UTF16_PROBLEM;
     }
     if (memchr(bytes, '\0', *size) != NULL) {
         return "is not a text file: it has a NUL byte";
     }
-    size_t from = begins_with(bytes, *size, "\xef\xbb\xbf", 3) ? 3 : 0;
     size_t to = 0;
-    for (; from < *size; from++) {
-        if (bytes[from] != '\r') {
+    for (size_t from = 0; from < *size; from++) {
+        const bool starts_line = to == 0 || bytes[to - 1] == '\n';
+        if (starts_line && begins_with(bytes + from, *size - from, BYTE_ORDER_MARK, 3)) {
+            from += 2;
+        } else if (bytes[from] != '\r') {
             bytes[to++] = bytes[from];
         } else if (from + 1 == *size || bytes[from + 1] != '\n') {
             bytes[to++] = '\n';
@@ -51,6 +74,31 @@ const char *plain_text_make(char *bytes, size_t *size) {
     bytes[to] = '\0';
     *size = to;
     return NULL;
+}
+
+/* Returns the length of the invisible character at the start or the end of the text, or 0. */
+static size_t invisible_bytes(struct plain_span text, bool is_at_end) {
+    static const char *const invisible[] = {
+        " ", "\t", "\n", "\v", "\f", "\r", "\x1a", "\xc2\xa0", "\xe2\x80\x8b", BYTE_ORDER_MARK};
+    for (size_t i = 0; i < sizeof(invisible) / sizeof(invisible[0]); i++) {
+        const size_t size = strlen(invisible[i]);
+        if (size <= text.size &&
+            memcmp(text.bytes + (is_at_end ? text.size - size : 0), invisible[i], size) == 0) {
+            return size;
+        }
+    }
+    return 0;
+}
+
+struct plain_span plain_text_trim(const char *bytes, size_t size) {
+    struct plain_span text = {bytes, size};
+    for (size_t skipped; (skipped = invisible_bytes(text, false)) > 0; text.size -= skipped) {
+        text.bytes += skipped;
+    }
+    for (size_t skipped; (skipped = invisible_bytes(text, true)) > 0;) {
+        text.size -= skipped;
+    }
+    return text;
 }
 
 /* Returns the length of the UTF-8 character, or 0 if it is invalid (RFC 3629, section 4). */

@@ -14,7 +14,7 @@ endif()
 if(HENGE_NETWORK_STORES AND HENGE_CURL_FOUND AND HENGE_JANSSON_FOUND)
     set(HENGE_HAS_NETWORK_STORES ON)
     list(APPEND stores_sources network/base64_json.c network/credential_file.c network/etcd.c network/http.c
-        network/kubernetes.c network/libcurl.c network/backend.c network/pem.c network/resolver.c
+        network/kubernetes.c network/libcurl.c network/backend.c network/resolver.c
         network/store_url.c network/tls_files.c)
 else()
     set(HENGE_HAS_NETWORK_STORES OFF)
@@ -35,7 +35,7 @@ target_link_libraries(${stores_objects} PRIVATE ${stores_libraries})
 # libhenge does not export the worker, so this library has a private copy.
 set(stores_linked $<TARGET_OBJECTS:${stores_objects}>
     "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}stores>,EXCLUDE,/file_store[.]c[.]o>"
-    "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}base>,INCLUDE,/(hash|plain_text)[.]c[.]o>")
+    "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}base>,INCLUDE,/(hash|pem|plain_text)[.]c[.]o>")
 
 add_library(henge_stores_shared SHARED ${stores_linked})
 set_target_properties(henge_stores_shared PROPERTIES

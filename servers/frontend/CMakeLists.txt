@@ -5,8 +5,12 @@ if(NOT FRONTEND_TLS_FOUND)
     return()
 endif()
 
+# libhenge does not export its readers of text files, so the servers have a private copy.
+add_library(server_text STATIC "$<FILTER:$<TARGET_OBJECTS:base>,INCLUDE,/(pem|plain_text)[.]c[.]o>")
+set_target_properties(server_text PROPERTIES LINKER_LANGUAGE C)
+
 add_library(server_frontend OBJECT
-    access/credentials.c access/passwords.c access/tls.c
+    access/credentials.c access/passwords.c access/secret_file.c access/tls.c access/tls_files.c
     commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/replicated.c
     commands/scans.c commands/session.c commands/updates.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
@@ -24,7 +28,7 @@ endforeach()
 target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the servers'.
 target_link_libraries(server_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
-    PkgConfig::FRONTEND_TLS Threads::Threads)
+    server_text PkgConfig::FRONTEND_TLS Threads::Threads)
 
 # Installs example_ENGINE as henge-ENGINE. It is linked again, because CMake cannot rename a target
 # that it installs. Call it once the server has all its libraries.

@@ -4,7 +4,6 @@
 #include "servers/frontend/support/log.h"
 #include "servers/frontend/access/passwords.h"
 
-#include <henge/config.h>
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <pthread.h>
@@ -28,8 +27,7 @@ struct source {
     const char *paths[PATHS_MAX];
     bool (*load)(char *reason);
     struct stamp seen, loaded;
-    char problem[HENGE_REASON_BYTES]; /* the last one that was logged */
-    atomic_bool has_failed;
+    char problem[HENGE_REASON_BYTES]; /* of the last reload, or empty; written under the lock */
 };
 
 static struct credential_files configured = {"", {"", "", ""}};
@@ -67,11 +65,15 @@ struct tls *credentials_open_tls(int fd) {
 
 struct credentials_status credentials_status(void) {
     const char *cause;
+    struct credentials_status status = {.failed_logins = failed_logins,
+                                        .failed_handshakes = tls_failures(&cause)};
     pthread_mutex_lock(&lock);
-    const int64_t expiry_s = context.not_after_s;
+    const struct source *failed = tls_source.problem[0] != '\0' ? &tls_source : &password_source;
+    memcpy(status.reload_problem, failed->problem, sizeof(status.reload_problem));
+    memcpy(status.validity, context.validity, sizeof(status.validity));
     pthread_mutex_unlock(&lock);
-    return (struct credentials_status){failed_logins, tls_failures(&cause), expiry_s,
-                                       password_source.has_failed || tls_source.has_failed};
+    status.has_reload_failed = status.reload_problem[0] != '\0';
+    return status;
 }
 
 void credentials_describe(struct buffer *text) {
@@ -82,8 +84,8 @@ void credentials_describe(struct buffer *text) {
             buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,
             "# Security\r\nauth_failures:%" PRIu64 "\r\ntls_handshake_failures:%" PRIu64
             "\r\ntls_certificate_expiry:%" PRId64 "\r\ncredentials_reload_failed:%d\r\n",
-            status.failed_logins, status.failed_handshakes, status.certificate_expiry_s,
-            status.has_reload_failed);
+            status.failed_logins, status.failed_handshakes,
+            status.validity[TLS_OWN_CERTIFICATE].not_after_s, status.has_reload_failed);
     }
 }
 
@@ -101,6 +103,9 @@ static bool load_passwords(char *reason) {
             configured.password_file);
         return false;
     }
+    if (passwords.count > 0) { /* at startup, credentials_check has done so */
+        passwords_warn(configured.password_file, &loaded);
+    }
     pthread_mutex_lock(&lock);
     passwords = loaded;
     pthread_mutex_unlock(&lock);
@@ -109,11 +114,12 @@ static bool load_passwords(char *reason) {
 
 static bool is_current(const struct tls_context *loaded, const char *path, char *reason) {
     const int64_t now_s = time(NULL);
-    if (now_s >= loaded->not_before_s && now_s <= loaded->not_after_s) {
+    const struct validity *own = &loaded->validity[TLS_OWN_CERTIFICATE];
+    if (now_s >= own->not_before_s && now_s <= own->not_after_s) {
         return true;
     }
     snprintf(reason, HENGE_REASON_BYTES, "the certificate in tls_cert_file %s %s", path,
-             now_s < loaded->not_before_s ? "is not valid yet" : "has expired");
+             now_s < own->not_before_s ? "is not valid yet" : "has expired");
     return false;
 }
 
@@ -155,18 +161,19 @@ static void poll_source(struct source *source) {
     const bool is_stable = memcmp(&stamp, &source->seen, sizeof(stamp)) == 0;
     source->seen = stamp;
     if (!is_stable ||
-        (!source->has_failed && memcmp(&stamp, &source->loaded, sizeof(stamp)) == 0)) {
+        (source->problem[0] == '\0' && memcmp(&stamp, &source->loaded, sizeof(stamp)) == 0)) {
         return;
     }
     if (source->load(reason)) {
         server_log(HENGE_LOG_INFO, "reloaded the %s", source->name);
         source->loaded = stamp;
-        source->problem[0] = '\0';
+        reason[0] = '\0';
     } else if (strcmp(reason, source->problem) != 0) {
         server_log(HENGE_LOG_ERROR, "keeping the previous %s: %s", source->name, reason);
-        memcpy(source->problem, reason, sizeof(reason));
     }
-    source->has_failed = source->problem[0] != '\0';
+    pthread_mutex_lock(&lock);
+    snprintf(source->problem, sizeof(source->problem), "%s", reason);
+    pthread_mutex_unlock(&lock);
 }
 
 /* Logs the failures since the last report, and returns whether there were any. */
@@ -233,14 +240,15 @@ static bool prepare(const struct credential_files *files, char *reason) {
 }
 
 bool credentials_check(const struct credential_files *files, char *reason) {
-    struct passwords unused;
+    struct passwords checked = {0};
     struct tls_context loaded = {0};
     if (!prepare(files, reason) ||
         (files->password_file[0] != '\0' &&
-         !passwords_load(files->password_file, &unused, reason)) ||
+         !passwords_load(files->password_file, &checked, reason)) ||
         (files->tls.cert_file[0] != '\0' && !tls_context_load(files->tls, &loaded, reason))) {
         return false;
     }
+    passwords_warn(files->password_file, &checked);
     if (loaded.ssl != NULL && !is_current(&loaded, files->tls.cert_file, reason)) {
         server_log(HENGE_LOG_WARN, "%s, so clients will reject it", reason);
     }

@@ -10,6 +10,8 @@
 #include "servers/frontend/frontend.h"
 #include "servers/frontend/access/tls.h"
 
+#include <henge/config.h>
+
 /* A path is empty if it is not set. */
 struct credential_files {
     const char *password_file;
@@ -18,8 +20,9 @@ struct credential_files {
 
 struct credentials_status {
     uint64_t failed_logins, failed_handshakes;
-    int64_t certificate_expiry_s; /* in Unix time; 0 without TLS */
-    bool has_reload_failed;       /* the files on disk are not the ones in effect */
+    struct validity validity[TLS_CERTIFICATE_COUNT]; /* of the files in effect */
+    bool has_reload_failed;                          /* those are not the ones on disk */
+    char reload_problem[HENGE_REASON_BYTES];
 };
 
 /* `reason` has HENGE_REASON_BYTES. The first function only checks that the files can be used. The

@@ -1,14 +1,17 @@
 /* passwords.c - see passwords.h. */
 #include "servers/frontend/access/passwords.h"
 
+#include "base/plain_text.h"
+#include "servers/frontend/access/secret_file.h"
+#include "servers/frontend/support/log.h"
+
 #include <ctype.h>
-#include <errno.h>
 #include <henge/config.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 enum { FILE_BYTES_MAX = 256 * 1024, LINE_BYTES_MAX = 4096 };
 
@@ -27,13 +30,18 @@ bool passwords_digest(struct slice user, struct slice password,
 bool passwords_contain(const struct passwords *passwords,
                        const unsigned char digest[PASSWORD_DIGEST_BYTES]) {
     bool is_found = false;
-    for (size_t i = 0; i < passwords->count; i++) {
+    for (size_t i = 0; i < passwords->digests_count; i++) {
         is_found |= CRYPTO_memcmp(passwords->digests[i], digest, PASSWORD_DIGEST_BYTES) == 0;
     }
     return is_found;
 }
 
-static struct slice trimmed(const char *begin, const char *end) {
+/* --- Lines --- */
+struct login {
+    struct slice user, password;
+};
+
+static struct slice without_spaces(const char *begin, const char *end) {
     while (begin < end && isspace((unsigned char)*begin)) {
         begin++;
     }
@@ -43,39 +51,129 @@ static struct slice trimmed(const char *begin, const char *end) {
     return (struct slice){begin, (size_t)(end - begin)};
 }
 
+static struct slice visible(const char *begin, const char *end) {
+    const struct plain_span text = plain_text_trim(begin, (size_t)(end - begin));
+    return (struct slice){text.bytes, text.size};
+}
+
+static struct login login_of(struct slice line,
+                             struct slice (*trim)(const char *begin, const char *end)) {
+    const char *end = line.bytes + line.size, *colon = memchr(line.bytes, ':', line.size);
+    return colon != NULL ? (struct login){trim(line.bytes, colon), trim(colon + 1, end)}
+                         : (struct login){DEFAULT_USER, trim(line.bytes, end)};
+}
+
+/* --- Lines that were probably not meant as passwords --- */
+static bool starts_with(struct slice text, const char *prefix) {
+    return text.size >= strlen(prefix) && strncasecmp(text.bytes, prefix, strlen(prefix)) == 0;
+}
+
+static bool contains(struct slice text, const char *part) {
+    return memmem(text.bytes, text.size, part, strlen(part)) != NULL;
+}
+
+static bool is_enclosed(struct slice text, char open, char close) {
+    return text.size >= 2 && text.bytes[0] == open && text.bytes[text.size - 1] == close;
+}
+
+static bool has_only(struct slice text, int (*is_of_class)(int byte)) {
+    for (size_t i = 0; i < text.size; i++) {
+        if (!is_of_class((unsigned char)text.bytes[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool looks_like_markup(struct slice line) {
+    static const char *const prefixes[] = {";",         "//",        "/*",           "<!--",
+                                           "---",       "- ",        "```",          "export ",
+                                           "password=", "password:", "requirepass ", "user "};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        if (starts_with(line, prefixes[i])) {
+            return true;
+        }
+    }
+    return is_enclosed(line, '[', ']') || has_only(line, ispunct) || contains(line, " = ") ||
+           resp_is_word(line, "password") || resp_is_word(line, "user:password");
+}
+
+/* The result is logged, so it never quotes the line. */
+static const char *doubt_about(struct slice line, struct slice password) {
+    if (looks_like_markup(line)) {
+        return "looks like a heading, a comment or a setting, but anyone who sends it can log in; if it is not a password, remove it or start it with #";
+    }
+    if (is_enclosed(password, '"', '"') || is_enclosed(password, '\'', '\'')) {
+        return "has quotes, which count as part of the password";
+    }
+    if (contains(password, " #") || contains(password, "\t#")) {
+        return "seems to end with a comment, which counts as part of the password; put a comment on a separate line";
+    }
+    if (contains(line, "\r")) {
+        return "contains a carriage return, which counts as part of the password; end every line with a newline";
+    }
+    return NULL;
+}
+
+void passwords_warn(const char *path, const struct passwords *passwords) {
+    for (size_t i = 0; i < passwords->doubts_count; i++) {
+        server_log(HENGE_LOG_WARN, "password_file %s: line %zu %s", path, passwords->doubts[i].line,
+                   passwords->doubts[i].text);
+    }
+}
+
+/* --- The file --- */
+static bool add_login(struct passwords *passwords, struct login login) {
+    return passwords_digest(login.user, login.password,
+                            passwords->digests[passwords->digests_count++]);
+}
+
 /* Returns what is wrong with the line, or NULL. */
-static const char *add_line(struct passwords *passwords, struct slice line) {
+static const char *add_line(struct passwords *passwords, struct slice saved, size_t number) {
+    const struct slice line = visible(saved.bytes, saved.bytes + saved.size);
     if (line.size == 0 || line.bytes[0] == '#') {
         return NULL;
     }
-    const char *colon = memchr(line.bytes, ':', line.size);
-    const struct slice user = colon != NULL ? trimmed(line.bytes, colon) : DEFAULT_USER;
-    const struct slice password = colon != NULL ? trimmed(colon + 1, line.bytes + line.size) : line;
+    const struct login shown = login_of(line, visible), literal = login_of(saved, without_spaces);
     /* A crash can leave a file full of zeros, which anyone could guess. */
-    if (user.size == 0 || password.size == 0 || memchr(line.bytes, '\0', line.size) != NULL) {
+    if (shown.user.size == 0 || shown.password.size == 0 ||
+        memchr(line.bytes, '\0', line.size) != NULL) {
         return "expected PASSWORD or USER:PASSWORD";
     }
     if (line.size > LINE_BYTES_MAX || passwords->count == PASSWORDS_MAX) {
         return "the limit is 256 passwords of 4,096 bytes each";
     }
-    return passwords_digest(user, password, passwords->digests[passwords->count++])
+    passwords->count++;
+    const char *doubt = doubt_about(line, shown.password);
+    if (doubt != NULL) {
+        passwords->doubts[passwords->doubts_count++] = (struct password_doubt){number, doubt};
+    }
+    /* A client that takes its password from the same file sends the invisible characters too. */
+    const bool has_invisible =
+        literal.user.size != shown.user.size || literal.password.size != shown.password.size;
+    return add_login(passwords, shown) && (!has_invisible || add_login(passwords, literal))
                ? NULL
                : "OpenSSL cannot compute SHA-256";
 }
 
-static bool parse(const char *path, struct slice text, struct passwords *out, char *reason) {
-    out->count = 0;
-    out->ends_with_newline = text.size > 0 && text.bytes[text.size - 1] == '\n';
-    for (size_t at = 0, number = 1; at < text.size; number++) {
-        const char *newline = memchr(text.bytes + at, '\n', text.size - at);
-        const char *end = newline != NULL ? newline : text.bytes + text.size;
-        const char *problem = add_line(out, trimmed(text.bytes + at, end));
+static bool parse(const char *path, struct secret_file *file, struct passwords *out, char *reason) {
+    const char *problem = plain_text_decode(file->bytes, &file->size);
+    if (problem != NULL) {
+        snprintf(reason, HENGE_REASON_BYTES, "password_file %s %s", path, problem);
+        return false;
+    }
+    out->count = out->digests_count = out->doubts_count = 0;
+    out->ends_with_newline = file->size > 0 && file->bytes[file->size - 1] == '\n';
+    for (size_t at = 0, number = 1; at < file->size; number++) {
+        const char *line = file->bytes + at, *newline = memchr(line, '\n', file->size - at);
+        const size_t size = newline != NULL ? (size_t)(newline - line) : file->size - at;
+        problem = add_line(out, (struct slice){line, size}, number);
         if (problem != NULL) {
             snprintf(reason, HENGE_REASON_BYTES, "password_file %s, line %zu: %s", path, number,
                      problem);
             return false;
         }
-        at = (size_t)(end - text.bytes) + 1;
+        at += size + 1;
     }
     if (out->count == 0) {
         snprintf(reason, HENGE_REASON_BYTES, "password_file %s contains no password", path);
@@ -84,19 +182,9 @@ static bool parse(const char *path, struct slice text, struct passwords *out, ch
 }
 
 bool passwords_load(const char *path, struct passwords *out, char *reason) {
-    char *text = allocate_uninitialized(FILE_BYTES_MAX + 1);
-    FILE *file = fopen(path, "re");
-    const size_t size = file != NULL ? fread(text, 1, FILE_BYTES_MAX + 1, file) : 0;
-    const bool is_read = file != NULL && !ferror(file) && size <= FILE_BYTES_MAX;
-    if (!is_read) {
-        snprintf(reason, HENGE_REASON_BYTES, "cannot read password_file %s: %s", path,
-                 strerror(size > FILE_BYTES_MAX ? EFBIG : errno));
-    }
-    const bool is_ok = is_read && parse(path, (struct slice){text, size}, out, reason);
-    if (file != NULL) {
-        fclose(file);
-    }
-    explicit_bzero(text, size);
-    free(text);
+    struct secret_file file;
+    const bool is_ok = secret_file_read("password_file", path, FILE_BYTES_MAX, &file, reason) &&
+                       parse(path, &file, out, reason);
+    secret_file_free(&file);
     return is_ok;
 }

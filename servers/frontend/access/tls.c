@@ -17,7 +17,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 enum { OVERHEAD_MAX = 64 * 1024 }; /* a handshake with a long chain fits, as does any record */
 enum { HELLO_BYTES_MAX = 16 * 1024, OPENING_BYTES = 9 /* the record's and the message's header */ };
@@ -118,51 +117,16 @@ static void create_socket_method(void) {
 }
 
 /* --- Contexts --- */
-static bool explain(const char *setting, const char *path, char *reason) {
-    const unsigned long error = ERR_peek_error();
-    const char *cause =
-        ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error)) : ERR_reason_error_string(error);
-    snprintf(reason, HENGE_REASON_BYTES, "cannot use %s %s: %s%s", setting, path,
-             cause != NULL ? cause : "unknown error",
-             ERR_SYSTEM_ERROR(error)
-                 ? ""
-                 : "; the files must be PEM, and the key unencrypted and that of the certificate");
-    return false;
-}
-
-static bool use_files(SSL_CTX *ssl, struct tls_files files, char *reason) {
-    /* Without a passphrase, OpenSSL would prompt for one. */
-    SSL_CTX_set_default_passwd_cb_userdata(ssl, "");
-    if (SSL_CTX_use_certificate_chain_file(ssl, files.cert_file) != 1) {
-        return explain("tls_cert_file", files.cert_file, reason);
-    }
-    if (SSL_CTX_use_PrivateKey_file(ssl, files.key_file, SSL_FILETYPE_PEM) != 1 ||
-        SSL_CTX_check_private_key(ssl) != 1) {
-        return explain("tls_key_file", files.key_file, reason);
-    }
-    if (files.client_ca_file[0] != '\0') {
-        SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-        if (SSL_CTX_load_verify_file(ssl, files.client_ca_file) != 1) {
-            return explain("tls_client_ca_file", files.client_ca_file, reason);
-        }
-    }
-    return true;
-}
-
-static int64_t unix_time(const ASN1_TIME *time) {
-    struct tm fields = {0};
-    return ASN1_TIME_to_tm(time, &fields) == 1 ? timegm(&fields) : 0;
-}
-
 bool tls_context_load(struct tls_files files, struct tls_context *out, char *reason) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, create_socket_method);
-    ERR_clear_error();
     SSL_CTX *ssl = socket_method != NULL ? SSL_CTX_new(TLS_server_method()) : NULL;
-    if (ssl == NULL ? !explain("tls_cert_file", files.cert_file, reason)
-                    : !use_files(ssl, files, reason)) {
+    if (ssl == NULL) {
+        snprintf(reason, HENGE_REASON_BYTES, "OpenSSL cannot create a TLS context");
+        return false;
+    }
+    if (!tls_files_use(ssl, files, out->validity, reason)) {
         SSL_CTX_free(ssl);
-        ERR_clear_error();
         return false;
     }
     if (SSL_CTX_get_min_proto_version(ssl) < TLS1_2_VERSION) { /* openssl.cnf may require more */
@@ -176,9 +140,7 @@ bool tls_context_load(struct tls_files files, struct tls_context *out, char *rea
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);
     SSL_CTX_set_read_ahead(ssl, 1);
-    const X509 *certificate = SSL_CTX_get0_certificate(ssl);
-    *out = (struct tls_context){ssl, unix_time(X509_get0_notBefore(certificate)),
-                                unix_time(X509_get0_notAfter(certificate))};
+    out->ssl = ssl;
     return true;
 }
 

@@ -6,18 +6,15 @@
 #ifndef SERVERS_FRONTEND_ACCESS_TLS_H
 #define SERVERS_FRONTEND_ACCESS_TLS_H
 
+#include "servers/frontend/access/tls_files.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-/* PEM files. If client_ca_file is not empty, clients must present a certificate that it signed. */
-struct tls_files {
-    const char *cert_file, *key_file, *client_ca_file;
-};
-
 struct tls_context {
     struct ssl_ctx_st *ssl;
-    int64_t not_before_s, not_after_s; /* of the certificate, in Unix time */
+    struct validity validity[TLS_CERTIFICATE_COUNT];
 };
 
 /* `reason` has HENGE_REASON_BYTES. */

@@ -37,7 +37,7 @@ static void add_credential_metrics(struct henge_admin_metrics *out) {
                             (double)status.failed_handshakes);
         henge_admin_gauge(out, "kv_tls_certificate_expiry_timestamp_seconds",
                           "When the certificate of the client ports expires.", NULL,
-                          (double)status.certificate_expiry_s);
+                          (double)status.validity[TLS_OWN_CERTIFICATE].not_after_s);
     }
 }
 

@@ -1,7 +1,7 @@
 #include "services/stores/network/credential_file.h"
 
+#include "base/pem.h"
 #include "base/plain_text.h"
-#include "services/stores/network/pem.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,11 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { FILE_BYTES_MAX = 16 << 20, PIPE_BYTES_MAX = 64 << 10, DER_SEQUENCE = 0x30, DER_LONG = 0x80 };
+enum { FILE_BYTES_MAX = 16 << 20, PIPE_BYTES_MAX = 64 << 10 };
 
-#define BLANKS " \t"
 #define NO_BREAK_SPACE "\xc2\xa0"
-#define BASE64_OF_PEM "LS0tLS1CRUdJT" /* "-----BEGIN" */
 
 struct content {
     char *bytes; /* followed by a NUL */
@@ -77,7 +75,7 @@ static const char *take_line(const char *text, char line_out[STORE_SECRET_BYTES]
     line_out[0] = '\0';
     while (*text != '\0') {
         const size_t length = strcspn(text, "\n");
-        if (strspn(text, BLANKS) < length) {
+        if (plain_text_trim(text, length).size > 0) {
             if (line_out[0] != '\0' || length >= STORE_SECRET_BYTES) {
                 return "must contain only one line, of less than 8192 bytes";
             }
@@ -136,32 +134,12 @@ bool credential_trim(char *line) {
     return end - first < length;
 }
 
-/* Returns NULL, or a problem that completes a sentence. */
-static const char *take_pem(struct content *content, char **pem_out) {
-    const bool looks_binary = content->size > 2 && content->bytes[0] == DER_SEQUENCE &&
-                              (memchr(content->bytes, 0, content->size) != NULL ||
-                               (unsigned char)content->bytes[1] > DER_LONG ||
-                               !plain_text_is_utf8(content->bytes, content->size));
-    if (looks_binary) {
-        return "is in DER or PKCS #12 format; convert it to PEM with openssl x509, pkey or pkcs12";
-    }
-    const char *problem = plain_text_make(content->bytes, &content->size);
-    if (problem != NULL) {
-        return problem;
-    }
-    if (strstr(content->bytes, "-----") == NULL && strstr(content->bytes, BASE64_OF_PEM) != NULL) {
-        return "is encoded in base64, as in a kubeconfig or a Secret; decode it with base64 -d";
-    }
-    *pem_out = pem_normalize(content->bytes);
-    return *pem_out == NULL ? "does not fit in memory" : NULL;
-}
-
 char *credential_read_pem(const char *setting, const char *path,
                           char reason_out[HENGE_REASON_BYTES]) {
     struct content content = {0};
     char *pem = NULL;
     if (load(setting, path, &content, reason_out)) {
-        const char *problem = take_pem(&content, &pem);
+        const char *problem = pem_extract(content.bytes, content.size, &pem);
         if (problem != NULL) {
             (void)explain(reason_out, setting, problem);
         }

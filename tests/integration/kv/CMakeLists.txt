@@ -66,7 +66,8 @@ if(HENGE_SANITIZE STREQUAL "")
 else()
     set(kv_store_damage_arguments 0)
 endif()
-henge_integration_test(kv_frontend SOURCES test_frontend.c frontend_rig.c ARGUMENTS --jobs=1
+henge_integration_test(kv_frontend SOURCES test_frontend.c test_passwords.c frontend_rig.c
+    ARGUMENTS --jobs=1
     LINK server_frontend PkgConfig::CRITERION)
 target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
 henge_integration_test(kv_moves SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c

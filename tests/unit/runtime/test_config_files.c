@@ -44,6 +44,7 @@ Test(config_files, encodings_line_ends_and_quotes_do_not_matter) {
     static const char *const files[] = {
         "name = n1\nbind = 127.0.0.1:7001\nzone = east\nlabel = prod\n",
         "\xef\xbb\xbfname = n1\r\nbind = 127.0.0.1:7001\r\nzone = east\r\nlabel = prod\r\n",
+        "name = n1\nbind = 127.0.0.1:7001\n\xef\xbb\xbf# appended\n\xef\xbb\xbfzone = east\nlabel = prod\n",
         "name = n1\rbind = 127.0.0.1:7001\rzone = east\rlabel = prod",
         "name = n1\r\nbind = 127.0.0.1:7001\nzone = east\r\nlabel = prod\n\n \n",
         "name = \"n1\"\nbind = '127.0.0.1:7001'\nzone = \"east\" # the \"first\"\nlabel = \"prod\"\n",

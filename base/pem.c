@@ -1,4 +1,7 @@
-#include "services/stores/network/pem.h"
+/* base/pem.c - see pem.h. */
+#include "base/pem.h"
+
+#include "base/plain_text.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
@@ -9,8 +12,9 @@
 #define END DASHES "END "
 /* Spaces, and the bytes of a byte-order mark and of a no-break space. */
 #define BLANKS " \t\n\xef\xbb\xbf\xc2\xa0"
+#define BASE64_OF_PEM "LS0tLS1CRUdJT" /* "-----BEGIN" */
 
-enum { LINE_LENGTH = 64 };
+enum { LINE_LENGTH = 64, DER_SEQUENCE = 0x30, DER_LONG = 0x80 };
 
 /* Returns the length of the white space or the escaped line break at `text`, or 0. */
 static size_t blank_bytes(const char *text) {
@@ -52,7 +56,8 @@ static char *copy_body(char *to, const char *from, const char *end) {
     return to;
 }
 
-char *pem_normalize(const char *text) {
+/* Returns NULL if memory runs out. */
+static char *normalize(const char *text) {
     /* A block grows by one byte in 64, plus three, which is less than the size of its boundary
      * lines. */
     char *pem = malloc(2 * strlen(text) + 1);
@@ -78,4 +83,25 @@ char *pem_normalize(const char *text) {
     }
     *to = '\0';
     return pem;
+}
+
+static bool is_der(const char *bytes, size_t size) {
+    return size > 2 && bytes[0] == DER_SEQUENCE &&
+           (memchr(bytes, 0, size) != NULL || (unsigned char)bytes[1] > DER_LONG ||
+            !plain_text_is_utf8(bytes, size));
+}
+
+const char *pem_extract(char *bytes, size_t size, char **pem_out) {
+    if (is_der(bytes, size)) {
+        return "is in DER or PKCS #12 format; convert it to PEM with openssl x509, pkey or pkcs12";
+    }
+    const char *problem = plain_text_make(bytes, &size);
+    if (problem != NULL) {
+        return problem;
+    }
+    if (strstr(bytes, DASHES) == NULL && strstr(bytes, BASE64_OF_PEM) != NULL) {
+        return "is encoded in base64, as in a kubeconfig or a Secret; decode it with base64 -d";
+    }
+    *pem_out = normalize(bytes);
+    return *pem_out == NULL ? "does not fit in memory" : NULL;
 }
