@@ -15,9 +15,9 @@ add_library(server_frontend OBJECT
     commands/scans.c commands/session.c commands/updates.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
     connections/watch.c
-    process/admin.c process/descriptors.c process/drain.c process/info.c process/loop.c
-    process/pinning.c process/ports.c process/process.c process/service.c process/settings_load.c
-    process/settings_table.c
+    process/admin.c process/descriptors.c process/drain.c process/health.c process/info.c
+    process/loop.c process/pinning.c process/ports.c process/process.c process/service.c
+    process/settings_load.c process/settings_table.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
     support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c)

@@ -3,9 +3,11 @@
 
 #include "servers/frontend/connections/client.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdatomic.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -67,6 +69,20 @@ void listeners_close(const struct listeners *listeners) {
     }
 }
 
+/* --- Rejections --- */
+static _Atomic uint64_t rejections_count;
+static atomic_int last_rejection_error;
+
+static void note_rejection(int error) {
+    last_rejection_error = error;
+    rejections_count++;
+}
+
+struct rejections listeners_rejections(void) {
+    const uint64_t count = rejections_count; /* first, so that the error is at least as recent */
+    return (struct rejections){count, last_rejection_error};
+}
+
 /* --- Accepting --- */
 static bool is_crowded(const struct clients *clients, struct client_limits limits) {
     return newcomers_are_crowded(clients->newcomers, clients_total(), limits.clients_max);
@@ -107,11 +123,16 @@ static void accept_from(int listener, bool is_cluster_port, struct clients *clie
         }
         const int accepted = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (accepted < 0) {
+            /* Other errors concern one connection, which has already failed. */
+            if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+                note_rejection(errno);
+            }
             return;
         }
         const int fd = make_way(clients, limits, accepted);
-        if (clients_total() >= limits.clients_max || fd >= limits.descriptor_end ||
-            !client_open(clients, fd, is_cluster_port)) {
+        const bool is_full = clients_total() >= limits.clients_max;
+        if (is_full || fd >= limits.descriptor_end || !client_open(clients, fd, is_cluster_port)) {
+            note_rejection(is_full ? 0 : fd >= limits.descriptor_end ? EMFILE : ENOMEM);
             (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
             close(fd);
         }

@@ -32,4 +32,12 @@ void listeners_accept(struct listeners *listeners, struct clients *clients,
                       struct client_limits limits);
 void listeners_close(const struct listeners *listeners);
 
+/* The connections that the process has rejected, or has failed to accept. Any thread. */
+struct rejections {
+    uint64_t count;
+    int last_error; /* an error number, or 0 for the client limit */
+};
+
+struct rejections listeners_rejections(void);
+
 #endif

@@ -45,6 +45,10 @@ void newcomers_remove(struct newcomers *newcomers, struct newcomer *newcomer) {
     }
 }
 
+size_t newcomers_total(void) {
+    return total;
+}
+
 struct newcomer *newcomers_victim(const struct newcomers *newcomers) {
     const struct newcomer_group *largest = &newcomers->groups[0];
     for (size_t i = 1; i < NEWCOMER_GROUPS; i++) {

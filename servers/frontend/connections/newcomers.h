@@ -29,6 +29,7 @@ struct newcomers {
 void newcomers_open(struct newcomers *newcomers); /* once for each thread, before any accepts */
 void newcomers_add(struct newcomers *newcomers, struct newcomer *newcomer, int fd);
 void newcomers_remove(struct newcomers *newcomers, struct newcomer *newcomer); /* if it is listed */
+size_t newcomers_total(void); /* in the whole process; any thread */
 
 struct newcomer *newcomers_victim(const struct newcomers *newcomers); /* NULL if there is none */
 /* Returns whether a new connection has to replace a newcomer of this thread. `clients` counts the

@@ -3,6 +3,7 @@
 
 #include "admin/replica_server/ring_state.h"
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/process/health.h"
 #include "servers/frontend/support/log.h"
 
 #include <henge/henge.h>
@@ -135,6 +136,7 @@ void admin_open(struct server_admin *admin, struct henge_node *node,
     char reason[HENGE_REASON_BYTES];
     admin->node = node;
     admin->replica = replica;
+    health_open(node);
     if (henge_admin_open(node, &settings->config, &options, &admin->handle, reason,
                          sizeof(reason)) != HENGE_OK) {
         server_log(HENGE_LOG_WARN, "running without a control socket and a status page: %s",

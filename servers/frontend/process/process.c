@@ -4,6 +4,7 @@
 #include "servers/frontend/process/admin.h"
 #include "servers/frontend/process/descriptors.h"
 #include "servers/frontend/process/drain.h"
+#include "servers/frontend/process/health.h"
 #include "servers/frontend/process/loop.h"
 #include "servers/frontend/process/pinning.h"
 #include "servers/frontend/process/ports.h"
@@ -148,6 +149,7 @@ static void supervise(struct process *process, uint64_t now) {
         admin_note_serving(&process->admin);
     }
     service_watch(&process->service, worker->is_serving, now);
+    health_watch(process->member.node, worker->loop.limits.clients_max, now);
     if (process->state == PROCESS_DRAINING && worker->has_topology &&
         !drain_watch(&process->drain, process->member.node, worker->loop.reader,
                      process->member.replica, now)) {
