@@ -15,6 +15,7 @@
 #include <henge/henge.hpp>
 #include <henge/storage_check.h>
 
+#include <atomic>
 #include <cstdio>
 #include <type_traits>
 #include <utility>
@@ -35,6 +36,25 @@ inline std::string_view view(const void *bytes, size_t count) {
 inline const char *bytes(std::string_view text) {
     return text.data() != nullptr ? text.data() : "";
 }
+
+/* Whether a storage may still be written. Any thread. */
+class write_guard {
+  public:
+    bool is_stopped() const noexcept { return stopped; }
+    void stop(const char *cause) noexcept {
+        if (!stopped.exchange(true)) {
+            std::fprintf(stderr, "storage: %s. It accepts no more writes; restart the member\n",
+                         cause);
+        }
+    }
+    /* A call that is abandoned from now on is no failure. */
+    void close() noexcept { stopped = true; }
+
+  private:
+    std::atomic<bool> stopped = false;
+};
+
+class storage_adapter;
 } // namespace detail
 
 /* As in struct henge_record. The bytes are valid until the call has completed. */
@@ -50,12 +70,20 @@ struct record {
 class call {
   public:
     explicit call(henge_storage_call *raw) noexcept : self(raw) {}
-    call(call &&other) noexcept : self(std::exchange(other.self, nullptr)) {}
+    call(call &&other) noexcept
+        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync) {}
     call &operator=(call other) noexcept {
         std::swap(self, other.self);
+        std::swap(guard, other.guard);
+        std::swap(is_sync, other.is_sync);
         return *this;
     }
-    ~call() { done(HENGE_SYSTEM); }
+    ~call() {
+        if (self != nullptr && guard != nullptr) {
+            guard->stop("a write or a sync was destroyed before it had completed");
+        }
+        complete(HENGE_SYSTEM);
+    }
 
     /* Returns false if a scan should stop. */
     bool yield(const record &found) noexcept {
@@ -71,24 +99,43 @@ class call {
     }
     /* See henge_storage_damaged. This completes the call. */
     void damaged(uint64_t first, uint64_t last) noexcept {
-        if (self != nullptr) {
+        if (self != nullptr && !is_sync) {
             henge_storage_damaged(self, first, last);
         }
-        done();
+        done(is_sync ? HENGE_SYSTEM : HENGE_OK);
     }
     void done(henge_status status = HENGE_OK) noexcept {
+        if (self != nullptr && is_sync && status != HENGE_OK && status != HENGE_FULL) {
+            guard->stop("a sync has failed");
+        }
+        complete(status);
+    }
+    /* Fails the call without stopping later writes. Use it only once the storage has recovered, so
+     * that the next sync keeps its promise. */
+    void recovered() noexcept { complete(HENGE_SYSTEM); }
+
+  private:
+    friend class detail::storage_adapter;
+
+    void complete(henge_status status) noexcept {
         if (self != nullptr) {
             henge_storage_done(std::exchange(self, nullptr), status);
         }
     }
 
-  private:
     henge_storage_call *self;
+    detail::write_guard *guard = nullptr; /* of a write or a sync */
+    bool is_sync = false;
 };
 
 /* One shard's storage, which one thread constructs, calls and destroys. An exception fails the
  * call, as HENGE_FULL if it is a henge::error with that status, and is printed on stderr. The
- * destructor must complete or destroy any calls that were moved away. */
+ * destructor must complete or destroy any calls that were moved away.
+ *
+ * A failed fsync may have lost data that the next one does not report, and an interrupted write may
+ * have left a torn entry. So all later writes and syncs fail, until the storage is opened again,
+ * after a sync has failed, or a write has thrown or has been destroyed without `done`. Reads
+ * continue. HENGE_FULL stops nothing, so report it only if the files are still consistent. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -187,58 +234,77 @@ class storage_adapter {
         }
         out->size_bytes = sizeof(*out);
         out->get = get;
-        out->scan = forward<&storage::scan>;
+        out->scan = forward<&storage::scan, access::read>;
         out->merge = write<&storage::merge>;
         out->remove = write<&storage::remove>;
-        out->save = pass<henge_storage_state, &storage::save>;
+        out->save = pass<henge_storage_state, &storage::save, access::write>;
         out->sync = sync;
-        out->discard = of.has_discard ? forward<&storage::discard> : nullptr;
-        out->scan_group =
-            of.has_scan_group ? pass<henge_group_range, &storage::scan_group> : nullptr;
+        out->discard = of.has_discard ? forward<&storage::discard, access::write> : nullptr;
+        out->scan_group = of.has_scan_group
+                              ? pass<henge_group_range, &storage::scan_group, access::read>
+                              : nullptr;
         return HENGE_OK;
     }
-    static void close(void *self) noexcept { delete static_cast<storage_adapter *>(self); }
+    static void close(void *self) noexcept {
+        static_cast<storage_adapter *>(self)->guard.close();
+        delete static_cast<storage_adapter *>(self);
+    }
     static void crash(void *self) noexcept {
         static_cast<storage_adapter *>(self)->opened->crash();
         close(self);
     }
 
   private:
+    enum class access { read, write, sync };
+
     template <class Body>
-    static void run(void *context, henge_storage_call *raw, const Body &body) noexcept {
+    static void run(void *context, henge_storage_call *raw, access kind,
+                    const Body &body) noexcept {
+        auto &self = *static_cast<storage_adapter *>(context);
         call result(raw);
+        if (kind != access::read && self.guard.is_stopped()) {
+            result.done(HENGE_SYSTEM);
+            return;
+        }
+        result.guard = kind != access::read ? &self.guard : nullptr;
+        result.is_sync = kind == access::sync;
         try {
-            body(*static_cast<storage_adapter *>(context), result);
+            body(self, result);
             result.done();
         } catch (...) {
-            result.done(storage_failure());
+            const henge_status status = storage_failure();
+            if (kind != access::read && status != HENGE_FULL) {
+                self.guard.stop("a write or a sync has thrown an exception");
+            }
+            result.done(status);
         }
     }
     static void get(void *context, henge_storage_call *raw, const henge_record *key) noexcept {
-        run(context, raw, [&](storage_adapter &self, call &result) {
+        run(context, raw, access::read, [&](storage_adapter &self, call &result) {
             self.opened->get(result, key->hash, view(key->key, key->key_bytes));
         });
     }
     static void sync(void *context, henge_storage_call *raw) noexcept {
-        run(context, raw, [](storage_adapter &self, call &result) { self.opened->sync(result); });
+        run(context, raw, access::sync,
+            [](storage_adapter &self, call &result) { self.opened->sync(result); });
     }
-    template <auto Method>
+    template <auto Method, access Kind>
     static void forward(void *context, henge_storage_call *raw, uint64_t first,
                         uint64_t last) noexcept {
-        run(context, raw, [&](storage_adapter &self, call &result) {
+        run(context, raw, Kind, [&](storage_adapter &self, call &result) {
             (*self.opened.*Method)(result, first, last);
         });
     }
-    template <class Argument, auto Method>
+    template <class Argument, auto Method, access Kind>
     static void pass(void *context, henge_storage_call *raw, const Argument *argument) noexcept {
-        run(context, raw, [&](storage_adapter &self, call &result) {
+        run(context, raw, Kind, [&](storage_adapter &self, call &result) {
             (*self.opened.*Method)(result, *argument);
         });
     }
     template <auto Method>
     static void write(void *context, henge_storage_call *raw, const henge_record *records,
                       size_t count) noexcept {
-        run(context, raw, [&](storage_adapter &self, call &result) {
+        run(context, raw, access::write, [&](storage_adapter &self, call &result) {
             self.batch.clear();
             for (const henge_record *each = records; each != records + count; each++) {
                 self.batch.push_back({each->hash, each->version, view(each->key, each->key_bytes),
@@ -250,6 +316,7 @@ class storage_adapter {
     }
 
     std::vector<record> batch; /* of the one write that is in flight */
+    write_guard guard;         /* outlives the calls that the storage's destructor ends */
     std::unique_ptr<storage> opened;
 };
 

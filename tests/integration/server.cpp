@@ -7,6 +7,11 @@
 #include <atomic>
 #include <list>
 #include <set>
+#include <thread>
+
+extern "C" {
+#include "services/replica/storage/call_handler.h"
+}
 
 #define REQUIRE(condition)                                                                         \
     ((condition) ? void() : (std::cerr << "line " << __LINE__ << ": " #condition "\n", abort()))
@@ -20,13 +25,16 @@ struct asynchronous_storage : log_storage {
         completion =
             std::async(std::launch::async, [later = std::move(call)]() mutable { later.done(); });
     }
-    bool allows_expiry() const override { return true; }
+    bool allows_expiry() const override {
+        return true;
+    }
     std::future<void> completion;
 };
 
 struct forgetful_storage : log_storage {
     using log_storage::log_storage;
-    void sync(henge::call &) override {}
+    void sync(henge::call &) override {
+    }
 };
 
 struct dropping_storage : log_storage {
@@ -50,6 +58,91 @@ struct counting_allocator : henge::allocator {
     }
     std::atomic<size_t> held = 0;
 };
+
+/* --- Failed writes and syncs --- */
+
+/* Every write and sync does whatever `behavior` says. */
+static std::function<void(henge::call &)> behavior;
+
+struct scripted_storage : log_storage {
+    using log_storage::log_storage;
+    void merge(henge::call &call, const std::vector<henge::record> &) override {
+        behavior(call);
+    }
+    void remove(henge::call &call, const std::vector<henge::record> &) override {
+        behavior(call);
+    }
+    void save(henge::call &call, const henge_storage_state &) override {
+        behavior(call);
+    }
+    void discard(henge::call &call, uint64_t, uint64_t) override {
+        behavior(call);
+    }
+    void sync(henge::call &call) override {
+        behavior(call);
+    }
+};
+
+enum call_kind { MERGE, REMOVE, SAVE, DISCARD, SYNC, SCAN };
+
+static henge_status execute(const henge_storage &storage, call_kind kind) {
+    struct recorded_call {
+        const call_handler *handler;
+        henge_status status;
+    };
+    static const call_handler handler = {nullptr,
+                                         [](void *call, henge_status status) {
+                                             static_cast<recorded_call *>(call)->status = status;
+                                         },
+                                         nullptr};
+    recorded_call call = {&handler, HENGE_BUSY};
+    auto *raw = reinterpret_cast<henge_storage_call *>(&call);
+    if (kind == MERGE || kind == REMOVE) {
+        (kind == MERGE ? storage.merge : storage.remove)(storage.context, raw, nullptr, 0);
+    } else if (kind == DISCARD || kind == SCAN) {
+        (kind == SCAN ? storage.scan : storage.discard)(storage.context, raw, 0, 0);
+    } else if (kind == SAVE) {
+        storage.save(storage.context, raw, &storage.state);
+    } else {
+        storage.sync(storage.context, raw);
+    }
+    return call.status;
+}
+
+/* Fails one call. Returns whether all writes and syncs fail afterwards; otherwise none may. */
+static bool stops(const char *directory, call_kind kind, decltype(behavior) failure) {
+    using adapter = henge::detail::storage_adapter;
+    henge_storage storage = {};
+    REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory, &storage) == HENGE_OK);
+    behavior = std::move(failure);
+    REQUIRE(execute(storage, kind) != HENGE_OK);
+    behavior = [](henge::call &) {};
+    const henge_status later = execute(storage, SYNC);
+    for (const call_kind write : {MERGE, REMOVE, SAVE, DISCARD}) {
+        REQUIRE(execute(storage, write) == later);
+    }
+    REQUIRE(execute(storage, SCAN) == HENGE_OK);
+    adapter::close(storage.context);
+    return later == HENGE_SYSTEM;
+}
+
+static void check_failures(const char *directory) {
+    for (const call_kind kind : {MERGE, REMOVE, SAVE, DISCARD, SYNC}) {
+        REQUIRE(stops(directory, kind, [](henge::call &) { throw std::runtime_error("EIO"); }));
+        REQUIRE(
+            stops(directory, kind, [](henge::call &call) { (void)henge::call{std::move(call)}; }));
+        REQUIRE(!stops(directory, kind, [](henge::call &) { throw henge::error(HENGE_FULL, ""); }));
+        REQUIRE(!stops(directory, kind, [](henge::call &call) { call.recovered(); }));
+        REQUIRE(stops(directory, kind, [](henge::call &call) {
+                    std::thread([later = std::move(call)]() mutable {
+                        later.done(HENGE_SYSTEM);
+                    }).join();
+                }) == (kind == SYNC));
+    }
+    REQUIRE(stops(directory, SYNC, [](henge::call &call) { call.damaged(0, 0); }));
+}
+
+/* --- A cluster --- */
 
 static void use(const henge::client &one, const henge::client &other) {
     std::vector<std::future<henge::result>> puts;
@@ -135,6 +228,7 @@ int main(int argc, char **argv) try {
     REQUIRE(henge::check_storage(henge::engine_of<forgetful_storage>(), small) > 0);
     REQUIRE(henge::check_storage(henge::engine_of<dropping_storage>(), small) > 0);
     REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
+    check_failures(argv[1]);
     char option[] = "--check";
     char *arguments[] = {argv[0], option};
     REQUIRE(example_main(2, arguments) == 0);
