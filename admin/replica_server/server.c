@@ -179,6 +179,11 @@ static enum henge_status replica_open(struct henge_server *server, struct settin
     if (status != HENGE_OK) {
         return status;
     }
+    const char *directories[HENGE_SHARDS_MAX];
+    for (uint32_t i = 0; i < options.shards; i++) {
+        directories[i] = workers_directory(server->workers, i);
+    }
+    options.directories = directories;
     options.storages = settings->storages;
     settings->replica.topology = NULL;
     return henge_replica_create(node, &options, &server->commands.replica, reason,

@@ -267,6 +267,10 @@ enum henge_status workers_open(const struct henge_server_options *options, const
     return status;
 }
 
+const char *workers_directory(const struct workers *workers, uint32_t index) {
+    return workers->each[index].directory;
+}
+
 void workers_run(struct workers *workers, struct henge_replica *replica,
                  void (*polled)(void *context), void *context) {
     workers->replica = replica;

@@ -16,6 +16,8 @@ struct workers;
 enum henge_status workers_open(const struct henge_server_options *options, const char *data_dir,
                                uint32_t count, struct henge_storage *storages_out,
                                struct workers **workers_out, char reason[HENGE_REASON_BYTES]);
+/* The directory of a shard's storage. It is valid until workers_close. */
+const char *workers_directory(const struct workers *workers, uint32_t index);
 /* Lets them poll. Worker 0 calls `polled` after each poll. */
 void workers_run(struct workers *workers, struct henge_replica *replica,
                  void (*polled)(void *context), void *context);

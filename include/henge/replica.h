@@ -114,7 +114,8 @@ HENGE_PUBLIC struct henge_record_version henge_update_next_version(struct henge_
 
 /* --- The replica --- */
 
-/* The disk space of a member. */
+/* The disk space of a member. If its shards are on several disks, the capacity and the free space
+ * are those of the disk that will fill up first, divided by its share of the shards. */
 struct henge_space {
     uint64_t capacity_bytes;
     uint64_t free_bytes;   /* that new records can use */
@@ -193,12 +194,15 @@ struct henge_replica_options {
      * too, and a later value is ignored. */
     uint32_t partitions_max;
 
-    /* Optional. Corrects henge's measurement of data_dir and its file system, which it finds in
+    /* Optional. Corrects henge's measurement of the member's files and disks, which it finds in
      * `space`. For example, add the free pages inside the engine's files, and subtract what its log
      * and its compactions need. Without a data_dir or with a simulated clock, `space` is all zeros,
      * and a capacity of 0 turns the limits off. Called up to ten times a second on shard 0's
      * thread, so it must not block. */
     void (*measure_space)(void *context, struct henge_space *space);
+    /* Optional. One per shard: the directory of its storage, or NULL if that is data_dir. Set it if
+     * a shard may be on another disk, so that henge measures that one. The paths are copied. */
+    const char *const *directories;
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.

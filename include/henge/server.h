@@ -35,8 +35,9 @@ struct henge_server_options {
     size_t size_bytes;
     /* Needs a data_dir. By default, the LAN preset with the HENGE_* environment variables. */
     const struct henge_config *config;
-    /* The number of shards, the update function, the limits and so on. Leave `storages` and
-     * `messenger` NULL. Without `topology`, it comes from henge_topology_configure. */
+    /* The number of shards, the update function, the limits and so on. Leave `storages`,
+     * `directories` and `messenger` NULL. Without `topology`, it comes from
+     * henge_topology_configure. */
     const struct henge_replica_options *replica;
     /* The log and the allocator. By default, warnings go to stderr. */
     const struct henge_runtime_options *runtime;

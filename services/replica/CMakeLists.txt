@@ -22,7 +22,7 @@ henge_room(replica
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
         rules/pieces.c rules/throttle.c rules/unsettled.c
         scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
-        space/space.c space/space_level.c space/space_meter.c
+        space/space.c space/space_level.c space/space_meter.c space/volumes.c
         state/fence.c
         storage/commit.c storage/engine.c storage/walker.c
         tasks/tasks.c

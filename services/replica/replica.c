@@ -99,10 +99,10 @@ static enum henge_status advertise(struct henge_replica *replica, char *reason) 
 
 /* Clears topology->store once the topology has taken it over. */
 static enum henge_status replica_open(struct henge_replica *replica,
-                                      const struct henge_storage *storages,
+                                      const struct henge_replica_options *options,
                                       struct henge_topology_options *topology, char *reason) {
     struct member_state *member = &replica->member;
-    enum henge_status status = shards_create(replica, storages, reason);
+    enum henge_status status = shards_create(replica, options->storages, reason);
     if (status == HENGE_OK && (topology->is_observer || topology->has_no_data)) {
         status = fail(HENGE_INVALID, "a replica's topology cannot be without data", reason);
     }
@@ -120,7 +120,7 @@ static enum henge_status replica_open(struct henge_replica *replica,
         status = lease_file_open(replica, reason);
     }
     if (status == HENGE_OK) {
-        status = space_open(replica);
+        status = space_open(replica, options);
     }
     if (status != HENGE_OK) {
         return status;
@@ -154,6 +154,7 @@ static struct henge_replica *replica_allocate(struct henge_node *node,
         replica->options = *options;
         replica->options.storages = NULL;
         replica->options.topology = NULL;
+        replica->options.directories = NULL;
         replica->direct_members_max = PARTITION_PEERS_MAX;
         replica->first_gateway = (uint16_t)hash64_text(node->config.name);
         store_stream_rate(replica, options->stream_bytes_per_s);
@@ -173,9 +174,11 @@ enum henge_status henge_replica_create(struct henge_node *node,
     struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
     struct henge_replica *replica = NULL;
     if (given != NULL) {
-        caller_struct_read(&options, sizeof(options),
-                           CALLER_STRUCT_FIRST_BYTES(struct henge_replica_options, message_event),
-                           given);
+        const size_t first_bytes =
+            CALLER_STRUCT_FIRST_BYTES(struct henge_replica_options, message_event);
+        caller_struct_read(&options, sizeof(options), first_bytes, given);
+        options.size_bytes =
+            caller_struct_has_size(given, first_bytes) ? given->size_bytes : first_bytes;
     }
     if (options.topology != NULL) {
         caller_struct_read(&topology, sizeof(topology),
@@ -185,8 +188,8 @@ enum henge_status henge_replica_create(struct henge_node *node,
     enum henge_status status = options_complete(&options, reason);
     if (status == HENGE_OK) {
         replica = replica_allocate(node, &options);
-        status = replica == NULL ? HENGE_NO_MEMORY
-                                 : replica_open(replica, options.storages, &topology, reason);
+        status =
+            replica == NULL ? HENGE_NO_MEMORY : replica_open(replica, &options, &topology, reason);
     }
     if (status == HENGE_OK) {
         load_open(replica);

@@ -154,7 +154,7 @@ henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 # Fifty daemons need the whole machine, so no other test runs beside them.
 set_tests_properties(test_fifty PROPERTIES RUN_SERIAL TRUE)
 
-henge_integration_test(test_server SOURCES test_server.c LINK henge_admin_shared)
+henge_integration_test(test_server SOURCES test_server.c LINK henge_admin_shared henge_stores_shared)
 henge_waits(5 test_server)
 if(HENGE_SANITIZE STREQUAL "")
     henge_integration_test(server_cpp SCRIPT server_cpp.sh)

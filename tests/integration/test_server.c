@@ -1,13 +1,20 @@
-/* henge/server.h with a storage that keeps nothing: threads, failures to start, and shutdown. */
+/* henge/server.h with a storage that keeps nothing: threads, failures to start, shutdown, and
+ * which disks are measured. */
+#include <fcntl.h>
 #include <ftw.h>
 #include <henge/henge.h>
 #include <henge/server.h>
+#include <henge/topology_store.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
 
 #define REQUIRE(condition)                                                                         \
     ((condition) ? (void)0                                                                         \
@@ -204,10 +211,94 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
     return remove(path);
 }
 
+/* --- Disk space --- */
+
+enum { FILE_BYTES = 4 << 20 };
+
+static struct henge_stats stats_of(const struct henge_node *node) {
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
+    REQUIRE(henge_stats_get(node, &stats) == HENGE_OK);
+    return stats;
+}
+
+/* Only the first half of its blocks are within its size. */
+static void preallocate(const char *directory) {
+    char path[128];
+    snprintf(path, sizeof(path), "%s/records", directory);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    REQUIRE(fd >= 0 && posix_fallocate(fd, 0, FILE_BYTES) == 0);
+    REQUIRE(fallocate(fd, FALLOC_FL_KEEP_SIZE, FILE_BYTES, FILE_BYTES) == 0 && close(fd) == 0);
+}
+
+static void the_disks_of_the_shards_are_measured(void) {
+    char first[] = "/dev/shm/henge-shard.XXXXXX", second[] = "/dev/shm/henge-shard.XXXXXX";
+    struct henge_server_options options = options_for("1");
+    struct statvfs disk, own;
+    REQUIRE(mkdtemp(first) != NULL && mkdtemp(second) != NULL);
+    REQUIRE(statvfs(first, &disk) == 0 && statvfs(root, &own) == 0);
+    preallocate(second);
+    options.directories = (const char *const[SHARDS]){first, second};
+    start(&options);
+    for (int ms = 0; stats_of(henge_server_node(server)).replica_stored_bytes == 0; ms++) {
+        REQUIRE(ms < PATIENCE_MS && usleep(1000) == 0);
+    }
+    const struct henge_stats stats = stats_of(henge_server_node(server));
+    const bool has_space_in_data_dir = own.f_bavail > own.f_blocks / 5;
+    REQUIRE(stats.replica_disk_capacity_bytes == disk.f_blocks * disk.f_frsize ||
+            !has_space_in_data_dir);
+    REQUIRE(stats.replica_stored_bytes >= FILE_BYTES &&
+            stats.replica_stored_bytes < FILE_BYTES * 3 / 2);
+    henge_server_close(server);
+    REQUIRE(nftw(first, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
+    REQUIRE(nftw(second, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
+}
+
+/* Runs a replica until it has a topology, and if `awaits_space` until it has measured its disk.
+ * Returns the capacity that it reports. */
+static uint64_t capacity_with_options_of(size_t size_bytes, bool awaits_space) {
+    struct henge_storage storage;
+    struct henge_topology_store store;
+    struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    const struct henge_replica_options options = {size_bytes, &storage, .topology = &topology};
+    struct henge_node *node;
+    struct henge_replica *replica;
+    uint64_t capacity_bytes = 0, next_ns;
+    (void)options_for("1");
+    REQUIRE(mkdir(config.data_dir, 0700) == 0);
+    REQUIRE(open_storage(NULL, root, &storage) == HENGE_OK);
+    REQUIRE(henge_open(&config, NULL, 0, &node, reason, sizeof(reason)) == HENGE_OK);
+    REQUIRE(henge_topology_configure(&config, &topology, &store, NULL, 0) == HENGE_OK);
+    REQUIRE(henge_replica_create(node, &options, &replica, reason, sizeof(reason)) == HENGE_OK);
+    for (int ms = 0; !status.is_ready || (awaits_space && capacity_bytes == 0); ms++) {
+        struct timespec now;
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        const uint64_t now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+        REQUIRE(henge_shard_poll(henge_replica_shard(replica, 0), now_ns, &next_ns) == HENGE_OK);
+        REQUIRE(ms < PATIENCE_MS && usleep(1000) == 0);
+        henge_topology_status(henge_replica_topology(replica), &status);
+        capacity_bytes = stats_of(node).replica_disk_capacity_bytes;
+    }
+    henge_replica_close(replica);
+    henge_close(node, 0);
+    close_storage(storage.context);
+    return capacity_bytes;
+}
+
+/* Its engine may reuse space inside its files, and cannot say so. */
+static void an_application_from_before_measure_space_has_no_limits(void) {
+    const size_t old_bytes = offsetof(struct henge_replica_options, measure_space);
+    REQUIRE(capacity_with_options_of(old_bytes, false) == 0);
+    REQUIRE(capacity_with_options_of(offsetof(struct henge_replica_options, directories), true) >
+            0);
+}
+
 int main(void) {
     REQUIRE(mkdtemp(root) != NULL && signal(SIGTERM, SIG_IGN) != SIG_ERR);
     a_failed_start_closes_everything();
     a_stop_completes_what_waits_for_the_cluster();
+    the_disks_of_the_shards_are_measured();
+    an_application_from_before_measure_space_has_no_limits();
     a_signal_stops_it_under_load();
     return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }

@@ -16,6 +16,8 @@
  * A member leaves the first three levels once it has R / 2 more than their thresholds. Tombstones
  * are always stored. None of this matters to safety: a member that skips a write has missed it.
  *
+ * Shards on several disks count as one disk (volumes.h).
+ *
  * Shard 0 measures (space_meter.c) and announces the result (space_level.c). Each shard decides
  * from its own copy (space.c), which changes only in space_step. */
 #ifndef SERVICES_REPLICA_SPACE_SPACE_H
@@ -42,8 +44,9 @@ bool space_accept_copy(struct henge_shard *shard, const struct henge_record *rec
 
 /* --- space_level.c; shard 0 only --- */
 
-/* May return HENGE_NO_MEMORY. */
-enum henge_status space_open(struct henge_replica *replica);
+/* The options have their arrays, and the application's size_bytes. May return HENGE_NO_MEMORY. */
+enum henge_status space_open(struct henge_replica *replica,
+                             const struct henge_replica_options *options);
 void space_level_step(struct henge_shard *shard);
 /* Call it before destroying the shards, whether or not space_open has succeeded. */
 void space_close(struct henge_replica *replica);

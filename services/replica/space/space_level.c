@@ -5,25 +5,27 @@
 #include "core/record/space_report.h"
 #include "services/replica/space/space.h"
 #include "services/replica/space/space_meter.h"
+#include "services/replica/space/volumes.h"
 #include "services/replica/tasks/offloading.h"
 
 #define BUSY_PERIOD_NS (100 * NS_PER_MS)
 #define IDLE_PERIOD_NS NS_PER_S
 /* All members together refresh their reports at most ten times a second. */
 #define REPORT_NS_PER_MEMBER (100 * NS_PER_MS)
-enum { RESERVE_BYTES_MAX = 512 << 20, REPLICAS_TO_SPARE_ONE = 3 };
+enum { REPLICAS_TO_SPARE_ONE = 3 };
 
 /* --- Levels --- */
 
 static uint64_t reserve_of(const struct henge_space *space) {
-    return time_earlier(space->capacity_bytes / 20, RESERVE_BYTES_MAX);
+    return space_reserve_of(space->capacity_bytes);
 }
 
 static enum space_level level_of(const struct henge_space *space, enum space_level previous) {
     const uint64_t reserve = reserve_of(space);
     /* A large disk that other files have mostly filled may still have ample space for this data. */
     const uint64_t usable = space->stored_bytes + space->free_bytes;
-    const uint64_t thresholds[] = {[SPACE_NEARLY_FULL] = time_later(3 * reserve, usable / 20 * 3),
+    const uint64_t thresholds[] = {[SPACE_NEARLY_FULL] =
+                                       time_later(NEARLY_FULL_RESERVES * reserve, usable / 20 * 3),
                                    [SPACE_SHORT] = reserve * 3 / 2,
                                    [SPACE_FULL] = reserve};
     enum space_level level = reserve != 0 ? SPACE_FULL : SPACE_AMPLE;
@@ -168,13 +170,18 @@ void space_level_step(struct henge_shard *shard) {
     }
 }
 
-enum henge_status space_open(struct henge_replica *replica) {
+enum henge_status space_open(struct henge_replica *replica,
+                             const struct henge_replica_options *options) {
     const struct henge_node *node = replica->node;
+    /* An application that predates measure_space has no way to correct the measurement. */
+    if (options->size_bytes <= offsetof(struct henge_replica_options, measure_space)) {
+        return HENGE_OK;
+    }
     /* A simulation must not depend on the host's disk. */
     if (node->config.data_dir[0] == '\0' || node->runtime->clock.is_simulated) {
         return HENGE_OK;
     }
-    replica->space.meter = space_meter_create(&replica->memory, node->config.data_dir);
+    replica->space.meter = space_meter_create(&replica->memory, node->config.data_dir, options);
     return replica->space.meter != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
 

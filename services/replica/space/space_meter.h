@@ -1,4 +1,4 @@
-/* services/replica/space/space_meter.h - measures a directory and its file system.
+/* services/replica/space/space_meter.h - measures a member's directories and their file systems.
  *
  * A disk can hang, so the measuring is offloaded. One thread at a time may call these functions. */
 #ifndef SERVICES_REPLICA_SPACE_SPACE_METER_H
@@ -9,8 +9,9 @@
 
 struct space_meter; /* opaque */
 
-/* The path must outlive the meter. Returns NULL if out of memory. */
-struct space_meter *space_meter_create(struct memory *memory, const char *path);
+/* Copies data_dir and the options' `directories`. Returns NULL if out of memory. */
+struct space_meter *space_meter_create(struct memory *memory, const char *data_dir,
+                                       const struct henge_replica_options *options);
 /* Waits for a measurement in progress. NULL is ignored. */
 void space_meter_destroy(struct memory *memory, struct space_meter *meter);
 

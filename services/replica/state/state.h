@@ -19,7 +19,7 @@
  *   storage/      engine.c            calls to the engine
  *                 commit.c            the queue of writes, and the group commit
  *                 walker.c            pages through a range, for background work
- *   space/        space*.c            disk space
+ *   space/        *.c                 disk space
  *   load/         *.c                 measures latency, and finds hot keys and the number of keys
  *   recovery/     trust.c             when a primary may rely on its own copy
  *                 watch.c             which keys are listed during a scan
