@@ -7,12 +7,14 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { TRAILER_BYTES = 5 };    /* after each block: its compression type, and its checksum */
-enum { WRITES_MAX = 1 << 16 }; /* to blank one extent; two per block */
+enum { WRITES_MAX = 1 << 16 }; /* to blank one extent; two per block, and one per bad page */
 /* The search for an edge multiplies its step by GROWTH, and then bisects to within 1/PRECISION. */
 enum { GROWTH = 256, PRECISION = 16 };
+enum { FOLIO_BYTES_MAX = 2 << 20 }; /* the page cache drops only whole ones */
 
 /* --- Errors --- */
 static bool number_after(const char **text, const char *label, uint64_t *number_out) {
@@ -26,8 +28,8 @@ static bool number_after(const char **text, const char *label, uint64_t *number_
 }
 
 /* "block checksum mismatch: stored = 1, computed = 2, type = 4  in D/9.sst offset 0 size 9" */
-bool damage_parse(const char *error, struct block *block_out) {
-    const char *text = error != NULL ? strstr(error, "block checksum mismatch") : NULL;
+static bool parse_mismatch(const char *error, struct block *block_out) {
+    const char *text = strstr(error, "block checksum mismatch");
     uint64_t stored, computed;
     if (text == NULL || !number_after(&text, " = ", &stored) ||
         !number_after(&text, "computed = ", &computed) || (text = strrchr(text, '/')) == NULL) {
@@ -37,6 +39,26 @@ bool damage_parse(const char *error, struct block *block_out) {
     return number_after(&text, "/", &block_out->table) &&
            number_after(&text, ".sst offset ", &block_out->offset) &&
            number_after(&text, " size ", &block_out->bytes);
+}
+
+/* "IO error: While pread offset 0 len 9: D/9.sst: Input/output error" */
+static bool parse_unreadable(const char *error, struct block *block_out, char path_out[PATH_MAX]) {
+    const char *text = error, *cause = strrchr(error, ':');
+    if (cause == NULL || cause[1] != ' ' || strcmp(cause + 2, strerror(EIO)) != 0 ||
+        !number_after(&text, "While pread offset ", &block_out->offset) ||
+        !number_after(&text, " len ", &block_out->bytes) || cause < text + 2) {
+        return false;
+    }
+    snprintf(path_out, PATH_MAX, "%.*s", (int)(cause - text - 2), text + 2);
+    const char *name = strrchr(path_out, '/');
+    return name != NULL && number_after(&name, "/", &block_out->table) && strcmp(name, ".sst") == 0;
+}
+
+bool damage_parse(const char *error, struct block *block_out) {
+    char path[PATH_MAX];
+    *block_out = (struct block){0};
+    block_out->is_unreadable = error != NULL && parse_unreadable(error, block_out, path);
+    return block_out->is_unreadable || (error != NULL && parse_mismatch(error, block_out));
 }
 
 /* --- Reading --- */
@@ -104,45 +126,87 @@ static bool can_seek(rocksdb_t *db, char space, uint64_t hash) {
     return is_ok;
 }
 
-/* Seeks to a table's first key, and reads on to its last if `walk` is set. */
-static char *read_table(rocksdb_t *db, uint64_t table, struct walk *walk) {
-    const rocksdb_livefiles_t *tables = rocksdb_livefiles(db);
-    char *error = NULL;
-    for (int i = 0; i < rocksdb_livefiles_count(tables); i++) {
-        const char *name = rocksdb_livefiles_name(tables, i);
-        struct slice first, last;
+/* The first and last key of a table. Both are empty if it has been compacted away. */
+struct bounds {
+    const rocksdb_livefiles_t *tables; /* owns the keys */
+    struct slice first, last;
+};
+
+static struct bounds bounds_of(rocksdb_t *db, uint64_t table) {
+    struct bounds bounds = {.tables = rocksdb_livefiles(db)};
+    for (int i = 0; i < rocksdb_livefiles_count(bounds.tables); i++) {
+        const char *name = rocksdb_livefiles_name(bounds.tables, i);
         uint64_t number;
-        if (!number_after(&name, "/", &number) || number != table) {
-            continue;
+        if (number_after(&name, "/", &number) && number == table) {
+            bounds.first.bytes =
+                rocksdb_livefiles_smallestkey(bounds.tables, i, &bounds.first.size);
+            bounds.last.bytes = rocksdb_livefiles_largestkey(bounds.tables, i, &bounds.last.size);
         }
-        first.bytes = rocksdb_livefiles_smallestkey(tables, i, &first.size);
-        last.bytes = rocksdb_livefiles_largestkey(tables, i, &last.size);
-        if (walk == NULL) {
-            error = seek(db, first);
-            break;
-        }
+    }
+    return bounds;
+}
+
+/* Reads from a table's first key to its last. */
+static char *read_table(rocksdb_t *db, uint64_t table, struct walk *walk) {
+    const struct bounds bounds = bounds_of(db, table);
+    const struct slice first = bounds.first;
+    char *error = NULL;
+    if (first.size > 0) {
         struct buffer end = {0};
-        buffer_append(&end, last.bytes, last.size);
+        buffer_append(&end, bounds.last.bytes, bounds.last.size);
         buffer_append(&end, "", 1);
         walk->space = first.bytes[0] == INDEX ? INDEX : RECORD;
         walk->hash = first.size >= PREFIX_BYTES ? hash_of(first) : UINT64_MAX;
         error = walk_keys(db, walk, first, (struct slice){buffer_bytes(&end), buffer_size(&end)});
         buffer_free(&end);
-        break;
     }
-    rocksdb_livefiles_destroy(tables);
+    rocksdb_livefiles_destroy(bounds.tables);
     return error;
 }
 
-/* Consumes the error of a read, and fails unless it is about a data block. A table starts with
- * those. Its other blocks are read when it is opened, so they fail a seek to its first key too. */
-static enum henge_status expect_data_block(rocksdb_t *db, char *error, struct block *block_out) {
-    bool is_data = damage_parse(error, block_out);
-    if (is_data && block_out->offset > 0) {
-        char *at_start = read_table(db, block_out->table, NULL);
-        is_data = at_start == NULL || strcmp(at_start, error) != 0;
-        rocksdb_free(at_start);
+static bool seek_fails_with(rocksdb_t *db, struct slice key, const char *expected) {
+    char *error = key.size > 0 ? seek(db, key) : NULL;
+    const bool is_same = error != NULL && strcmp(error, expected) == 0;
+    rocksdb_free(error);
+    return is_same;
+}
+
+/* A table starts with its data blocks. The others are read when it is opened, so they fail a seek
+ * to any of its keys. An unreadable block may be the first one whatever its offset. */
+static bool is_data_block(rocksdb_t *db, const char *error, const struct block *block) {
+    const struct bounds bounds = bounds_of(db, block->table);
+    const bool is_data = block->offset == 0 || !seek_fails_with(db, bounds.first, error) ||
+                         (block->is_unreadable && !seek_fails_with(db, bounds.last, error));
+    rocksdb_livefiles_destroy(bounds.tables);
+    return is_data;
+}
+
+/* A disk that has failed as a whole may come back with its data, so that is no damage. The end of
+ * the table tells the difference, provided that it is not read from the page cache. */
+static bool is_disk_failing(const char *error) {
+    char path[PATH_MAX], byte;
+    struct stat file;
+    if (!parse_unreadable(error, &(struct block){0}, path)) {
+        return false;
     }
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno != ENOENT; /* compacted */
+    }
+    bool is_readable = fstat(fd, &file) == 0;
+    if (is_readable) {
+        const off_t last = file.st_size - 1;
+        (void)posix_fadvise(fd, last - last % FOLIO_BYTES_MAX, 0, POSIX_FADV_DONTNEED);
+        is_readable = pread(fd, &byte, 1, last) == 1;
+    }
+    close(fd);
+    return !is_readable;
+}
+
+/* Consumes the error of a read, and fails unless it is about a data block. */
+static enum henge_status expect_data_block(rocksdb_t *db, char *error, struct block *block_out) {
+    const bool is_data = damage_parse(error, block_out) && !is_disk_failing(error) &&
+                         is_data_block(db, error, block_out);
     const enum henge_status status = is_data ? HENGE_OK : log_error(error);
     rocksdb_free(error);
     return status;
@@ -301,11 +365,29 @@ static bool rewrite_block(int fd, const struct block *block) {
     return is_ok;
 }
 
+/* Overwrites the first unreadable page from the failed read on. It must be written whole, or the
+ * kernel would have to read it first. The other blocks in it then fail their checksums. */
+static bool rewrite_page(int fd, const struct block *block) {
+    const size_t size = (size_t)sysconf(_SC_PAGESIZE);
+    const uint64_t end = block->offset + block->bytes;
+    char *zeros = allocate(size), byte;
+    uint64_t at = block->offset - block->offset % size;
+    while (at < end && pread(fd, &byte, 1, (off_t)at) >= 0) {
+        at += size;
+    }
+    const bool is_ok =
+        at >= end ||
+        (errno == EIO && pwrite(fd, zeros, size, (off_t)at) == (ssize_t)size && fdatasync(fd) == 0);
+    free(zeros);
+    return is_ok;
+}
+
 static enum henge_status blank_block(const char *directory, const struct block *block) {
     char path[PATH_MAX], text[PATH_MAX + 128];
     snprintf(path, sizeof(path), "%s/%06" PRIu64 ".sst", directory, block->table);
     const int fd = open(path, O_RDWR | O_CLOEXEC);
-    const bool is_ok = fd >= 0 ? rewrite_block(fd, block) : errno == ENOENT; /* compacted */
+    const bool is_ok = fd >= 0 ? (block->is_unreadable ? rewrite_page : rewrite_block)(fd, block)
+                               : errno == ENOENT; /* compacted */
     snprintf(text, sizeof(text), "cannot overwrite a damaged block of %s: %s", path,
              strerror(errno));
     if (fd >= 0) {

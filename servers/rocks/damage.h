@@ -6,7 +6,10 @@
  * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. Healing
  * deletes the records between them, which hides their earlier versions in other tables too, and
  * rebuilds that part of the index from the records. Once that is synced, it overwrites the block
- * with an empty one. After a crash in between, the block is simply found again. */
+ * with an empty one. After a crash in between, the block is simply found again.
+ *
+ * A block that the disk cannot read counts as corrupt too. Its unreadable pages are overwritten
+ * with zeros first, so that the disk replaces them. The block then fails its checksum. */
 #ifndef SERVERS_ROCKS_DAMAGE_H
 #define SERVERS_ROCKS_DAMAGE_H
 
@@ -29,9 +32,10 @@ struct extent {
     struct range index, records;
 };
 
-/* A block that has failed its checksum. */
+/* A block that has failed its checksum, or cannot be read. */
 struct block {
     uint64_t table, offset, bytes;
+    bool is_unreadable;      /* then `offset` is where the read has failed, anywhere in the block */
     uint32_t checksum_error; /* the computed checksum minus the stored one */
 };
 

@@ -47,6 +47,6 @@ bool take_miss(char *error, bool is_found, size_t size);
 /* Consumes the error of a lookup. Returns the status of its call, or HANDED_OVER. */
 enum henge_status reads_fail(struct reads *reads, struct henge_storage_call *call, char space,
                              uint64_t hash, char *error);
-/* Returns true if an error, which may be NULL, is a corrupt block, and then logs and frees it. */
+/* Returns true if an error, which may be NULL, is a damaged block, and then logs and frees it. */
 bool take_damage(char *error, uint64_t *table_out);
 #endif

@@ -12,6 +12,7 @@ foreach(test storage_check damage reclaim worker)
     henge_integration_test(rocks_${test} SOURCES ${test}.c
         LINK rocks_storage daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()
+target_sources(rocks_damage PRIVATE bad_sectors.c)
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures rocks_damage)
 foreach(scenario shutdown descriptors many_descriptors permissions)

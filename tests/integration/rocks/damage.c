@@ -2,6 +2,7 @@
  * range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
 #include "servers/rocks/storage.h"
 #include "services/replica/storage/call_handler.h"
+#include "tests/integration/rocks/bad_sectors.h"
 
 #include <fcntl.h>
 #include <glob.h>
@@ -21,6 +22,7 @@ static char directory[PATH_MAX];
 static struct henge_storage storage;
 static uint64_t versions[KEYS]; /* the newest that was merged */
 static bool was_reported[KEYS], is_visible[KEYS];
+static enum henge_status expected_status;
 static unsigned seed, random_state, reports;
 
 static void fail(const char *condition, int line) {
@@ -70,7 +72,7 @@ static bool on_yield(void *opaque, const struct henge_record *record) {
 }
 
 static void on_done(void *opaque, enum henge_status status) {
-    CHECK(status == HENGE_OK);
+    CHECK(status == expected_status);
     sem_post(&((struct call *)opaque)->done);
 }
 
@@ -222,7 +224,7 @@ static void compact_away(const char *table) {
 }
 
 /* Three tables hold three versions of each key. The last 5% of each have the state and metadata. */
-static void heals_table(void) {
+static void heals_table(bool is_unreadable) {
     char path[PATH_MAX];
     start();
     run(CALL_SAVE, NULL, 0);
@@ -234,9 +236,15 @@ static void heals_table(void) {
     const bool is_single = seed % 4 != 3;
     for (int i = 0; i < (is_single ? 1 : 3); i++) {
         const size_t size = find_file("*.sst", seed % 3 == 0 ? (int)random_below(3) : -1, path);
-        flip(path, random_below(size * 95 / 100), random_below(8));
-        if (!is_single && i == 0) {
-            zero(path, size * 15 / 100, 16384); /* across the end of the index */
+        const size_t offset = random_below(size * 95 / 100);
+        if (is_unreadable) {
+            CHECK(bad_sectors_add(path, offset, 1));
+        } else {
+            flip(path, offset, random_below(8));
+        }
+        if (!is_single && i == 0) { /* across the end of the index */
+            is_unreadable ? CHECK(bad_sectors_add(path, size * 15 / 100, 16384))
+                          : zero(path, size * 15 / 100, 16384);
         }
     }
     CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
@@ -253,11 +261,42 @@ static void heals_table(void) {
     for (size_t i = 0; i < KEYS; i++) {
         reported += was_reported[i];
     }
-    CHECK(!is_single || reported < KEYS / 10);
+    CHECK(!is_single || reported < KEYS / (is_unreadable ? 5 : 10));
     (void)check_contents();
     write_keys(0, KEYS, 3); /* henge restores the same versions */
     reopen();
     CHECK(check_contents() == KEYS);
+    storage_close(storage.context);
+    bad_sectors_clear();
+}
+
+/* Leaves the storage open, with one table of which no data block is cached. Returns its size. */
+static size_t write_table(char path_out[PATH_MAX]) {
+    start();
+    write_keys(0, KEYS, 1);
+    reopen();
+    return find_file("*.sst", -1, path_out);
+}
+
+/* The read begins at offset 0, but fails in the next page. */
+static void heals_unreadable_first_block(void) {
+    char path[PATH_MAX];
+    (void)write_table(path);
+    CHECK(bad_sectors_add(path, 4096, 1));
+    CHECK(check_contents() == KEYS && reports > 0); /* the index is rebuilt from the records */
+    storage_close(storage.context);
+    bad_sectors_clear();
+}
+
+static void keeps_everything_on_a_disk_that_comes_back(void) {
+    char path[PATH_MAX];
+    const size_t size = write_table(path);
+    CHECK(bad_sectors_add(path, 0, size));
+    expected_status = HENGE_SYSTEM;
+    run(CALL_SCAN, NULL, 0);
+    expected_status = HENGE_OK;
+    bad_sectors_clear();
+    CHECK(check_contents() == KEYS && reports == 0);
     storage_close(storage.context);
 }
 
@@ -327,10 +366,13 @@ int main(int argc, char **argv) {
     CHECK(mkdtemp(parent) != NULL);
     snprintf(directory, sizeof(directory), "%s/shard", parent);
     for (seed = first; seed < first + count; seed++) {
-        heals_table();
+        heals_table(false);
+        heals_table(true);
         drops_torn_tail();
         refuses_damaged_log();
     }
+    heals_unreadable_first_block();
+    keeps_everything_on_a_disk_that_comes_back();
     shell("rm -r \"$(dirname \"$SHARD\")\"");
     return 0;
 }
