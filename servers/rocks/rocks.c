@@ -105,6 +105,11 @@ static enum henge_status open_replica(struct member *member, const struct server
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = UPDATE_ARGUMENT_MAX,
                                             .stream_bytes_per_s = settings->stream_mb << 20};
+    const char *directories[HENGE_SHARDS_MAX]; /* each may be a mount point or a link */
+    for (uint32_t i = 0; i < member->shards; i++) {
+        directories[i] = storage_directory(member->storages[i].context);
+    }
+    options.directories = directories;
     if (member->uses_slots) {
         routing_set_hash(&options);
     }

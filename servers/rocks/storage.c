@@ -403,6 +403,11 @@ void storage_measure(void *context, uint64_t free_bytes, struct usage *total) {
     space_measure(&storage->space, storage_totals(storage).bytes, free_bytes, total);
 }
 
+const char *storage_directory(void *context) {
+    const struct storage *storage = context;
+    return storage->database.directory;
+}
+
 uint32_t storage_descriptors(uint32_t shards) {
     return database_open_files_max(shards) + UNCACHED_FILES;
 }

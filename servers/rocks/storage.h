@@ -12,6 +12,7 @@
  * prints the cause and the remedy, and returns false. The other functions take
  * storage_out->context. */
 bool storage_open(const char *directory, struct sizing sizing, struct henge_storage *storage_out);
+const char *storage_directory(void *context);
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */
 uint32_t storage_descriptors(uint32_t shards);       /* how many each storage may need */
