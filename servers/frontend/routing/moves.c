@@ -1,7 +1,7 @@
 /* moves.c - see moves.h. */
 #include "servers/frontend/routing/moves.h"
 
-#include "servers/frontend/routing/routing.h"
+#include "servers/frontend/routing/slots.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -10,16 +10,9 @@
 #define SERVERS_FRONTEND_ROUTING_ROUTING_H
 
 #include "servers/frontend/routing/endpoints.h"
-#include "servers/frontend/frontend.h"
+#include "servers/frontend/routing/slots.h"
 
 #include <henge/replica.h>
-
-/* --- slots.c: the key hash. It decides where keys are stored, so it must never change. --- */
-enum { SLOT_BITS = 14, SLOTS = 1 << SLOT_BITS, SLOT_HASH_ID = 1 };
-
-uint32_t slot_of(struct slice key);
-/* The key's slot in the top bits, followed by the low bits of henge_ring_hash. */
-uint64_t slot_hash(const void *key, size_t key_bytes);
 
 /* --- routing.c: which member serves a slot --- */
 struct routing {

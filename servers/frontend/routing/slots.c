@@ -1,6 +1,7 @@
 /* slots.c - maps a key to one of Redis Cluster's slots, as its specification defines them. */
-#include "servers/frontend/routing/routing.h"
+#include "servers/frontend/routing/slots.h"
 
+#include <henge/ring.h>
 #include <string.h>
 
 enum { STRIDE = 4 };
