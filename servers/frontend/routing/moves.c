@@ -3,6 +3,7 @@
 
 #include "servers/frontend/routing/slots.h"
 
+#include <henge/replica.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
