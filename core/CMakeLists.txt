@@ -12,7 +12,7 @@ henge_room(runtime
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
-        health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
+        health/conditions.c health/down_members.c health/health_report.c health/majority.c health/zone_balance.c
         runtime/address_watch.c runtime/broadcasts.c runtime/control.c runtime/inbox.c
         runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
         runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c

@@ -46,6 +46,7 @@ void epoch_inputs_sample(struct henge_node *node, uint64_t now_ns) {
     }
     if (record->epoch != inputs->epoch) {
         inputs->epoch = record->epoch;
+        inputs->has_unscanned_changes = true; /* the owners may have changed */
         roster_count(&node->services.topology, record);
         node->conditions.report.conditions.is_current = false; /* their causes name members */
     }

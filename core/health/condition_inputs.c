@@ -2,6 +2,7 @@
 #include "core/health/condition_inputs.h"
 #include "base/hash.h"
 #include "core/health/down_members.h"
+#include "core/health/majority.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/health/zone_balance.h"
 #include "membership/state/record_marks.h"
@@ -109,15 +110,15 @@ void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {
     sample_recent(&inputs->rings_rejected, inputs->counters.rings_too_large, now_ns);
 }
 
-/* Maps each zone without a live member to its number of down members. Returns false if out of
- * memory. */
+/* Maps each zone without a live member to its number of down members that still count.
+ * Returns false if out of memory. */
 static bool count_by_zone(const struct henge_node *node, struct map *zones) {
     const struct membership *membership = node->gossip->membership;
     const struct down_member *down;
     for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
         const uint64_t zone = hash64_text(down_member_zone(down));
         const uint32_t *count = map_find(zones, zone);
-        if (!map_set(zones, zone, count != NULL ? *count + 1 : 1)) {
+        if (majority_counts(node, down) && !map_set(zones, zone, count != NULL ? *count + 1 : 1)) {
             return false;
         }
     }

@@ -6,6 +6,7 @@
 #include "core/health/condition_network.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
+#include "core/health/majority.h"
 #include "core/node/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
@@ -165,25 +166,30 @@ static bool advise_on_dead_members(const struct henge_node *node,
 }
 
 /* Suspects count as unreachable, because a minority takes much longer to declare members dead than
- * to suspect them. Members that left or were evicted do not count at all. */
+ * to suspect them. */
 static bool no_majority_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return 2 * inputs_of(node)->counters.alive <= live_count(node) + down_count(node);
+    const struct head_count count = majority_head_count(node);
+    const uint64_t unreachable = count.suspect + count.down;
+    return unreachable > 0 && unreachable >= count.alive;
 }
 
 /* While a node joins, its restored down members can outnumber the live ones it has found so far. */
 static bool is_majority_dead(const struct henge_node *node, uint64_t now_ns) {
-    return down_count(node) >= live_count(node) && !not_joined_holds(node, now_ns) &&
+    const struct head_count count = majority_head_count(node);
+    return count.down >= count.alive + count.suspect && !not_joined_holds(node, now_ns) &&
            membership_join_state(node->gossip->membership) != JOIN_IN_PROGRESS;
 }
 
 static void no_majority_describe(const struct henge_node *node, struct henge_condition_state *out) {
-    const uint64_t known = live_count(node) + down_count(node);
+    const struct head_count count = majority_head_count(node);
+    const uint64_t unreachable = count.suspect + count.down;
+    const bool is_managed = node->gossip->topology != NULL;
     CONDITION_CAUSE(out,
-                    "%" PRIu64 " of %" PRIu64 " members are unreachable from %s: either they are "
+                    "%" PRIu64 " of %" PRIu64 " %s are unreachable from %s: either they are "
                     "down, or the network is partitioned%s",
-                    known - inputs_of(node)->counters.alive, known, node->config.name,
-                    node->gossip->topology == NULL ? " and other nodes own the same keys" : "");
+                    unreachable, unreachable + count.alive, is_managed ? "owners" : "members",
+                    node->config.name, is_managed ? "" : " and other nodes own the same keys");
     if (!advise_on_dead_members(node, out)) {
         CONDITION_REMEDY(out, "run 'henge status' on an unreachable member's host, then repair the "
                               "network or restart the members that are down");

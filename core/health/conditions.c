@@ -9,6 +9,7 @@
 #include "core/health/condition_readers.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
+#include "core/health/majority.h"
 #include "core/runtime/runtime_internal.h"
 #include <string.h>
 
@@ -124,6 +125,9 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     address_watch_step(&node->address_watch, now_ns);
     condition_inputs_sample(node, now_ns);
     epoch_inputs_sample(node, now_ns);
+    if (is_thorough) {
+        majority_scan(node);
+    }
     condition_posts_take(node);
     const struct membership_counters *counters = &conditions->inputs.counters;
     gossip_node_sole_member_set(node->gossip, counters->alive + counters->suspect == 1 &&

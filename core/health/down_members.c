@@ -1,9 +1,9 @@
 /* core/health/down_members.c - see down_members.h.
  *
- * no_majority compares the alive members with all alive, suspected and down members. Members that
- * left or were evicted do not count, so scaling down raises nothing. Ten seconds after a restart,
- * saved members that have not been seen are down, without a member-failed event. Without a
- * data_dir, only the deaths that the node sees count.
+ * Down members count against the majority (majority.h). Members that left or were evicted do not,
+ * so scaling down raises nothing. Ten seconds after a restart, saved members that have not been
+ * seen are down, without a member-failed event. Without a data_dir, only the deaths that the node
+ * sees count.
  *
  * A node that was away learns of evictions and leaves within tombstone.hours, unless its peers have
  * all restarted or are older releases. An eviction covers only the generation that the evicting

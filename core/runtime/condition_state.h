@@ -18,9 +18,14 @@ struct recent_count {
     uint64_t count, until_ns;
 };
 
+struct head_count {
+    uint64_t alive, suspect, down;
+};
+
 struct condition_inputs {
     struct membership_counters counters; /* as of the current evaluation */
     struct recent_count members_rejected, rings_rejected, name_challenges;
+    struct head_count owners; /* see majority.h */
     uint32_t troubled[TROUBLE_COUNT];
     char seeds[128];         /* "a:7946, b:7946, ...", for messages */
     bool has_other_seeds;    /* the configuration names a seed other than this node */

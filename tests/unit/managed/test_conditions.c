@@ -1,8 +1,11 @@
 /* tests/unit/managed/test_conditions.c - the conditions' rules, and how they reach the node. */
 #include "core/health/condition_rules.h"
 #include "services/topology/member/topology_internal.h"
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
 
 TestSuite(managed_conditions, .timeout = 240);
 
@@ -84,5 +87,58 @@ Test(managed_conditions, a_topology_that_is_destroyed_withdraws_them) {
     henge_topology_destroy(fleet->members[0].topology);
     fleet->members[0].topology = NULL;
     FLEET_AWAIT(fleet, !is_raised(fleet, "store_unreachable"));
+    fleet_destroy(fleet);
+}
+
+static void replace_machine(struct fleet *fleet, uint32_t failed, uint32_t fresh) {
+    fleet_kill(fleet, failed);
+    fleet_start(fleet, fresh);
+    FLEET_AWAIT(fleet, fleet_roster(fleet, 0, failed).name == NULL);
+    fleet_settle(fleet, 3);
+}
+
+Test(managed_conditions, machines_that_were_taken_out_count_neither_for_the_majority_nor_a_zone) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->options.out_after_ms = 2000;
+    fleet->options.init_members = 3;
+    for (uint32_t i = 0; i < 3; i++) {
+        snprintf(fleet->config.zone, sizeof(fleet->config.zone), "%s", i == 2 ? "old" : "new");
+        fleet_start(fleet, i);
+    }
+    fleet_settle(fleet, 3);
+    replace_machine(fleet, 2, 3);
+    snprintf(fleet->config.zone, sizeof(fleet->config.zone), "new");
+    fleet_start(fleet, 4);
+    fleet_settle(fleet, 4);
+    fleet_kill(fleet, 3); /* the last member of a zone is taken out only on request */
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_OUT, "m3", NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    replace_machine(fleet, 4, 5);
+    fleet_run(fleet, 30000);
+    cr_expect(is_raised(fleet, "members_down"), "they have not been evicted");
+    cr_expect_not(is_raised(fleet, "no_majority"));
+    cr_expect_not(is_raised(fleet, "zone_down"));
+
+    fleet_kill(fleet, 5);
+    fleet_run(fleet, 30000);
+    cr_expect_not(is_raised(fleet, "no_majority"));
+    fleet_kill(fleet, 1);
+    FLEET_AWAIT(fleet, is_raised(fleet, "no_majority"));
+    const char *cause = condition_of(fleet->members[0].node, "no_majority")->cause;
+    cr_expect_not_null(strstr(cause, "2 of 3 owners are unreachable"), "%s", cause);
+    fleet_destroy(fleet);
+}
+
+Test(managed_conditions, observers_do_not_make_up_a_majority) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->options.is_observer = true;
+    fleet->options.init_members = 0;
+    for (uint32_t i = 3; i < 6; i++) {
+        fleet_start(fleet, i);
+    }
+    fleet_run(fleet, 5000);
+    fleet_kill(fleet, 1);
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, is_raised(fleet, "no_majority"));
     fleet_destroy(fleet);
 }
