@@ -49,6 +49,12 @@ const char *topology_member_movement(const json_t *member) {
     return weight == 0 ? "joining" : next == 0 ? "leaving" : "changing weight";
 }
 
+/* A joiner's weight stays 0 until its join has ended, which would suggest that it can be
+ * stopped. */
+static bool is_joiner_with_data(const json_t *member) {
+    return json_number(member, "weight", 0) == 0 && json_flag(member, "owns_keys");
+}
+
 const char *topology_member_discrepancy(const json_t *member) {
     static const struct {
         const char *presence, *note;
@@ -81,6 +87,7 @@ const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTE
     }
     snprintf(tokens, sizeof(tokens), "tokens of %.63s", tokens_of);
     const char *const notes[] = {topology_member_movement(member),
+                                 is_joiner_with_data(member) ? "already holds data" : NULL,
                                  topology_member_discrepancy(member),
                                  json_flag(member, "is_in_other_zone") ? "in another zone" : NULL,
                                  json_flag(member, "is_fetching") ? fetching : NULL,
@@ -98,16 +105,32 @@ const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTE
 
 /* --- The change in progress --- */
 
+/* The members that share a clause of the description. */
+static const struct movers {
+    const char *movement;
+    bool are_joiners_with_data;
+    const char *singular, *plural;
+} movers[] = {
+    {"joining", true, "is joining and already holds data", "are joining and already hold data"},
+    {"joining", false, "is joining", "are joining"},
+    {"leaving", false, "is leaving", "are leaving"},
+    {"changing weight", false, "is changing weight", "are changing weight"},
+};
+
+static bool is_among(const json_t *member, const struct movers *group) {
+    const char *movement = topology_member_movement(member);
+    return movement != NULL && strcmp(movement, group->movement) == 0 &&
+           is_joiner_with_data(member) == group->are_joiners_with_data;
+}
+
 void topology_describe_change(const json_t *members, char text_out[DESCRIPTION_BYTES]) {
-    static const char *const movements[] = {"joining", "leaving", "changing weight"};
     text_out[0] = '\0';
-    for (size_t i = 0; i < COUNT_OF(movements); i++) {
+    for (const struct movers *group = movers; group < movers + COUNT_OF(movers); group++) {
         char more[QUANTITY_BYTES];
         size_t index, count = 0;
         const json_t *member;
         json_array_foreach(members, index, member) {
-            const char *movement = topology_member_movement(member);
-            if (movement != NULL && strcmp(movement, movements[i]) == 0 && count++ < NAMES_SHOWN) {
+            if (is_among(member, group) && count++ < NAMES_SHOWN) {
                 append(text_out, DESCRIPTION_BYTES, count == 1 ? "; " : ", ",
                        json_text(member, "name", "?"));
             }
@@ -117,7 +140,7 @@ void topology_describe_change(const json_t *members, char text_out[DESCRIPTION_B
             append(text_out, DESCRIPTION_BYTES, " and ", more);
         }
         if (count > 0) {
-            append(text_out, DESCRIPTION_BYTES, count == 1 ? " is " : " are ", movements[i]);
+            append(text_out, DESCRIPTION_BYTES, " ", count == 1 ? group->singular : group->plural);
         }
     }
 }

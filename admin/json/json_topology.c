@@ -42,6 +42,7 @@ static json_t *member_json(const struct henge_roster_member *member) {
     json_put_text(object, "tokens_of", member->tokens_of);
     json_put_u64(object, "weight", member->weight);
     json_put_u64(object, "next_weight", member->next_weight);
+    json_put_bool(object, "owns_keys", member->owns_keys);
     json_put_text(object, "status", statuses[member->status]);
     json_put_u64(object, "status_epoch", member->status_epoch);
     json_put_bool(object, "is_empty", member->is_empty);

@@ -182,7 +182,8 @@ struct henge_topology_event {
     /* CHANGE_ENDED: HENGE_OK if the changes were recorded, although their data may still be moving.
      * HENGE_STALE if `if_epoch` did not match, HENGE_REFUSED or HENGE_INVALID if they cannot be
      * made, and HENGE_TIMEOUT if the outcome is unknown. An ABORT that was recorded also ends
-     * with HENGE_TIMEOUT, but with its `epoch`, if some keys still depend on its joiners. */
+     * with HENGE_TIMEOUT, but with its `epoch`, if some keys still depend on its joiners. One that
+     * succeeds has a `reason` if its joiners still hold data. */
     enum henge_status status;
     const char *reason;    /* CHANGE_ENDED; valid until the next call on the topology */
     uint64_t id;           /* FETCH, CANCELLED, CHANGE_ENDED */
@@ -289,8 +290,9 @@ struct henge_topology_plan {
 };
 typedef struct henge_topology_plan henge_topology_plan_t;
 
-/* Checks changes against this node's epoch without making them, and needs no store. Fails as their
- * CHANGE_ENDED would, unless the store is at fault. O(virtual nodes). [may block: allocates] */
+/* Checks changes against this node's epoch without making them, and needs no store. Fails and gives
+ * a reason as their CHANGE_ENDED would, unless the store is at fault. O(virtual nodes). [may block:
+ * allocates] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_plan(struct henge_topology *topology, const struct henge_change *changes,
                     size_t count, struct henge_topology_plan *plan_out, char *reason_out,
@@ -381,7 +383,7 @@ struct henge_roster_member {
     const char *name, *zone;
     const char *tokens_of; /* the name from which its tokens are derived */
     /* Before and after the change in progress; 0: not an owner. A joiner's weight is 0 until its
-     * join has ended, although steps give it partitions earlier. */
+     * join has ended, although steps give it partitions earlier: see `owns_keys`. */
     uint32_t weight, next_weight;
     enum henge_roster_status status;
     uint64_t status_epoch;
@@ -394,6 +396,10 @@ struct henge_roster_member {
     enum henge_presence presence;
     bool is_in_other_zone;  /* it advertises another zone than `zone` */
     uint64_t fetched_bytes; /* behind `progress`, while it is_fetching; 0: unknown */
+    /* It is in the current ring, so keys depend on it. Unlike `weight`, this shows that a joiner
+     * holds data from its first step on. */
+    bool owns_keys;
+    uint8_t unused[7];
 };
 
 struct henge_history_entry {

@@ -373,15 +373,19 @@ static enum henge_status plan_changes(struct henge_topology *topology,
         if (status == HENGE_OK && topology->record != NULL &&
             !assessment_loss(topology, all, count, &plan)) {
             status = HENGE_NO_MEMORY;
+            reason[0] = '\0';
         }
     }
     memory_release(&topology->memory, all, count * sizeof(*all), HENGE_MEMORY_CORE);
-    if (status == HENGE_OK) {
-        caller_struct_write(plan_out,
-                            CALLER_STRUCT_FIRST_BYTES(struct henge_topology_plan, receivers), &plan,
-                            sizeof(plan));
+    if (status != HENGE_OK) {
+        return explain(status, reason, reason_out, reason_bytes);
     }
-    return explain(status, reason, reason_out, reason_bytes);
+    caller_struct_write(plan_out, CALLER_STRUCT_FIRST_BYTES(struct henge_topology_plan, receivers),
+                        &plan, sizeof(plan));
+    if (reason_out != NULL && reason_bytes > 0) {
+        (void)snprintf(reason_out, reason_bytes, "%s", reason); /* an abort may have one */
+    }
+    return HENGE_OK;
 }
 
 enum henge_status henge_topology_plan(struct henge_topology *topology,

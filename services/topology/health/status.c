@@ -282,7 +282,8 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .is_in_other_zone = surveyed->is_in_other_zone,
         .fetched_bytes = surveyed->is_fetching && !is_in_steps
                              ? surveyed->gained_bytes + surveyed->recovered_bytes
-                             : 0};
+                             : 0,
+        .owns_keys = recorded->weight != 0};
     caller_struct_write(member_out, CALLER_STRUCT_FIRST_BYTES(struct henge_roster_member, progress),
                         &member, sizeof(member));
     return HENGE_OK;

@@ -80,6 +80,37 @@ Test(partitions, a_joiner_may_be_destroyed_right_after_an_abort) {
     fleet_destroy(fleet);
 }
 
+Test(partitions, the_roster_and_an_abort_say_that_a_joiner_holds_data) {
+    const struct henge_change change = {.size_bytes = sizeof(change), .kind = HENGE_CHANGE_ABORT};
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    char reason[HENGE_REASON_BYTES];
+    struct fleet *fleet = partitioned(4);
+    pause_fetches(fleet, true);
+    fleet_start(fleet, 4);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).change_epoch != 0);
+    struct henge_topology *topology = fleet->members[0].topology;
+    cr_expect(!fleet_roster(fleet, 0, 4).owns_keys && fleet_roster(fleet, 0, 1).owns_keys);
+    cr_assert(henge_topology_plan(topology, &change, 1, &plan, reason, sizeof(reason)) == HENGE_OK);
+    cr_expect(plan.ranges == 0 && reason[0] == '\0', "%s", reason);
+
+    pause_fetches(fleet, false);
+    FLEET_AWAIT(fleet, has_switched_a_step(fleet));
+    pause_fetches(fleet, true);
+    cr_expect(fleet_roster(fleet, 0, 4).owns_keys && fleet_roster(fleet, 0, 4).weight == 0);
+    cr_assert(henge_topology_plan(topology, &change, 1, &plan, reason, sizeof(reason)) == HENGE_OK);
+    cr_expect(plan.ranges > 0 && plan.copies > 0 && plan.copies < 0.6);
+    cr_expect_not_null(strstr(reason, "m4 holds data"), "%s", reason);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_ABORT, NULL, NULL) == HENGE_OK);
+    cr_expect_str_eq(fleet->members[0].change_ended.reason, reason);
+
+    pause_fetches(fleet, false);
+    fleet_settle(fleet, 4);
+    cr_expect(!fleet_roster(fleet, 0, 4).owns_keys);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_HOLD, NULL, NULL) == HENGE_OK);
+    cr_expect_str_empty(fleet->members[0].change_ended.reason);
+    fleet_destroy(fleet);
+}
+
 Test(partitions, one_member_can_turn_steps_off) {
     struct fleet *fleet = partitioned(4);
     fleet->config.topology_steps = 0;

@@ -255,6 +255,13 @@ Test(show, a_change_is_described_with_its_bytes_and_estimate) {
     free(text);
 }
 
+Test(show, an_abort_names_the_joiners_that_hold_data) {
+    char *text = shown(show_topology_change, "{\"epoch\":9,\"request\":\"abort\",\"plan\":"
+                                             "{\"ranges\":0},\"note\":\"c holds data\"}");
+    cr_expect_str_eq(text, "recorded in epoch 9: abort\nc holds data\n");
+    free(text);
+}
+
 Test(show, a_topology_on_a_small_screen_has_the_members_that_move_data) {
     char *text = shown(
         show_topology_in_eleven_lines,

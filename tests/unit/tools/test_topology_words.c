@@ -54,6 +54,20 @@ Test(topology_words, a_change_names_its_members) {
     json_decref(members);
 }
 
+Test(topology_words, a_joiner_that_owns_keys_is_said_to_hold_data) {
+    char text[DESCRIPTION_BYTES];
+    json_t *members = json_pack("[{sssisb}{sssisb}{sssisb}]", "name", "a", "next_weight", 1,
+                                "owns_keys", false, "name", "b", "next_weight", 1, "owns_keys",
+                                true, "name", "c", "weight", 1, "owns_keys", true);
+    topology_describe_change(members, text);
+    cr_expect_str_eq(text, "b is joining and already holds data; a is joining; c is leaving");
+    cr_expect_str_eq(topology_member_notes(json_array_get(members, 0), text), "joining");
+    cr_expect_str_eq(topology_member_notes(json_array_get(members, 1), text),
+                     "joining, already holds data");
+    cr_expect_str_eq(topology_member_notes(json_array_get(members, 2), text), "leaving");
+    json_decref(members);
+}
+
 Test(topology_words, a_transfer_omits_what_is_unknown) {
     static const char *const cases[][2] = {
         {"{\"moved_bytes\":null,\"remaining_ms\":null}", ""},

@@ -216,6 +216,7 @@ void show_topology_change(const json_t *document, FILE *out) {
     const int64_t ranges = json_number(plan, "ranges", 0);
     const int64_t receivers = json_number(plan, "receivers", 0);
     const bool is_dry_run = json_flag(document, "dry_run");
+    const char *note = json_text(document, "note", NULL);
     fprintf(out, "%s %" PRId64 ": %s\n", is_dry_run ? "dry run at epoch" : "recorded in epoch",
             json_number(document, "epoch", 0), json_text(document, "request", "?"));
     if (json_flag(document, "declares_lost") || json_fraction(plan, "may_lose_writes", 0) > 0 ||
@@ -225,10 +226,12 @@ void show_topology_change(const json_t *document, FILE *out) {
         fprintf(out, "%s %" PRId64 " range%s to %" PRId64 " member%s: %.1f%% of the data set\n",
                 is_dry_run ? "would move" : "moves", ranges, plural(ranges), receivers,
                 plural(receivers), json_fraction(plan, "copies", 0) * 100);
-    } else if (plan != NULL) {
+    } else if (plan != NULL && note == NULL) {
         fputs(is_dry_run ? "would move no data\n" : "moves no data\n", out);
     }
-    if (ranges > 0 && !is_dry_run) {
+    if (note != NULL) {
+        fprintf(out, "%s\n", note);
+    } else if (ranges > 0 && !is_dry_run) {
         fputs("follow it with 'henge topology show --watch' or 'henge wait --settled'\n", out);
     }
 }

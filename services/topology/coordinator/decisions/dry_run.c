@@ -1,5 +1,6 @@
 /* services/topology/coordinator/decisions/dry_run.c - a dry run of a change request, without a
  * store. */
+#include "services/topology/coordinator/changes/withdrawal.h"
 #include "services/topology/coordinator/decisions/first_epoch.h"
 #include "services/topology/coordinator/decisions/operator_requests.h"
 #include "services/topology/coordinator/draft/batch.h"
@@ -49,6 +50,12 @@ static enum henge_status plan_in(struct situation *situation, struct batch batch
         status = record == NULL ? init_compose(&draft, 1, 1) : requests_apply(&draft, batch, plan);
         status = status == HENGE_OK ? limits_check(&draft) : status;
     }
+    if (status == HENGE_OK) {
+        situation->reason[0] = '\0';
+    }
+    if (status == HENGE_OK && batch_has(batch, HENGE_CHANGE_ABORT, NULL)) {
+        withdrawal_describe(&draft.record, situation->reason);
+    }
     draft_release(&draft);
     return status;
 }
@@ -76,9 +83,7 @@ enum henge_status coordinator_plan(struct memory *memory, const struct coordinat
         survey_release(&survey);
     }
     (void)snprintf(reason_out, HENGE_REASON_BYTES, "%s",
-                   status == HENGE_OK          ? ""
-                   : status == HENGE_NO_MEMORY ? "out of memory"
-                                               : situation.reason);
+                   status == HENGE_NO_MEMORY ? "out of memory" : situation.reason);
     watches_release(&watches, memory);
     planned_tables_trim(&planned, memory, 0);
     request_copy_release(memory, &copy);

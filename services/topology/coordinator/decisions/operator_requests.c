@@ -218,17 +218,10 @@ static bool resolve_goal(const struct draft *draft, struct topology_record *reco
                 : assignment_resolve(draft, record_out)) == HENGE_OK;
 }
 
-static enum henge_status measure(const struct draft *before, const struct topology_record *to,
-                                 struct henge_topology_plan *plan) {
-    struct ring_pair pair;
-    struct topology_record from;
-    if (!resolve_goal(before, &from) ||
-        !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, to)) {
-        return HENGE_NO_MEMORY;
-    }
+static void count_moves(struct ring_pair *pair, struct henge_topology_plan *plan) {
     uint8_t is_receiver[(HENGE_NO_SLOT + 1) / 8] = {0};
     struct henge_ring_move move;
-    while (henge_ring_diff_next(&pair.moves, &move) == HENGE_OK) {
+    while (henge_ring_diff_next(&pair->moves, &move) == HENGE_OK) {
         const double share =
             move.after == move.until ? 1 : (double)(move.until - move.after) / 0x1p64;
         plan->ranges += move.gained != 0;
@@ -241,6 +234,33 @@ static enum henge_status measure(const struct draft *before, const struct topolo
             }
         }
     }
+}
+
+static enum henge_status measure(const struct draft *before, const struct topology_record *to,
+                                 struct henge_topology_plan *plan) {
+    struct ring_pair pair;
+    struct topology_record from;
+    if (!resolve_goal(before, &from) ||
+        !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, to)) {
+        return HENGE_NO_MEMORY;
+    }
+    count_moves(&pair, plan);
+    ring_pair_release(&pair);
+    return HENGE_OK;
+}
+
+/* An abort that has published a step moves back what earlier steps have moved. */
+static enum henge_status measure_abort(const struct draft *draft,
+                                       struct henge_topology_plan *plan) {
+    struct ring_pair pair;
+    struct topology_record goal;
+    if (!change_runs_in_steps(&draft->record) || draft_keeps_change(draft)) {
+        return HENGE_OK;
+    }
+    if (!resolve_goal(draft, &goal) || !ring_pair_of(&pair, draft->situation->survey, &goal)) {
+        return HENGE_NO_MEMORY;
+    }
+    count_moves(&pair, plan);
     ring_pair_release(&pair);
     return HENGE_OK;
 }
@@ -357,8 +377,10 @@ static enum henge_status request_rebalance(struct draft *draft,
 static enum henge_status apply_control(struct draft *draft, const struct topology_queued *change,
                                        struct henge_topology_plan *plan_out) {
     switch ((enum henge_change_kind)change->kind) {
-    case HENGE_CHANGE_ABORT:
-        return stages_abort(draft);
+    case HENGE_CHANGE_ABORT: {
+        const enum henge_status status = stages_abort(draft);
+        return status == HENGE_OK && plan_out != NULL ? measure_abort(draft, plan_out) : status;
+    }
     case HENGE_CHANGE_LOST:
         return liveness_declare_lost(draft, change->name);
     case HENGE_CHANGE_RECOVER:

@@ -72,9 +72,7 @@ __attribute__((format(printf, 2, 3))) static void explain(struct change *change,
 static void end(struct coordinator *coordinator, const struct round *round,
                 enum henge_status status, uint64_t epoch) {
     struct change *change = &coordinator->change;
-    if (status == HENGE_OK) {
-        change->reason[0] = '\0';
-    } else if (change->is_swapping || change->is_in_doubt) {
+    if (status != HENGE_OK && (change->is_swapping || change->is_in_doubt)) {
         status = HENGE_TIMEOUT;
         const struct store_session *session = &coordinator->session;
         const char *error = session->write_failures > 0 ? session->write_reason : "";

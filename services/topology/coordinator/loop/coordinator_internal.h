@@ -4,10 +4,10 @@
 #define SERVICES_TOPOLOGY_COORDINATOR_LOOP_COORDINATOR_INTERNAL_H
 
 #include "base/random.h"
+#include "services/topology/coordinator/changes/withdrawal.h"
 #include "services/topology/coordinator/decisions/automatic_changes.h"
 #include "services/topology/coordinator/decisions/operator_requests.h"
 #include "services/topology/coordinator/gossip/election.h"
-#include "services/topology/coordinator/loop/withdrawal.h"
 #include "services/topology/coordinator/store/census.h"
 #include "services/topology/coordinator/store/store_session.h"
 

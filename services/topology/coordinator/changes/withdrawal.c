@@ -1,9 +1,11 @@
-/* services/topology/coordinator/loop/withdrawal.c - see withdrawal.h. */
-#include "services/topology/coordinator/loop/withdrawal.h"
+/* services/topology/coordinator/changes/withdrawal.c - see withdrawal.h. */
+#include "services/topology/coordinator/changes/withdrawal.h"
 #include "core/record/quorum.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+enum { NAMES_SHOWN = 5 };
 
 bool withdrawal_begin(struct withdrawal *withdrawal, struct memory *memory,
                       const struct topology_record *before, const struct topology_record *after) {
@@ -83,6 +85,30 @@ static bool are_joiners_needed(const struct withdrawal *withdrawal, struct memor
     return are_needed;
 }
 
+void withdrawal_describe(const struct topology_record *record, char text_out[HENGE_REASON_BYTES]) {
+    char names[NAMES_SHOWN * (HENGE_NAME_BYTES + 2)] = "";
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].is_withdrawn && count++ < NAMES_SHOWN) {
+            const size_t used = strlen(names);
+            (void)snprintf(names + used, sizeof(names) - used, "%s%s", used > 0 ? ", " : "",
+                           record->members[i].name);
+        }
+    }
+    text_out[0] = '\0';
+    if (count == 1) {
+        (void)snprintf(text_out, HENGE_REASON_BYTES,
+                       "%s holds data, which has to move back; keep it running until `henge wait "
+                       "--drained %s` succeeds",
+                       names, names);
+    } else if (count > 1) {
+        (void)snprintf(text_out, HENGE_REASON_BYTES,
+                       "%s%s hold data, which has to move back; keep each one running until `henge "
+                       "wait --drained` succeeds for it",
+                       names, count > NAMES_SHOWN ? " and others" : "");
+    }
+}
+
 enum henge_status withdrawal_check(const struct withdrawal *withdrawal, struct memory *memory,
                                    const struct topology_record *record,
                                    char reason_out[HENGE_REASON_BYTES]) {
@@ -93,7 +119,12 @@ enum henge_status withdrawal_check(const struct withdrawal *withdrawal, struct m
                        "after `henge wait --drained` succeeds for it");
         return HENGE_TIMEOUT;
     }
-    if (withdrawal->count == 0 || !are_joiners_needed(withdrawal, memory, record)) {
+    if (withdrawal->count == 0) {
+        reason_out[0] = '\0';
+        return HENGE_OK;
+    }
+    if (!are_joiners_needed(withdrawal, memory, record)) {
+        withdrawal_describe(record, reason_out);
         return HENGE_OK;
     }
     (void)snprintf(
