@@ -12,6 +12,8 @@
 
 /* The condition that henge/admin.h adds to those of the library. */
 #define HEALTH_APPLICATION_NOT_READY "application_not_ready"
+/* A flag of that condition: its only cause is that other owners have to start. */
+#define HEALTH_ONLY_AWAITS_OWNERS "only_awaits_owners"
 
 /* As monitoring plugins have them: also the exit codes of `henge check`. */
 enum health_level { HEALTH_OK, HEALTH_WARNING, HEALTH_CRITICAL, HEALTH_UNKNOWN };

@@ -54,13 +54,17 @@ void application_destroy(struct application *application) {
 
 /* ---- readiness and metrics ---- */
 
+static bool reports_ready(struct application *application, char reason_out[HENGE_REASON_BYTES]) {
+    return application->ready.function == NULL ||
+           callback_run(&application->ready, QUERY_MS, reason_out) == HENGE_OK;
+}
+
 static bool is_ready(struct application *application, const char *problem,
                      char reason_out[HENGE_REASON_BYTES]) {
     const bool was_ready = application->unready_since_ms == 0;
     if (problem != NULL) {
         snprintf(reason_out, HENGE_REASON_BYTES, "%s", problem);
-    } else if (application->ready.function == NULL ||
-               callback_run(&application->ready, QUERY_MS, reason_out) == HENGE_OK) {
+    } else if (reports_ready(application, reason_out)) {
         if (!was_ready) {
             admin_log(HENGE_LOG_INFO, "the application is ready");
         }
@@ -74,7 +78,8 @@ static bool is_ready(struct application *application, const char *problem,
     return false;
 }
 
-void application_put_condition(struct application *application, const char *problem, json_t *info) {
+void application_put_condition(struct application *application, const char *problem,
+                               bool awaits_owners, json_t *info) {
     char reason[HENGE_REASON_BYTES];
     char cause[HENGE_REASON_BYTES + 64];
     if (is_ready(application, problem, reason)) {
@@ -89,6 +94,8 @@ void application_put_condition(struct application *application, const char *prob
     json_put_time(condition, "since", application->unready_since_ms);
     json_put_bool(condition, "blocks_readiness", true);
     json_put_bool(condition, "blocks_stability", false);
+    json_put_bool(condition, HEALTH_ONLY_AWAITS_OWNERS,
+                  awaits_owners && reports_ready(application, reason));
     /* The list is ordered by severity, and this is the lowest. */
     (void)json_array_append_new(json_object_get(info, "conditions"), condition);
 }

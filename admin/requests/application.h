@@ -31,8 +31,10 @@ struct application *application_create(const struct henge_admin_options *options
 void application_destroy(struct application *application);
 
 /* Adds the condition application_not_ready to the reply to `info`, if it applies. Unless
- * `problem` is NULL, the application is unready for that reason, and its callback is not asked. */
-void application_put_condition(struct application *application, const char *problem, json_t *info);
+ * `problem` is NULL, the application is unready for that reason. Its callback is then asked only
+ * if that problem `awaits_owners`, to find out whether it is the only one. */
+void application_put_condition(struct application *application, const char *problem,
+                               bool awaits_owners, json_t *info);
 void application_print_metrics(struct application *application, const char *problem, FILE *out);
 
 /* The requests `leave`, `drain` and `activate`. */

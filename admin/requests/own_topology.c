@@ -117,6 +117,7 @@ json_t *own_topology_run(struct own_topology *own, topology_function *function, 
     const uint64_t rest_ms = REST_MIN_MS + REST_FACTOR * call.took_ms;
     own->rest_ms = clock_ms() + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
     own->is_stalled = status != HENGE_OK;
+    own->awaits_owners &= !own->is_stalled;
     return status == HENGE_OK ? call.result
                               : control_error(henge_status_text(status), "%s", not_polled);
 }
@@ -160,6 +161,9 @@ const char *own_topology_problem(const struct own_topology *own) {
     if (own->is_stalled) {
         return "it is not polling its topology; it has stalled, or its replica has stopped";
     }
+    if (own->awaits_owners) {
+        return "it has not caught up yet, and other owners have to start first";
+    }
     return own->is_behind ? "it is marked down or has not caught up yet" : NULL;
 }
 
@@ -168,6 +172,7 @@ static json_t *standing_read(struct own_topology *own, uint64_t client, const js
     (void)request;
     own->is_behind =
         own->is_borrowed && member_is_behind(own->topology, henge_node_name(own->node));
+    own->awaits_owners = own->is_behind && cluster_awaits_owners(own->node, own->topology);
     return NULL;
 }
 
@@ -266,7 +271,12 @@ static json_t *failure(enum henge_status status, const char *reason) {
     return control_error(text, "%s", reason[0] != '\0' ? reason : text);
 }
 
-/* Returns {"epoch","plan"}, or an error. `if_epoch` may be 0. */
+/* What the operator must still do after a change that succeeds. */
+static json_t *note_json(const char *reason) {
+    return reason[0] != '\0' ? json_string(reason) : json_null();
+}
+
+/* Returns {"epoch","plan","note"}, or an error. `if_epoch` may be 0. */
 static json_t *plan_reply(struct own_topology *own, const struct change_list *list,
                           uint64_t if_epoch) {
     struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
@@ -289,11 +299,11 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
     if (status != HENGE_OK) {
         return failure(status, reason);
     }
-    return json_pack("{sI s{sI sI sf sI sf sf sb}}", "epoch", (json_int_t)plan.epoch, "plan",
+    return json_pack("{sI s{sI sI sf sI sf sf sb} so}", "epoch", (json_int_t)plan.epoch, "plan",
                      "epoch", (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
                      plan.copies, "receivers", (json_int_t)plan.receivers, "may_lose_writes",
                      plan.may_lose_writes, "loses_all_data", plan.loses_all_data,
-                     "may_be_rolled_back", plan.may_be_rolled_back);
+                     "may_be_rolled_back", plan.may_be_rolled_back, "note", note_json(reason));
 }
 
 json_t *own_topology_plan(struct own_topology *own, uint64_t client, const json_t *request) {
@@ -384,6 +394,7 @@ static json_t *change_end(struct own_topology *own, const struct henge_topology_
         return reply;
     }
     json_put_u64(reply, "epoch", event->epoch);
+    json_put(reply, "note", note_json(event->reason));
     json_put_bool(reply, "ok", true);
     return reply;
 }

@@ -18,6 +18,7 @@ struct own_topology {
     bool is_borrowed;
     bool is_stalled;             /* borrowed: the last call has timed out */
     bool is_behind;              /* borrowed: at the last check, this member could not vote yet */
+    bool awaits_owners;          /* borrowed: and other owners may have to start before it can */
     uint64_t rest_ms;            /* borrowed: no call before this time */
     struct henge_reader *reader; /* the server's */
     bool has_observer_failed;

@@ -302,7 +302,7 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
         application_put_condition(admin->application, own_topology_problem(&admin->topology),
-                                  reply);
+                                  admin->topology.awaits_owners, reply);
     }
 }
 

@@ -26,6 +26,7 @@ from harness.waiting import PATIENCE_S, until  # noqa: E402
 APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
 MANIFEST = (ROOT / "examples/kv/deploy/kubernetes.yaml").read_text()
 PROBE = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', MANIFEST)[1]
+ORDERED_PROBE = "/readyz?exclude=not_joined"
 
 
 def get(port, path):
@@ -191,9 +192,39 @@ class Application(Case):
         self.spawn_managed(data_dir=".")
         expect("^503 application_not_ready: .*has not caught up", get, self.port, "/readyz")
         expect(r"henge_application_ready\S+ 0", get, self.port, "/metrics")
+        expect("keys_unavailable", self.henge, "check")
+        self.assertRegex(get(self.port, ORDERED_PROBE), "^503 application_not_ready")
         (self.directory / "away").rename(self.directory / "topology")
         expect(r"henge_application_ready\S+ 1", get, self.port, "/metrics")
         expect("^200 ready", get, self.port, "/readyz")
+
+    def start_owner(self, name, owners):
+        """Returns the process and its HTTP port. All but the first join through a."""
+        (self.directory / name).mkdir(exist_ok=True)
+        seed = {} if name == "a" else {"join": json.loads(self.henge("info", "--json"))["address"]}
+        process = self.start(name, control=f"{name}.sock", http=0, data_dir=name,
+                             topology_store=f"file://{self.directory}/topology",
+                             topology_init_members=owners, **seed)
+        return process, int(re.search(r"open \[http://127.0.0.1:(\d+)/", self.log(name))[1])
+
+    def test_members_that_restart_in_order_become_ready_one_by_one(self):
+        names = "abcd"  # the second one has joined, but still lacks a majority
+        processes = [self.start_owner(name, len(names))[0] for name in names]
+        expect("4 members.*; settled", self.henge, "status")
+        for process in processes:
+            process.kill()
+        for process in processes:
+            process.wait()
+
+        _, port = self.start_owner("a", len(names))
+        expect("^200 ready", get, port, ORDERED_PROBE)
+        self.assertRegex(get(port, "/readyz"), "^503 application_not_ready: .*other owners")
+        self.touch("ready.fail")
+        expect("^503 application_not_ready", get, port, ORDERED_PROBE)
+        self.remove("ready.fail")
+        for name in names[1:]:
+            expect("^200 ready", get, self.start_owner(name, len(names))[1], ORDERED_PROBE)
+        expect("^200 ready", get, port, "/readyz")
 
     def test_access_from_other_members(self):
         self.start_managed()

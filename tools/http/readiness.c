@@ -57,6 +57,13 @@ static bool has_only_conditions(const json_t *info, const char *list) {
     return true;
 }
 
+/* Excluding not_joined is how a deployment says that its members start in order. A member must then
+ * not wait for others at all, because those start only once it is ready. */
+static bool is_excluded(const json_t *condition, const char *exclude) {
+    return is_listed(exclude, json_text(condition, "name", "")) ||
+           (is_listed(exclude, "not_joined") && json_flag(condition, HEALTH_ONLY_AWAITS_OWNERS));
+}
+
 static void condition_print(const json_t *condition, FILE *out) {
     const char *remedy = json_text(condition, "remedy", "");
     fprintf(out, "%s: %s%s%s\n", json_text(condition, "name", "?"),
@@ -78,7 +85,7 @@ enum readiness readiness_of(const json_t *info, const char *include, const char 
     json_array_foreach(conditions, index, condition) {
         const char *name = json_text(condition, "name", "");
         if ((json_flag(condition, "blocks_readiness") || is_listed(include, name)) &&
-            !is_listed(exclude, name)) {
+            !is_excluded(condition, exclude)) {
             is_ready = false;
             condition_print(condition, out);
         }
