@@ -188,7 +188,8 @@ class Binding(unittest.TestCase):
         with open_node("c") as c, c.events() as events:
             self.assertRaisesRegex(henge.Error, "'down'", c.define_condition, "down", "critical")
             self.assertRaisesRegex(henge.Error, "fatal", c.define_condition, "shop.down", "fatal")
-            self.assertRaisesRegex(henge.Error, "'shop.down'", c.raise_condition, "shop.down", "cause", "remedy")
+            self.assertRaisesRegex(henge.Error, "'shop.down'", c.raise_condition,
+                                   "shop.down", "cause", "remedy")
             c.define_condition("shop.down", "critical", blocks_readiness=True)
             c.raise_condition("shop.down", "db1 is down", "start it")
             self.expect(events, lambda event: event[0] == "conditions-changed")

@@ -90,7 +90,7 @@ def bulk_load(member):
 
 
 def wrong_lengths(member):
-    """Nothing is stored, and nothing that follows runs, including values that look like commands."""
+    """Nothing is stored, and nothing that follows runs, not even a value that is a command."""
     member.ask.write({"kept": "value"})
     start, later = b"$3\r\nSET\r\n$3\r\ncut\r\n", encode(["DEL", "kept"])
     for wrong in (b"*3\r\n" + start + b"$4\r\ncaf\xc3\xa9\r\n",  # characters instead of bytes

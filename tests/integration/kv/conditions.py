@@ -34,8 +34,9 @@ def await_conditions(member, **expected):
     """The values are patterns for the causes."""
     def problem():
         active = conditions(member)
-        return not (set(active) == {f"kv.{name}" for name in expected} and all(
-            re.search(cause, active[f"kv.{name}"]) for name, cause in expected.items())) and str(active)
+        is_expected = set(active) == {f"kv.{name}" for name in expected} and all(
+            re.search(cause, active[f"kv.{name}"]) for name, cause in expected.items())
+        return not is_expected and str(active)
     until(problem)
 
 
@@ -56,7 +57,8 @@ class Issuer:
         Path(directory, "index").touch()
         Path(directory, "ca.cnf").write_text(
             f"[ca]\ndefault_ca=c\n[c]\ndatabase={directory}/index\nnew_certs_dir={directory}\n"
-            "rand_serial=yes\nunique_subject=no\ndefault_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n")
+            "rand_serial=yes\nunique_subject=no\ndefault_md=sha256\n"
+            "policy=p\n[p]\ncommonName=supplied\n")
         Certificates.openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
                              "-nodes", "-subj", "/CN=kv", "-keyout", self.key,
                              "-out", f"{directory}/request")
@@ -67,7 +69,8 @@ class Issuer:
                       for each in (from_s, until_s))
         Certificates.openssl("ca", "-batch", "-notext", "-config", f"{self.directory}/ca.cnf",
                              "-selfsign", "-keyfile", self.key, "-in", f"{self.directory}/request",
-                             "-out", f"{self.directory}/issued", "-startdate", start, "-enddate", end)
+                             "-out", f"{self.directory}/issued",
+                             "-startdate", start, "-enddate", end)
         return Path(self.directory, "issued").read_text()
 
 
