@@ -108,11 +108,10 @@ bool rescan_create(struct henge_shard *shard) {
 
 static void take_saved_list(struct henge_shard *shard) {
     shard->rescan->has_begun = true;
-    bool is_sealed = false;
-    if (!list_file_load(shard, &is_sealed)) {
+    if (!list_file_load(shard)) {
         return;
     }
-    continuity_note_saved_list(&shard->continuity, is_sealed);
+    continuity_note_saved_list(&shard->continuity);
     if (gap_is_open(&shard->gap)) {
         close_gap(shard, (struct gap_mark){0});
     }
@@ -123,7 +122,7 @@ void rescan_step(struct henge_shard *shard) {
     if (!rescan->has_begun && shard->view->topology != NULL) {
         take_saved_list(shard);
     }
-    if (rescan->has_begun && continuity_take_comparison(&shard->continuity)) {
+    if (continuity_take_comparison(&shard->continuity)) {
         scrub_repair_soon(shard, 0, UINT64_MAX);
     }
     counter_set(STAT(shard, rescans_pending), gap_is_open(&shard->gap));

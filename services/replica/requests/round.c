@@ -11,7 +11,7 @@
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
 #include "services/replica/network/relay.h"
-#include "services/replica/requests/findings.h"
+#include "services/replica/requests/requests.h"
 
 enum { BARRIER_MS = 2000 };
 /* An owner with an unanswered write of this age gets only the requests that a quorum needs, so that
@@ -41,10 +41,9 @@ struct round {
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
     struct round_result result;
-    struct findings findings;         /* READ */
     enum henge_status storage_status; /* of the last owner whose storage has failed */
     bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
-    bool is_persistent, has_failures, was_repeated, has_quorum;
+    bool is_persistent, has_failures, was_repeated;
     bool has_deferred; /* a ballot has been skipped or blocked */
     bool may_settle;   /* WRITE: all owners had their own disks when it began */
     struct ballot ballots[];
@@ -68,14 +67,20 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     COUNT(shard, rounds_failed, !is_ok);
 }
 
-/* A READ may have to wait for more than a quorum. Returns whether the round has succeeded. */
-static bool conclude(struct henge_shard *shard, struct round *round) {
-    if (!round->has_quorum ||
-        (round->request.kind == REQUEST_READ &&
-         !findings_conclude(shard, &round->findings, &round->quorum, &round->result))) {
+/* Returns false if there is no memory for the answer's record. */
+static bool keep_newest(struct henge_shard *shard, struct round *round,
+                        const struct answer *answer) {
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_record record;
+    struct byte_buffer newer = {0};
+    if (!wire_get_record(&reader, &record) ||
+        !henge_record_version_is_newer(record.version, record_in(&round->result.newer).version)) {
+        return true;
+    }
+    if (!wire_put_record(&shard->blocks, &newer, &record)) {
         return false;
     }
-    decide(shard, round, true);
+    byte_buffer_move(&shard->blocks, &round->result.newer, &newer);
     return true;
 }
 
@@ -127,14 +132,15 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     if (round->is_decided) {
         return;
     }
-    if (round->request.kind == REQUEST_READ
-            ? findings_add(shard, &round->findings, &round->quorum,
-                           (uint32_t)(ballot - round->ballots), answer, &round->result)
-            : answer->status == ANSWER_DONE) {
+    if (answer->status == ANSWER_DONE &&
+        (answer->body_bytes == 0 || keep_newest(shard, round, answer))) {
         ballot->state = BALLOT_VOTED;
         round->result.is_same &= answer->next == 0;
         round->result.is_own_same |= is_own && answer->next == 0;
-        round->has_quorum = henge_quorum_add(&round->quorum, ballot->slot);
+        if (henge_quorum_add(&round->quorum, ballot->slot)) {
+            decide(shard, round, true);
+            return;
+        }
     } else {
         if (MUTANT(LISTED_ONLY_IF_STORED) && is_own) {
             unlist_write(shard, round);
@@ -142,8 +148,8 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
         count_failure(round, is_own, answer);
         round->is_persistent &= !is_own || !round->needs_own_vote;
     }
-    if (!conclude(shard, round) && (round->has_failures || round->open_count == 0) &&
-        !may_repeat(round) && !may_succeed(round)) {
+    if ((round->has_failures || round->open_count == 0) && !may_repeat(round) &&
+        !may_succeed(round)) {
         decide(shard, round, false);
     }
 }
@@ -396,7 +402,7 @@ static void reopen(struct round *round, struct ballot *ballot) {
 
 /* A blocked ballot is tried too, because the event that it waits for may belong to a relay. */
 void round_repeat(struct henge_shard *shard, struct round *round) {
-    if (round->is_decided || conclude(shard, round) || !round->is_persistent ||
+    if (!round->is_persistent || round->is_decided ||
         !(round->has_failures || round->has_deferred) || has_prospect(shard, round)) {
         return;
     }
@@ -511,10 +517,7 @@ void round_abandon(struct henge_shard *shard, struct round *round) {
         list_remove(&ballot->link);
     }
     list_remove(&round->link);
-    if (round->request.kind == REQUEST_READ) {
-        byte_buffer_free(&shard->blocks, &round->result.newer);
-        byte_buffer_free(&shard->blocks, &round->findings.newer);
-    }
+    byte_buffer_free(&shard->blocks, &round->result.newer);
     blocks_release(&shard->blocks, round, round_bytes(round->quorum.count));
 }
 
