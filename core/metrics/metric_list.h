@@ -249,7 +249,10 @@
     X(GAUGE_NO_JSON, replica_disk_free_bytes, \
       counter_get(&replica->free_bytes), "Disk space that new records can use.") \
     X(GAUGE_NO_JSON, replica_stored_bytes, \
-      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.")
+      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.") \
+    X(CLOCK_OFFSET, replica_clock_offset_ms, \
+      replica_stats.clock_offset_ms, \
+      "How far the wall clock is ahead of or behind those of the co-owners.")
 
 /* clang-format on */
 
