@@ -249,10 +249,7 @@
     X(GAUGE_NO_JSON, replica_disk_free_bytes, \
       counter_get(&replica->free_bytes), "Disk space that new records can use.") \
     X(GAUGE_NO_JSON, replica_stored_bytes, \
-      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.") \
-    X(CLOCK_OFFSET, replica_clock_offset_ms, \
-      replica_stats.clock_offset_ms, \
-      "How far the wall clock is ahead of or behind those of the co-owners.")
+      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.")
 
 /* clang-format on */
 

@@ -138,8 +138,7 @@ struct result {
         TOO_LARGE,
         NO_MEMORY,          /* GET: there was none for the value, of which only the size is set */
         NO_MEMORY_IN_DOUBT, /* likewise, for the value that a write has returned */
-        STOPPING,           /* this member is; nothing was changed */
-        CLOCKS_DISAGREE     /* so no expiry time can be set; nothing was changed */
+        STOPPING            /* this member is; nothing was changed */
     } outcome;
     bool existed;       /* the key had a value before the operation; not set for SET */
     bool is_applied;    /* SET_NX, CHANGE: its conditions held */

@@ -34,7 +34,6 @@ static enum outcome outcome_of_update(enum operation_kind kind, const struct hen
 static enum outcome outcome_of_failure(enum henge_status status) {
     return status == HENGE_FULL          ? FULL
            : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE
-           : status == HENGE_CONFLICT    ? CLOCKS_DISAGREE
            : status == HENGE_STOPPED     ? STOPPING
                                          : UNAVAILABLE;
 }
@@ -287,7 +286,6 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"damage_reports", stats.damage_reports},
                   {"ranges_damaged", stats.ranges_damaged},
                   {"ranges_unrecoverable", stats.ranges_unrecoverable},
-                  {"clock_offset_ms", stats.clock_offset_ms},
                   {"tombstones_collected", stats.tombstones_collected},
                   {"replica_memory_bytes", stats.memory_bytes}};
     buffer_append(text, title, strlen(title));

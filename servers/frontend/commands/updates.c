@@ -132,8 +132,6 @@ static enum update_code apply_change(struct henge_update *update, const struct c
         return CODE_SKIPPED;
     }
     if (change->action == DELETE_VALUE || (deadline_ms != 0 && deadline_ms <= info.now_ms)) {
-        /* A deadline makes henge check the clock by which it has passed. */
-        henge_update_expire(update, deadline_ms);
         henge_update_delete(update);
         return CODE_OK;
     }

@@ -27,8 +27,6 @@ static const char *const errors[] = {
         "-ERR conditional writes, increments, expiry and scans need a managed topology (see `henge topology init`); nothing was changed",
     [NEEDS_UPGRADE] =
         "-ERR the primary of this key runs an older version of kv, or another member does; finish the upgrade to use this command; nothing was changed",
-    [CLOCKS_DISAGREE] =
-        "-ERR cannot set an expiry time, because the clocks of this key's owners disagree (see `henge status`); nothing was changed",
     [TOO_LARGE] = "-ERR string exceeds maximum allowed size (16 MiB); nothing was changed",
     [NO_MEMORY] = OUT_OF_MEMORY,
     [NO_MEMORY_IN_DOUBT] = "-OOM no memory for the reply; the change may have happened"};

@@ -2,9 +2,7 @@
  * the key's primary, and has no effect until primary.c writes the final value.
  *
  * An expired base counts as absent, but the batch then has to write a version, even under a lease.
- * So no result shows an expiry that a primary with a slower clock could undo.
- *
- * Only a batch that meets or sets an expiry time depends on the clocks (clocks.h). */
+ * So no result shows an expiry that a primary with a slower clock could undo. */
 #include "services/replica/requests/requests.h"
 #include "services/replica/storage/call_handler.h"
 
@@ -23,34 +21,16 @@ struct application {
     struct henge_shard *shard;
     const struct queue *queue;
     struct value value;
-    bool has_time;   /* it has been read, which happens on first use */
-    bool lacks_time; /* a result depends on it while it is unknown, so the batch is repeated */
-    struct judged_time time;
+    uint64_t now_ms; /* 0 until it is needed */
 };
 
 static uint64_t now_ms_of(struct application *batch) {
-    if (!batch->has_time) {
-        batch->time = shard_time(batch->shard);
-        batch->has_time = true;
-    }
-    return batch->time.now_ms;
-}
-
-/* Like now_ms_of, for a time that decides about expiry. */
-static uint64_t rely_on_time(struct application *batch) {
-    const uint64_t now_ms = now_ms_of(batch);
-    batch->lacks_time = batch->time.certainty == TIME_UNKNOWN && !MUTANT(CLOCK_NOT_AWAITED);
-    return now_ms;
+    batch->now_ms = batch->now_ms != 0 ? batch->now_ms : shard_wall_ms(batch->shard);
+    return batch->now_ms;
 }
 
 static bool has_expired(struct application *batch, uint64_t expires_ms) {
-    return expires_ms != 0 && is_expired(expires_ms, rely_on_time(batch));
-}
-
-/* A lifetime that is counted from the earlier of two clocks would be too short by the later one. */
-static bool may_begin_lifetime(struct application *batch) {
-    (void)rely_on_time(batch);
-    return batch->time.certainty != TIME_DISPUTED || MUTANT(CLOCK_DISPUTE_IGNORED);
+    return expires_ms != 0 && is_expired(expires_ms, now_ms_of(batch));
 }
 
 static struct henge_key_info info_of(struct application *batch) {
@@ -185,10 +165,6 @@ static enum henge_status apply_effect(struct update *update) {
     struct operation *operation = update->operation;
     const struct value *value = &batch->value;
     struct value *next = &update->next;
-    /* The function may have derived the expiry time from the current one. */
-    if (update->call.expires_ms != 0 && !may_begin_lifetime(batch)) {
-        return HENGE_CONFLICT;
-    }
     next->expires_ms = update->call.sets_expiry ? update->call.expires_ms : value->expires_ms;
     if (update->effect == UPDATE_SETS) {
         next->bytes = operation->value.bytes;
@@ -263,21 +239,13 @@ enum henge_status check_limits(struct henge_shard *shard, const struct queue *qu
                : HENGE_OK;
 }
 
-static enum henge_status apply_put(struct application *batch, struct operation *put) {
+static uint64_t expiry_of_put(struct application *batch, const struct operation *put) {
     const struct henge_terms *terms = put->terms != NULL ? &put->terms->given : NULL;
-    uint64_t expires_ms = terms != NULL ? terms->expires_ms : 0;
-    if (terms != NULL && terms->ttl_ms != 0) {
-        if (!may_begin_lifetime(batch)) {
-            return HENGE_CONFLICT;
-        }
-        const uint64_t now_ms = now_ms_of(batch);
-        expires_ms = now_ms + time_earlier(terms->ttl_ms, UINT64_MAX - now_ms);
+    if (terms == NULL || terms->ttl_ms == 0) {
+        return terms != NULL ? terms->expires_ms : 0;
     }
-    put->result.existed = false;
-    return change(batch, put,
-                  (struct value){.bytes = put->argument,
-                                 .size = put->argument_bytes,
-                                 .expires_ms = expires_ms});
+    const uint64_t now_ms = now_ms_of(batch);
+    return now_ms + time_earlier(terms->ttl_ms, UINT64_MAX - now_ms);
 }
 
 static enum henge_status apply_kind(struct application *batch, struct operation *operation) {
@@ -289,7 +257,11 @@ static enum henge_status apply_kind(struct application *batch, struct operation 
     case HENGE_OP_EXISTS:
         return HENGE_OK;
     case HENGE_OP_PUT:
-        return apply_put(batch, operation);
+        operation->result.existed = false;
+        return change(batch, operation,
+                      (struct value){.bytes = operation->argument,
+                                     .size = operation->argument_bytes,
+                                     .expires_ms = expiry_of_put(batch, operation)});
     case HENGE_OP_DELETE:
         return change(batch, operation, (struct value){0});
     case HENGE_OP_UPDATE:
@@ -348,8 +320,8 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
         operation->result = (struct henge_result){.existed = batch.value.bytes != NULL};
         const enum henge_status status =
             operation->is_completed ? HENGE_OK : apply_one(&batch, operation);
-        if (status == HENGE_NO_MEMORY || batch.lacks_time) {
-            return EFFECT_RETRY;
+        if (status == HENGE_NO_MEMORY) {
+            return EFFECT_NO_MEMORY;
         }
         if (status != HENGE_OK) {
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
