@@ -141,7 +141,7 @@ static void announce(struct henge_shard *shard, const struct henge_space *space)
 void space_level_step(struct henge_shard *shard) {
     const struct henge_replica_options *options = &shard->replica->options;
     struct member_space *own = &shard->replica->space;
-    struct henge_space space = {0};
+    struct volume_summary summary = {0};
     if (own->meter == NULL && options->measure_space == NULL) {
         return;
     }
@@ -159,11 +159,12 @@ void space_level_step(struct henge_shard *shard) {
             space_meter_begin(own->meter, shard_offloading(shard));
         }
     }
-    own->is_measuring = own->meter != NULL && !space_meter_take(own->meter, &space);
+    own->is_measuring = own->meter != NULL && !space_meter_take(own->meter, &summary);
     if (!own->is_measuring) {
         if (options->measure_space != NULL) {
-            options->measure_space(options->context, &space);
+            options->measure_space(options->context, &summary.space);
         }
+        const struct henge_space space = volumes_limit(&summary);
         announce(shard, &space);
         shard_wake_at(shard, counter_get(&own->is_wanted) != 0 ? own->began_ns + BUSY_PERIOD_NS
                                                                : TIME_NEVER);

@@ -1,6 +1,5 @@
 /* services/replica/space/space_meter.c - see space_meter.h. */
 #include "services/replica/space/space_meter.h"
-#include "services/replica/space/volumes.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
@@ -25,7 +24,7 @@ struct root {
 struct space_meter {
     struct offload offload;
     size_t bytes; /* including the paths, which follow the roots */
-    struct henge_space space;
+    struct volume_summary summary;
     uint64_t listing_ns;
     uint32_t count;
     struct root roots[];
@@ -124,8 +123,8 @@ static void measure(struct offload *offload) {
         volumes[first].shards += root->shards;
         stored_bytes += root->stored_bytes;
     }
-    meter->space = volumes_combine(volumes, meter->count);
-    meter->space.stored_bytes = meter->space.capacity_bytes != 0 ? stored_bytes : 0;
+    meter->summary = volumes_combine(volumes, meter->count);
+    meter->summary.space.stored_bytes = meter->summary.space.capacity_bytes != 0 ? stored_bytes : 0;
 }
 
 struct space_meter *space_meter_create(struct memory *memory, const char *data_dir,
@@ -166,10 +165,10 @@ void space_meter_begin(struct space_meter *meter, struct offload_owner owner) {
     offload_begin(&meter->offload, owner, measure);
 }
 
-bool space_meter_take(struct space_meter *meter, struct henge_space *space_out) {
+bool space_meter_take(struct space_meter *meter, struct volume_summary *summary_out) {
     if (!offload_take(&meter->offload)) {
         return false;
     }
-    *space_out = meter->space;
+    *summary_out = meter->summary;
     return true;
 }

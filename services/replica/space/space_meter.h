@@ -5,7 +5,7 @@
 #define SERVICES_REPLICA_SPACE_SPACE_METER_H
 
 #include "core/runtime/offload.h"
-#include "henge/replica.h"
+#include "services/replica/space/volumes.h"
 
 struct space_meter; /* opaque */
 
@@ -18,6 +18,6 @@ void space_meter_destroy(struct memory *memory, struct space_meter *meter);
 /* The previous measurement must have been taken. */
 void space_meter_begin(struct space_meter *meter, struct offload_owner owner);
 /* Returns false while the measurement is in progress. One that has failed is all zeros. */
-bool space_meter_take(struct space_meter *meter, struct henge_space *space_out);
+bool space_meter_take(struct space_meter *meter, struct volume_summary *summary_out);
 
 #endif

@@ -20,39 +20,55 @@ static double free_reserves(uint64_t capacity_bytes, uint64_t free_bytes) {
 static void add_data_dir(const struct volume *volume, struct henge_space *space) {
     const double reserves = free_reserves(volume->capacity_bytes, volume->free_bytes);
     if (reserves < NEARLY_FULL_RESERVES &&
-        (space->capacity_bytes == 0 ||
-         reserves < free_reserves(space->capacity_bytes, space->free_bytes))) {
+        reserves < free_reserves(space->capacity_bytes, space->free_bytes)) {
         space->capacity_bytes = volume->capacity_bytes;
         space->free_bytes = volume->free_bytes;
     }
 }
 
-struct henge_space volumes_combine(const struct volume *volumes, uint32_t count) {
-    struct henge_space space = {0};
-    uint32_t shards = 0;
+struct volume_summary volumes_combine(const struct volume *volumes, uint32_t count) {
+    struct volume_summary summary = {0};
+    struct henge_space *space = &summary.space;
     for (uint32_t i = 0; i < count; i++) {
-        shards += volumes[i].shards;
+        summary.shards += volumes[i].shards;
     }
+    summary.fewest_shards = summary.shards;
     for (const struct volume *volume = volumes; volume < volumes + count; volume++) {
-        if (volume->capacity_bytes == 0 || volume->shards == 0) {
+        if (volume->capacity_bytes == 0) {
             continue;
         }
-        const uint64_t free_bytes = scale(volume->free_bytes, volume->shards, shards);
-        if (space.capacity_bytes == 0 || free_bytes < space.free_bytes) {
-            space.capacity_bytes = scale(volume->capacity_bytes, volume->shards, shards);
-            space.free_bytes = free_bytes;
+        if (volume->shards == 0) {
+            summary.data_dir = *volume;
+            continue;
         }
-        /* A value is not spread over the disks. */
-        const uint64_t value_bytes = volume->free_bytes / VALUES_PER_FREE + 1;
-        if (volume->shards < shards &&
-            (space.value_bytes_max == 0 || value_bytes < space.value_bytes_max)) {
+        const uint64_t free_bytes = scale(volume->free_bytes, volume->shards, summary.shards);
+        if (space->capacity_bytes == 0 || free_bytes < space->free_bytes) {
+            space->capacity_bytes = scale(volume->capacity_bytes, volume->shards, summary.shards);
+            space->free_bytes = free_bytes;
+        }
+        if (volume->shards < summary.fewest_shards) {
+            summary.fewest_shards = volume->shards;
+        }
+    }
+    return summary;
+}
+
+struct henge_space volumes_limit(const struct volume_summary *summary) {
+    struct henge_space space = summary->space;
+    /* A capacity of 0 turns all limits off. */
+    if (space.capacity_bytes == 0) {
+        return space;
+    }
+    /* A value is not spread over the disks, so it must fit in the smallest share. */
+    if (summary->fewest_shards < summary->shards) {
+        const uint64_t share_bytes = space.free_bytes / summary->shards * summary->fewest_shards;
+        const uint64_t value_bytes = share_bytes / VALUES_PER_FREE + 1;
+        if (space.value_bytes_max == 0 || value_bytes < space.value_bytes_max) {
             space.value_bytes_max = value_bytes;
         }
     }
-    for (const struct volume *volume = volumes; volume < volumes + count; volume++) {
-        if (volume->capacity_bytes != 0 && volume->shards == 0) {
-            add_data_dir(volume, &space);
-        }
+    if (summary->data_dir.capacity_bytes != 0) {
+        add_data_dir(&summary->data_dir, &space);
     }
     return space;
 }

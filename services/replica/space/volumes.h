@@ -17,12 +17,23 @@ struct volume {
     uint32_t shards; /* 0: it has only data_dir */
 };
 
+struct volume_summary {
+    struct henge_space space; /* of the shards' disks, for the application to correct */
+    struct volume data_dir;   /* zeros if it shares a disk with a shard */
+    uint32_t shards;
+    uint32_t fewest_shards; /* on any measured disk that has some */
+};
+
 /* See space.h. */
 static inline uint64_t space_reserve_of(uint64_t capacity_bytes) {
     return time_earlier(capacity_bytes / 20, RESERVE_BYTES_MAX);
 }
 
-/* Leaves stored_bytes 0, and everything if no volume was measured. */
-struct henge_space volumes_combine(const struct volume *volumes, uint32_t count);
+/* Sets only the capacity and the free bytes of `space`, which are 0 if no shard was measured. */
+struct volume_summary volumes_combine(const struct volume *volumes, uint32_t count);
+
+/* Returns `space` with the limits that follow from having several disks. Call it once the
+ * application has corrected `space`, because its corrections describe only the shards' disks. */
+struct henge_space volumes_limit(const struct volume_summary *summary);
 
 #endif
