@@ -213,35 +213,57 @@ static enum henge_status expect_data_block(rocksdb_t *db, char *error, struct bl
 }
 
 /* --- Locating --- */
+struct search {
+    rocksdb_t *db;
+    enum henge_status status; /* the result is meaningless unless this is HENGE_OK */
+};
+
+/* Whether a seek avoids the damage. The disk can fail at any point of a search, which would make
+ * the whole shard look damaged, so each error is examined. Any other error ends the search. */
+static bool is_outside(struct search *search, char space, uint64_t hash) {
+    if (search->status != HENGE_OK) {
+        return true;
+    }
+    const struct prefix prefix = prefix_of(space, hash);
+    char *error = seek(search->db, (struct slice){prefix.bytes, PREFIX_BYTES});
+    const bool is_damage = damage_parse(error, &(struct block){0}) && !is_disk_failing(error);
+    if (error != NULL && !is_damage) {
+        search->status = log_error(error);
+    }
+    rocksdb_free(error);
+    return !is_damage;
+}
+
 /* Returns the distance from `hash` to a successful seek, or `limit` if there is none before it. */
-static uint64_t distance_to_edge(rocksdb_t *db, char space, uint64_t hash, int direction,
+static uint64_t distance_to_edge(struct search *search, char space, uint64_t hash, int direction,
                                  uint64_t limit) {
     uint64_t failing = 0, edge = 0;
-    while (edge < limit && !can_seek(db, space, hash + (uint64_t)direction * edge)) {
+    while (edge < limit && !is_outside(search, space, hash + (uint64_t)direction * edge)) {
         failing = edge;
         edge = edge < limit / GROWTH ? edge * GROWTH + 1 : limit;
     }
     while (edge - failing > edge / PRECISION + 1) {
         const uint64_t middle = failing + (edge - failing) / 2;
-        *(can_seek(db, space, hash + (uint64_t)direction * middle) ? &edge : &failing) = middle;
+        *(is_outside(search, space, hash + (uint64_t)direction * middle) ? &edge : &failing) =
+            middle;
     }
     return edge;
 }
 
-static struct range range_around(rocksdb_t *db, char space, uint64_t hash) {
-    return (struct range){hash - distance_to_edge(db, space, hash, -1, hash),
-                          hash + distance_to_edge(db, space, hash + 1, 1, UINT64_MAX - hash)};
+static struct range range_around(struct search *search, char space, uint64_t hash) {
+    return (struct range){hash - distance_to_edge(search, space, hash, -1, hash),
+                          hash + distance_to_edge(search, space, hash + 1, 1, UINT64_MAX - hash)};
 }
 
 /* The walk has failed. */
-static struct extent extent_at(rocksdb_t *db, const struct walk *walk) {
-    const struct range range = range_around(db, walk->space, walk->hash);
+static struct extent extent_at(struct search *search, const struct walk *walk) {
+    const struct range range = range_around(search, walk->space, walk->hash);
     const bool crosses = (walk->space == INDEX ? range.last == UINT64_MAX : range.first == 0) &&
-                         !can_seek(db, RECORD, 0);
+                         !is_outside(search, RECORD, 0);
     if (walk->space == INDEX) {
-        return (struct extent){range, crosses ? range_around(db, RECORD, 0) : NO_RANGE};
+        return (struct extent){range, crosses ? range_around(search, RECORD, 0) : NO_RANGE};
     }
-    return (struct extent){crosses ? range_around(db, INDEX, UINT64_MAX) : NO_RANGE, range};
+    return (struct extent){crosses ? range_around(search, INDEX, UINT64_MAX) : NO_RANGE, range};
 }
 
 /* The part of the index that has to be rebuilt from the records. */
@@ -264,7 +286,12 @@ static enum henge_status first_extent(rocksdb_t *db, struct walk *walk, char *er
         if (status != HENGE_OK) {
             return status;
         }
-        *extent_out = extent_at(db, walk);
+        struct search search = {db, HENGE_OK};
+        const struct extent extent = extent_at(&search, walk);
+        if (search.status != HENGE_OK) {
+            return search.status;
+        }
+        *extent_out = extent;
         error = step == 0 ? walk_range(db, walk, RECORD, rebuilt_range(*extent_out)) : NULL;
     }
     return HENGE_OK;

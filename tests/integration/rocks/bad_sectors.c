@@ -17,6 +17,8 @@ static struct bad_page {
     off_t offset;
 } pages[PAGES_MAX];
 static size_t count;
+static unsigned errors_left; /* until the disk fails; 0: it never does */
+static bool has_disk_failed;
 
 bool bad_sectors_add(const char *path, size_t offset, size_t bytes) {
     const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
@@ -33,9 +35,17 @@ bool bad_sectors_add(const char *path, size_t offset, size_t bytes) {
     return is_ok;
 }
 
+void bad_sectors_fail_disk_after(unsigned errors) {
+    pthread_mutex_lock(&lock);
+    errors_left = errors;
+    pthread_mutex_unlock(&lock);
+}
+
 void bad_sectors_clear(void) {
     pthread_mutex_lock(&lock);
     count = 0;
+    errors_left = 0;
+    has_disk_failed = false;
     pthread_mutex_unlock(&lock);
 }
 
@@ -58,6 +68,11 @@ static size_t usable_bytes(int fd, off_t offset, size_t bytes, bool is_write) {
         } else if (page.offset < usable_end) {
             usable_end = page.offset;
         }
+    }
+    if (has_disk_failed) {
+        usable_end = offset;
+    } else if (usable_end <= offset && errors_left > 0) {
+        has_disk_failed = --errors_left == 0;
     }
     pthread_mutex_unlock(&lock);
     return usable_end > offset ? (size_t)(usable_end - offset) : 0;

@@ -10,6 +10,8 @@
 
 /* Spoils the pages that have these bytes. Returns false if that would be too many. */
 bool bad_sectors_add(const char *path, size_t offset, size_t bytes);
+/* Once this many more transfers have hit a bad page, all fail, as in a controller reset. */
+void bad_sectors_fail_disk_after(unsigned errors);
 void bad_sectors_clear(void);
 
 #endif

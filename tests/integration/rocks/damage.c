@@ -300,6 +300,21 @@ static void keeps_everything_on_a_disk_that_comes_back(void) {
     storage_close(storage.context);
 }
 
+/* The disk fails before or during the search for the edges of a bad sector. */
+static void reports_nothing_if_the_disk_fails_after(unsigned errors) {
+    char path[PATH_MAX];
+    const size_t size = write_table(path);
+    CHECK(bad_sectors_add(path, size / 20, 1));
+    bad_sectors_fail_disk_after(errors);
+    struct call scan = {.kind = CALL_SCAN};
+    expected_status = HENGE_SYSTEM;
+    run_once(&scan, NULL, 0);
+    expected_status = HENGE_OK;
+    bad_sectors_clear();
+    CHECK(!scan.is_damaged && check_contents() == KEYS && reports == 0);
+    storage_close(storage.context);
+}
+
 /* --- Logs --- */
 /* Leaves a WAL that ends with an unsynced write. Returns where that begins. */
 static size_t write_log(char path_out[PATH_MAX]) {
@@ -373,6 +388,9 @@ int main(int argc, char **argv) {
     }
     heals_unreadable_first_block();
     keeps_everything_on_a_disk_that_comes_back();
+    for (unsigned errors = 2; errors <= 8; errors += 2) {
+        reports_nothing_if_the_disk_fails_after(errors);
+    }
     shell("rm -r \"$(dirname \"$SHARD\")\"");
     return 0;
 }
