@@ -304,15 +304,21 @@ class storage_adapter {
     template <auto Method>
     static void write(void *context, henge_storage_call *raw, const henge_record *records,
                       size_t count) noexcept {
-        run(context, raw, access::write, [&](storage_adapter &self, call &result) {
-            self.batch.clear();
-            for (const henge_record *each = records; each != records + count; each++) {
-                self.batch.push_back({each->hash, each->version, view(each->key, each->key_bytes),
-                                      view(each->value, each->value_bytes), each->is_deleted,
-                                      each->is_newest});
-            }
-            (*self.opened.*Method)(result, self.batch);
-        });
+        std::vector<record> &copies = static_cast<storage_adapter *>(context)->batch;
+        try {
+            copies.clear();
+            copies.reserve(count);
+        } catch (...) {
+            call(raw).done(storage_failure()); /* nothing was written, so later writes may go on */
+            return;
+        }
+        for (const henge_record *each = records; each != records + count; each++) {
+            copies.push_back({each->hash, each->version, view(each->key, each->key_bytes),
+                              view(each->value, each->value_bytes), each->is_deleted,
+                              each->is_newest});
+        }
+        run(context, raw, access::write,
+            [&](storage_adapter &self, call &result) { (*self.opened.*Method)(result, copies); });
     }
 
     std::vector<record> batch; /* of the one write that is in flight */

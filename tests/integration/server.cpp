@@ -85,7 +85,7 @@ struct scripted_storage : log_storage {
 
 enum call_kind { MERGE, REMOVE, SAVE, DISCARD, SYNC, SCAN };
 
-static henge_status execute(const henge_storage &storage, call_kind kind) {
+static henge_status execute(const henge_storage &storage, call_kind kind, size_t records = 0) {
     struct recorded_call {
         const call_handler *handler;
         henge_status status;
@@ -98,7 +98,7 @@ static henge_status execute(const henge_storage &storage, call_kind kind) {
     recorded_call call = {&handler, HENGE_BUSY};
     auto *raw = reinterpret_cast<henge_storage_call *>(&call);
     if (kind == MERGE || kind == REMOVE) {
-        (kind == MERGE ? storage.merge : storage.remove)(storage.context, raw, nullptr, 0);
+        (kind == MERGE ? storage.merge : storage.remove)(storage.context, raw, nullptr, records);
     } else if (kind == DISCARD || kind == SCAN) {
         (kind == SCAN ? storage.scan : storage.discard)(storage.context, raw, 0, 0);
     } else if (kind == SAVE) {
@@ -124,6 +124,16 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
     REQUIRE(execute(storage, SCAN) == HENGE_OK);
     adapter::close(storage.context);
     return later == HENGE_SYSTEM;
+}
+
+static void check_batch_without_memory(const char *directory) {
+    using adapter = henge::detail::storage_adapter;
+    henge_storage storage = {};
+    REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory, &storage) == HENGE_OK);
+    behavior = [](henge::call &) {};
+    REQUIRE(execute(storage, MERGE, std::vector<henge::record>().max_size()) == HENGE_SYSTEM);
+    REQUIRE(execute(storage, MERGE) == HENGE_OK && execute(storage, SYNC) == HENGE_OK);
+    adapter::close(storage.context);
 }
 
 static void check_failures(const char *directory) {
@@ -229,6 +239,7 @@ int main(int argc, char **argv) try {
     REQUIRE(henge::check_storage(henge::engine_of<dropping_storage>(), small) > 0);
     REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
     check_failures(argv[1]);
+    check_batch_without_memory(argv[1]);
     char option[] = "--check";
     char *arguments[] = {argv[0], option};
     REQUIRE(example_main(2, arguments) == 0);
