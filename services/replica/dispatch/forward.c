@@ -122,9 +122,7 @@ bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
 }
 
 bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
-    /* Nothing is forwarded to a member without a replica, whose protocol is unknown. */
-    return peer_at(shard, slot)->shards == 0 ||
-           peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
+    return peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
 }
 
 static bool is_plain_put(const struct operation *operation) {

@@ -30,8 +30,10 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
                         (version.major > 0 || version.minor >= 3);
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
-    struct shard_offer offer = {.protocol =
-                                    is_0_3 && *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_0_2};
+    struct shard_offer offer = {.protocol = PROTOCOL_0_2};
+    if (is_0_3) {
+        offer.protocol = *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_NO_REPLICA;
+    }
     const unsigned long service = strtoul(end, &end, 10);
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
@@ -46,6 +48,8 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
         return kind <= REQUEST_FORWARD;
     case PROTOCOL_0_2:
         return kind <= REQUEST_RELAYED;
+    case PROTOCOL_NO_REPLICA:
+        return kind <= REQUEST_FORWARD_EXTENDED;
     case PROTOCOL_HANDOFF:
         break;
     }
