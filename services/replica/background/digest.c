@@ -2,7 +2,9 @@
  * existing_records.
  *
  * A scan may omit the values, so those of each page are read with gets. A page's sums count only
- * once all of its gets have succeeded, because it is repeated otherwise. */
+ * once all of its gets have succeeded, because it is repeated otherwise.
+ *
+ * The walk is not paced, because the member serves nothing until it has ended. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
@@ -98,7 +100,6 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
         retry(shard, digest, call->status);
         return;
     }
-    pacer_charge(shard, &shard->receiving, call->output.size);
     /* The record may have been removed since the scan. */
     if (call->output.size > 0 && wire_get_record(&output, &record)) {
         record.hash = call->key.hash;
@@ -112,8 +113,9 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
 }
 
 static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
+    (void)shard;
     (void)walker;
-    return page_records_paced(shard);
+    return PAGE_RECORDS;
 }
 
 static void visit(struct henge_shard *shard, struct walker *walker,
@@ -139,7 +141,7 @@ static void passed(struct henge_shard *shard, struct walker *walker, bool has_mo
 struct digest *digest_begin(struct henge_shard *shard, struct order *order,
                             void (*ended)(struct henge_shard *shard, void *owner), void *owner) {
     static const struct walker_policy policy = {
-        .prepare = prepare, .visit = visit, .passed = passed, .is_paced = true};
+        .prepare = prepare, .visit = visit, .passed = passed};
     struct digest *digest = blocks_alloc(&shard->blocks, sizeof(*digest));
     if (digest != NULL) {
         *digest = (struct digest){.order = order, .ended = ended, .owner = owner};

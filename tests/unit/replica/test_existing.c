@@ -236,7 +236,7 @@ Test(existing, an_empty_member_follows_the_replica_count_of_the_coordinator) {
     cr_expect_eq(status_of(4).replicas, MEMBERS);
 }
 
-Test(existing, summing_them_up_follows_the_budget) {
+Test(existing, summing_them_up_does_not_wait_for_the_budget) {
     enum { BUDGET = 200000, CHARGED_MS = KEYS * 256 * 1000LL / BUDGET };
     replicas.options.stream_bytes_per_s = BUDGET;
     replicas.copies = replicas.init_members = 1;
@@ -245,7 +245,7 @@ Test(existing, summing_them_up_follows_the_budget) {
     start(0);
     REPLICAS_AWAIT(table->scanned > 1);
     replicas_run(CHARGED_MS / 2);
-    cr_expect_lt(table->scanned, KEYS * 2 / 3);
+    cr_expect_geq(table->scanned, KEYS);
     REPLICAS_AWAIT(replicas_are_settled());
     cr_expect_eq(replicas_count(0), KEYS);
 }
