@@ -8,8 +8,9 @@
 
 /* A member of a large cluster can exceed its reserve, so clients also leave the last 64th of the
  * descriptors unused. The kernel assigns the lowest free number, so a new connection's descriptor
- * shows whether that part has been reached. */
-enum { SPARE_DIVISOR = 64 };
+ * shows whether that part has been reached. Released versions give clients any descriptor below
+ * DESCRIPTORS_OFFERED, so those are never spare. */
+enum { SPARE_DIVISOR = 64, DESCRIPTORS_OFFERED = 4224 };
 
 long descriptors_raise_limit(void) {
     struct rlimit files;
@@ -29,6 +30,8 @@ struct client_limits descriptors_divide(long limit, long reserved) {
                    "`ulimit -n` for more",
                    clients_max, limit);
     }
-    return (struct client_limits){.clients_max = clients_max,
-                                  .descriptor_end = limit - limit / SPARE_DIVISOR};
+    const long spare_from = limit - limit / SPARE_DIVISOR;
+    return (struct client_limits){
+        .clients_max = clients_max,
+        .descriptor_end = spare_from > DESCRIPTORS_OFFERED ? spare_from : DESCRIPTORS_OFFERED};
 }
