@@ -19,6 +19,7 @@ int directory_open(const char *path) {
     }
     if (fd >= 0 && is_new && !is_synced) {
         close(fd);
+        (void)rmdir(path); /* or the next start would take it for durable */
         errno = error;
         return -1;
     }
