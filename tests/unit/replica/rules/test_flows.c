@@ -54,6 +54,13 @@ Test(flows, a_backlog_is_no_standing_queue_while_some_operations_are_fast) {
     cr_expect_eq(check(0, LIMIT_NS), HENGE_OK);
 }
 
+Test(flows, a_queue_stands_once_the_fastest_operations_take_over_a_quarter_of_the_limit) {
+    (void)offer(0, MANY, LIMIT_NS);
+    complete(50, LIMIT_NS / 4 - NS_PER_MS, HENGE_OK);
+    cr_expect_eq(check(0, LIMIT_NS), HENGE_OK);
+    cr_expect_eq(check(0, LIMIT_NS - 5 * NS_PER_MS), HENGE_BUSY);
+}
+
 Test(flows, a_standing_queue_rejects_only_its_own_flow) {
     (void)offer(0, MANY, LIMIT_NS);
     complete(50, LIMIT_NS / 2, HENGE_OK);
