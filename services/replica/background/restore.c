@@ -129,9 +129,12 @@ static bool copies_end(struct henge_shard *shard, struct restore *restore) {
     return is_recovered && flush(shard, last_flushed);
 }
 
+/* The owner must have been down before the first copy. Otherwise it could have been a primary that
+ * settled a write after the copy from its last owner, which would be neither copied nor listed. */
 static bool may_skip(const struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    return member != NULL && member->status == TOPOLOGY_DOWN && shard->gap.covers_damage &&
+    return member != NULL && member->status == TOPOLOGY_DOWN &&
+           member->status_epoch <= shard->restore.epoch && shard->gap.covers_damage &&
            !MUTANT(RESTORE_NEEDS_DOWN_OWNER);
 }
 
@@ -228,6 +231,7 @@ static void piece_begin(struct henge_shard *shard, struct hash_range piece) {
     const bool is_next_owner = fit_piece(shard, HENGE_RING_NEXT, &piece);
     restore->piece = piece;
     restore->route = current_owners(shard->view, piece.first);
+    restore->epoch = shard->epoch;
     restore->rings_epoch = rings_epoch_of(shard);
     restore->owner = 0;
     restore->are_all_intact = true;

@@ -224,6 +224,7 @@ struct restore {
     struct hash_range piece;
     struct henge_route route;
     uint32_t owner; /* the one that is being copied */
+    uint64_t epoch; /* when the piece began; every source has reached it */
     uint64_t rings_epoch, failures;
     bool are_all_intact, has_intact, has_current; /* of the other owners so far */
     bool has_skipped;                             /* one of them is down, and was not copied */

@@ -167,6 +167,31 @@ Test(rebuild, so_do_keys_that_were_written_during_the_outage) {
     }
 }
 
+Test(rebuild, a_piece_starts_over_if_an_owner_goes_down_during_its_copies) {
+    const struct restore *restore;
+    uint32_t key = 0;
+    form(3);
+    while (replicas_primary(&key, sizeof(key)) != DAMAGED) {
+        cr_assert_lt(++key, KEYS);
+    }
+    restore = &damaged_shard()->restore;
+    const uint64_t epoch = damaged_shard()->epoch;
+    replicas.members[DEAD].tables[0].holds_syncs = true; /* a source waits for its queued writes */
+    put(key, NEW_VALUE);
+    replicas_damage(DAMAGED, &key, sizeof(key));
+    henge_replica_repair(replicas.members[DAMAGED].replica);
+    REPLICAS_AWAIT(restore->copy != NULL);
+    cr_assert_eq(restore->epoch, epoch);
+
+    REPLICAS_AWAIT(status_of(DAMAGED).down == 1);
+    replicas_close(&replicas.members[DEAD]);
+    for (uint32_t ms = 0; ms < 60000 && is_waiting(key); ms++) {
+        cr_assert(!restore->has_skipped || restore->epoch > epoch);
+        replicas_run(1);
+    }
+    expect_value(key, NEW_VALUE);
+}
+
 Test(rebuild, a_removal_gets_past_the_damage_that_it_finds) {
     form(4);
     for (uint32_t key = 0; key < KEYS; key += 10) {
