@@ -71,7 +71,7 @@ const struct setting_row setting_rows[] =
              "Number of worker threads, each with its own database. A member keeps its number as long as it keeps its data."},
         {NUMBER(cache_mb, 1, MOST), .fallback = "256", .only = SERVER_ROCKS,
          .description = "Block cache of all shards, in MiB. Raise it to hold the working set."},
-        {NUMBER(memtable_mb, 1, MOST), .fallback = "64", .only = SERVER_ROCKS, .description = "Size of a memtable in MiB, divided among the shards, each of which gets between 8 and 64 MiB and has up to three memtables. With several shards, raise it for fewer compactions, at the cost of memory and a longer recovery."},
+        {NUMBER(memtable_mb, 1, MOST), .fallback = "64", .only = SERVER_ROCKS, .description = "Size of a memtable in MiB, divided among the shards, each of which gets between 8 and 64 MiB, or less on a small disk, and has up to three memtables. With several shards, raise it for fewer compactions, at the cost of memory and a longer recovery."},
         {TEXT(pin, "auto | yes | no"), .fallback = "auto", .only = SERVER_ROCKS,
          .description =
              "Pins each worker to a CPU. With auto, that happens if they would take more than half of the CPUs, but not all. Set no if members share a machine."},
