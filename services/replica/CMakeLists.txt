@@ -4,8 +4,7 @@ henge_room(replica
         execute.c intake.c replica.c scan.c shard.c submit.c verify.c
         background/copy.c background/digest.c background/expiry_sweep.c background/jobs.c
         background/purge.c background/rescan.c background/restore.c background/scrub.c
-        background/settle.c background/shortfall.c background/source.c
-        background/tombstone_sweep.c
+        background/settle.c background/source.c background/tombstone_sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c

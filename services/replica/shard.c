@@ -130,7 +130,7 @@ void shard_destroy(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     shard_close(shard, HENGE_OK);
     jobs_free(shard);
-    restore_free(shard);
+    copy_destroy(shard, shard->restore.copy);
     rescan_free(shard);
     scrub_free(shard);
     tombstone_sweep_free(shard);

@@ -10,20 +10,9 @@
  *
  * Another owner may have lost the piece too, to damage or with its disk. Its remaining records are
  * then all that there will ever be, but they are accepted only if some owner is intact and up. One
- * that has yet to catch up could be arbitrarily old, so the piece is reported as unrecoverable.
- *
- * An owner that is marked down may never answer, and replacing it needs this shard as a source. It
- * can be skipped if the list of unsettled keys covers the damage (gap.h), because each lost write
- * is then of one of two kinds:
- *
- *     settled   every owner has it, so it is enough to copy from one that is intact and up
- *     listed    the list has its version, which shows whether the copies have brought it back
- *
- * The piece is then restored except for the listed keys that still lack their version. Those may
- * have a committed write on the skipped owner alone, so they wait for it or for a newer write. */
+ * that has yet to catch up could be arbitrarily old, so the piece is reported as unrecoverable. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
-#include "services/replica/background/shortfall.h"
 #include <inttypes.h>
 
 #define PAUSE_NS NS_PER_S /* after a walk over the ranges that has restored none */
@@ -34,43 +23,19 @@ static uint64_t rings_epoch_of(const struct henge_shard *shard) {
     return shard->view->topology->record.rings_epoch;
 }
 
-void restore_free(struct henge_shard *shard) {
-    struct restore *restore = &shard->restore;
-    copy_destroy(shard, restore->copy);
-    shortfall_destroy(shard, restore->shortfall);
-    restore->copy = NULL;
-    restore->shortfall = NULL;
-}
-
 static void piece_end(struct henge_shard *shard) {
     struct restore *restore = &shard->restore;
-    restore_free(shard);
+    copy_destroy(shard, restore->copy);
+    restore->copy = NULL;
     restore->cursor = restore->piece.last + 1;
     restore->is_at_end = restore->cursor == 0;
     restore->task.run = walk;
     task_schedule(shard, &restore->task, 0);
 }
 
-static void mark_restored(struct henge_shard *shard, struct hash_range range) {
-    shard->restore.has_restored |= damage_remove(&shard->blocks, &shard->storage.damage, range);
-}
-
-static void mark_restored_around(struct henge_shard *shard, struct hash_range rest,
-                                 const struct shortfall *shortfall) {
-    for (const struct hash_range *lacking;
-         (lacking = shortfall_next(shortfall, rest.first)) != NULL && !MUTANT(RESTORE_IGNORES_LIST);
-         rest.first = lacking->last + 1) {
-        if (MUTANT(SHORTFALL_KEEPS_PIECE)) {
-            return;
-        }
-        if (lacking->first > rest.first) {
-            mark_restored(shard, (struct hash_range){rest.first, lacking->first - 1});
-        }
-        if (lacking->last == rest.last) {
-            return;
-        }
-    }
-    mark_restored(shard, rest);
+static void mark_restored(struct henge_shard *shard) {
+    shard->restore.has_restored |=
+        damage_remove(&shard->blocks, &shard->storage.damage, shard->restore.piece);
 }
 
 static bool flush(struct henge_shard *shard,
@@ -80,77 +45,35 @@ static bool flush(struct henge_shard *shard,
 
 /* --- One piece --- */
 
-static void conclude(struct henge_shard *shard, const struct restore *restore) {
-    if (restore->has_skipped) {
-        /* An entry may have been evicted since the owner was skipped. */
-        if (shard->gap.covers_damage) {
-            mark_restored_around(shard, restore->piece, restore->shortfall);
-        }
-        return;
-    }
-    mark_restored(shard, restore->piece);
-    if (!restore->are_all_intact) {
-        log_write(shard->replica->log, HENGE_LOG_WARN,
-                  "%s: restored hashes %016" PRIx64 " to %016" PRIx64
-                  ", which another owner had lost too. A write that only those two owners had "
-                  "is gone",
-                  henge_node_name(shard->replica->node), restore->piece.first, restore->piece.last);
-    }
-}
-
 static void last_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     const struct restore *restore = owner;
     if (answer->status == ANSWER_DONE && restore->failures == shard->commit.failures &&
         restore->rings_epoch == rings_epoch_of(shard) &&
         ranges_overlap(shard->storage.restoring, restore->piece)) {
-        conclude(shard, restore);
+        mark_restored(shard);
+        if (!restore->are_all_intact) {
+            log_write(shard->replica->log, HENGE_LOG_WARN,
+                      "%s: restored hashes %016" PRIx64 " to %016" PRIx64
+                      ", which another owner had lost too. A write that only those two owners had "
+                      "is gone",
+                      henge_node_name(shard->replica->node), restore->piece.first,
+                      restore->piece.last);
+        }
     }
     piece_end(shard);
 }
 
-static void shortfall_found(struct henge_shard *shard, void *owner, bool is_complete) {
-    (void)owner;
-    if (!is_complete || !flush(shard, last_flushed)) {
-        piece_end(shard);
-    }
-}
-
-/* Returns false if the piece has to wait for a later walk. */
-static bool copies_end(struct henge_shard *shard, struct restore *restore) {
-    if (restore->has_skipped) {
-        if (restore->has_current || MUTANT(RESTORE_WITHOUT_SOURCE)) {
-            restore->shortfall = shortfall_begin(shard, restore->piece, shortfall_found, restore);
-        }
-        return restore->shortfall != NULL;
-    }
-    const bool is_recovered =
-        restore->has_current || (restore->has_intact && restore->are_all_intact);
-    restore->unrecoverable += !is_recovered;
-    return is_recovered && flush(shard, last_flushed);
-}
-
-/* The owner must have been down before the first copy. Otherwise it could have been a primary that
- * settled a write after the copy from its last owner, which would be neither copied nor listed. */
-static bool may_skip(const struct henge_shard *shard, uint32_t slot) {
-    const struct topology_member *member = roster_at(shard->view, slot);
-    return member != NULL && member->status == TOPOLOGY_DOWN &&
-           member->status_epoch <= shard->restore.epoch && shard->gap.covers_damage &&
-           !MUTANT(RESTORE_NEEDS_DOWN_OWNER);
-}
-
-/* An owner that is marked down is tried too, because it may only have been set aside. */
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
     struct restore *restore = owner;
-    const uint32_t slot = restore->route.owners[restore->owner].slot;
-    const bool is_intact = is_complete && copy_had_intact_source(restore->copy);
-    if (!is_complete && !may_skip(shard, slot)) {
+    const bool is_intact = copy_had_intact_source(restore->copy);
+    if (!is_complete) {
         piece_end(shard);
         return;
     }
-    restore->has_skipped |= !is_complete;
     restore->are_all_intact &= is_intact;
     restore->has_intact |= is_intact;
-    restore->has_current |= is_intact && roster_is_up(shard->view, slot);
+    restore->has_current |=
+        is_intact && roster_is_up(shard->view, restore->route.owners[restore->owner].slot);
     restore->owner = MUTANT(RESTORES_FROM_ONE) ? restore->route.owners_count : restore->owner + 1;
     task_schedule(shard, &restore->task, 0);
 }
@@ -186,7 +109,10 @@ static void copy_next(struct henge_shard *shard, struct task *task) {
             return;
         }
     }
-    if (!copies_end(shard, restore)) {
+    const bool is_recovered =
+        restore->has_current || (restore->has_intact && restore->are_all_intact);
+    restore->unrecoverable += !is_recovered;
+    if (!is_recovered || !flush(shard, last_flushed)) {
         piece_end(shard);
     }
 }
@@ -219,8 +145,8 @@ static bool are_all_reachable(struct henge_shard *shard, const struct henge_rout
     bool are_reachable = true;
     for (uint32_t i = 0; i < route->owners_count; i++) {
         const uint32_t slot = route->owners[i].slot;
-        are_reachable &= slot == shard->self || has_lost_disk(shard, slot) ||
-                         peer_at(shard, slot)->shards > 0 || may_skip(shard, slot);
+        are_reachable &=
+            slot == shard->self || has_lost_disk(shard, slot) || peer_at(shard, slot)->shards > 0;
     }
     return are_reachable || MUTANT(RESTORES_FROM_ONE);
 }
@@ -231,14 +157,13 @@ static void piece_begin(struct henge_shard *shard, struct hash_range piece) {
     const bool is_next_owner = fit_piece(shard, HENGE_RING_NEXT, &piece);
     restore->piece = piece;
     restore->route = current_owners(shard->view, piece.first);
-    restore->epoch = shard->epoch;
     restore->rings_epoch = rings_epoch_of(shard);
     restore->owner = 0;
     restore->are_all_intact = true;
-    restore->has_intact = restore->has_current = restore->has_skipped = false;
+    restore->has_intact = restore->has_current = false;
     storage_begin_restore(&shard->storage, piece);
     if (!is_current_owner && !is_next_owner) {
-        mark_restored(shard, piece); /* a member that gains a range fetches all of it */
+        mark_restored(shard); /* a member that gains a range fetches all of it */
         piece_end(shard);
     } else if (!are_all_reachable(shard, &restore->route) || !flush(shard, first_flushed)) {
         piece_end(shard);

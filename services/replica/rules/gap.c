@@ -22,7 +22,6 @@ void gap_extend(struct gap *gap, struct henge_record_version newest) {
         gap->evicted = version_newer(gap->evicted, newest);
         gap->evictions++;
         gap->is_list_complete = false;
-        gap->covers_damage &= MUTANT(EVICTION_KEEPS_COVER);
     }
 }
 
@@ -31,18 +30,11 @@ bool gap_close(struct gap *gap, struct gap_mark mark) {
     if (gap_has_grown(gap, mark)) {
         return false;
     }
-    *gap = (struct gap){
-        .evictions = gap->evictions, .is_list_complete = true, .covers_damage = gap->covers_damage};
+    *gap = (struct gap){.evictions = gap->evictions, .is_list_complete = true};
     return true;
 }
 
 void gap_lists_arrived(struct gap *gap, struct gap_mark mark) {
     ASSERT(mark.evictions <= gap->evictions);
     gap->is_list_complete |= !gap_has_grown(gap, mark);
-}
-
-void gap_note_damage(struct gap *gap, bool is_first) {
-    if (is_first || MUTANT(LATER_DAMAGE_RENEWS_COVER)) {
-        gap->covers_damage = gap->is_list_complete || MUTANT(DAMAGE_IN_GAP_COVERED);
-    }
 }

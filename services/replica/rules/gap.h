@@ -15,9 +15,6 @@ struct gap {
     struct henge_record_version evicted;
     uint64_t evictions;
     bool is_list_complete; /* it has every committed, unsettled write that the shard stores */
-    /* It also has those that the shard has lost in its damaged ranges (damage.h). A rescan cannot
-     * find them, so only a list that has been complete since they were discarded does. */
-    bool covers_damage;
 };
 
 /* A zeroed struct marks the start of the process. */
@@ -37,8 +34,6 @@ bool gap_close(struct gap *gap, struct gap_mark mark);
 /* All primaries have sent their lists since the mark. They do not know of this shard's orphans, so
  * the gap stays open. */
 void gap_lists_arrived(struct gap *gap, struct gap_mark mark);
-/* A damaged range is about to be discarded. `is_first` means that no other awaits its restore. */
-void gap_note_damage(struct gap *gap, bool is_first);
 
 static inline bool gap_is_open(const struct gap *gap) {
     return gap->start_epoch != 0 || (gap->evicted.high | gap->evicted.low) != 0;

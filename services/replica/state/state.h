@@ -53,7 +53,6 @@
  *                 digest.c            sums up the records from before replication
  *                 jobs.c              carries out this shard's part of an order
  *                 rescan.c            lists the records that the list has lost
- *                 shortfall.c         finds the listed versions that are not stored
  *                 restore.c           restores the damaged ranges
  *                 scrub.c             periodic and requested repair passes
  *                 settle.c            settles the other entries, which repairs missed writes
@@ -224,12 +223,9 @@ struct restore {
     struct hash_range piece;
     struct henge_route route;
     uint32_t owner; /* the one that is being copied */
-    uint64_t epoch; /* when the piece began; every source has reached it */
     uint64_t rings_epoch, failures;
     bool are_all_intact, has_intact, has_current; /* of the other owners so far */
-    bool has_skipped;                             /* one of them is down, and was not copied */
     struct copy *copy;
-    struct shortfall *shortfall;
 };
 
 /* operation_terms.c: whether all members allow expiry, as of this view. */

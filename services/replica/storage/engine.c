@@ -368,7 +368,6 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
                   ". The range will be restored from the other owners; check the disk",
                   henge_node_name(replica->node), shard->index, range.first, range.last);
     }
-    gap_note_damage(&shard->gap, damage_count(&storage->damage) == 0);
     if (!damage_add(&shard->blocks, &storage->damage, range)) {
         return HENGE_SYSTEM;
     }
