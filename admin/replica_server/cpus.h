@@ -15,9 +15,9 @@ struct cpus {
 };
 
 struct cpus cpus_allowed(void);
-/* Returns whether pinning is a good default, given that it must leave `spare` CPUs without a worker.
- * A member with workers for at most half of the CPUs may share the machine with others, which would
- * all choose the same ones. */
+/* Returns whether pinning is a good default, given that it must leave `spare` CPUs without a
+ * worker. A member with workers for at most half of the CPUs may share the machine with others,
+ * which would all choose the same ones. */
 bool cpus_suit_pinning(const struct cpus *cpus, uint32_t workers, uint32_t spare);
 int cpus_at(const struct cpus *cpus, uint32_t index); /* -1 if there are too few */
 int cpus_pin(pthread_t thread, int cpu);              /* returns an errno */

@@ -7,7 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Syncs the parent too, or a power failure could lose the directory and all that was synced in it. */
+/* Syncs the parent too, or a power failure could lose the directory and all that was synced in
+ * it. */
 int directory_open(const char *path) {
     const bool is_new = mkdir(path, 0700) == 0;
     const int fd = is_new || errno == EEXIST ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;

@@ -1,5 +1,5 @@
-/* ring_state.h - `henge drain` and `henge activate` for a member of a replicated store. kv and rocks
- * compile it too. Any thread. */
+/* ring_state.h - `henge drain` and `henge activate` for a member of a replicated store. kv and
+ * rocks compile it too. Any thread. */
 #ifndef ADMIN_REPLICA_SERVER_RING_STATE_H
 #define ADMIN_REPLICA_SERVER_RING_STATE_H
 

@@ -3,8 +3,8 @@
  *
  * A single thread owns all of these structures. Allocation failure can terminate the process, so
  * everything that clients can grow has an explicit limit. */
-#ifndef EXAMPLES_KV_KV_H
-#define EXAMPLES_KV_KV_H
+#ifndef SERVERS_KV_KV_H
+#define SERVERS_KV_KV_H
 
 #include "servers/frontend/commands/replicated.h"
 #include "servers/frontend/routing/routing.h"

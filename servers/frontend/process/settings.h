@@ -11,8 +11,8 @@ enum server_kind { SERVER_KV = 1, SERVER_ROCKS = 2 };
 enum { MODE_AUTO, MODE_MANAGED };
 enum { SIGTERM_DRAINS, SIGTERM_STOPS };
 
-/* The table in settings_table.c describes the fields. A number that has neither a value nor a default is
- * SETTING_UNSET, and such a text is "". A choice is the index of its word. */
+/* The table in settings_table.c describes the fields. A number that has neither a value nor a
+ * default is SETTING_UNSET, and such a text is "". A choice is the index of its word. */
 struct server_settings {
     uint64_t port, cluster_port;
     const char *client_bind, *announce_host;

@@ -1,4 +1,5 @@
-/* settings_load.c - see settings_load.h. It describes the server to the loader, and parses the values. */
+/* settings_load.c - see settings_load.h. It describes the server to the loader, and parses the
+ * values. */
 #include "servers/frontend/process/settings_load.h"
 
 #include "admin/support/listen.h"

@@ -1,4 +1,5 @@
-/* settings_table.h - the settings that kv and rocks add to henged's. Only settings_load.c uses it. */
+/* settings_table.h - the settings that kv and rocks add to henged's. Only settings_load.c uses
+ * it. */
 #ifndef SERVERS_FRONTEND_PROCESS_SETTINGS_TABLE_H
 #define SERVERS_FRONTEND_PROCESS_SETTINGS_TABLE_H
 

@@ -149,7 +149,9 @@ struct space_meter *space_meter_create(struct memory *memory, const char *data_d
     char *path = (char *)&meter->roots[count];
     for (uint32_t i = 0; i < count; i++) {
         meter->roots[i] = (struct root){.path = path, .shards = roots[i].shards};
-        path = stpcpy(path, roots[i].path) + 1;
+        const size_t path_bytes = strlen(roots[i].path) + 1;
+        memcpy(path, roots[i].path, path_bytes);
+        path += path_bytes;
     }
     return meter;
 }

@@ -13,7 +13,8 @@
 enum shard_protocol {
     /* Has no FORWARD_EXTENDED, and ignores the token of a FORWARD and the flags of all requests. */
     PROTOCOL_0_2 = 0,
-    /* A member of 0.3 or later that has no replica now. Any that it had checked a FORWARD's token. */
+    /* A member of 0.3 or later that has no replica now. Any that it had checked a FORWARD's
+     * token. */
     PROTOCOL_NO_REPLICA,
     /* Since 0.3. Adds lists, which replace MISSED, and scans. Any shard accepts any FORWARD. */
     PROTOCOL_HANDOFF,
