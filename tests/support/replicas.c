@@ -72,7 +72,9 @@ static void merge_one(struct table *table, const struct henge_record *record) {
         unlink_row(table, link);
     }
     struct row *row = malloc(sizeof(*row) + record->key_bytes + record->value_bytes);
-    replicas_require(row != NULL, "memory");
+    if (row == NULL) {
+        abort();
+    }
     row->next = *link;
     row->record = *record;
     row->is_damaged = false;

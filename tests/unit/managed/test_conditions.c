@@ -124,8 +124,8 @@ Test(managed_conditions, machines_that_were_taken_out_count_neither_for_the_majo
     cr_expect_not(is_raised(fleet, "no_majority"));
     fleet_kill(fleet, 1);
     FLEET_AWAIT(fleet, is_raised(fleet, "no_majority"));
-    const char *cause = condition_of(fleet->members[0].node, "no_majority")->cause;
-    cr_expect_not_null(strstr(cause, "2 of 3 owners are unreachable"), "%s", cause);
+    const struct henge_condition_state *state = condition_of(fleet->members[0].node, "no_majority");
+    cr_expect(state != NULL && strstr(state->cause, "2 of 3 owners are unreachable") != NULL);
     fleet_destroy(fleet);
 }
 

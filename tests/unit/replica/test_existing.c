@@ -237,7 +237,7 @@ Test(existing, an_empty_member_follows_the_replica_count_of_the_coordinator) {
 }
 
 Test(existing, summing_them_up_does_not_wait_for_the_budget) {
-    enum { BUDGET = 200000, CHARGED_MS = KEYS * 256 * 1000LL / BUDGET };
+    enum { BUDGET = 200000, CHARGED_MS = 1000LL * KEYS * 256 / BUDGET };
     replicas.options.stream_bytes_per_s = BUDGET;
     replicas.copies = replicas.init_members = 1;
     const struct table *table = replicas_add(0, 1)->tables;
