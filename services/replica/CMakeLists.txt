@@ -4,7 +4,8 @@ henge_room(replica
         execute.c intake.c replica.c scan.c shard.c submit.c verify.c
         background/copy.c background/digest.c background/expiry_sweep.c background/jobs.c
         background/purge.c background/rescan.c background/restore.c background/scrub.c
-        background/settle.c background/source.c background/tombstone_sweep.c
+        background/settle.c background/shortfall.c background/source.c
+        background/tombstone_sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c
@@ -15,7 +16,7 @@ henge_room(replica
         network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
-        recovery/notices.c recovery/track.c recovery/trust.c recovery/watch.c
+        recovery/notices.c recovery/outage.c recovery/track.c recovery/trust.c recovery/watch.c
         requests/apply.c requests/background_turns.c requests/handover.c requests/lag.c
         requests/lease.c requests/operation_terms.c requests/primary.c requests/queue.c
         requests/round.c requests/serve.c requests/waiting.c

@@ -7,6 +7,7 @@
 #include "services/replica/load/load.h"
 #include "services/replica/network/relay.h"
 #include "services/replica/recovery/list_file.h"
+#include "services/replica/recovery/outage.h"
 #include "services/replica/recovery/watch.h"
 #include "services/replica/scans/gather.h"
 #include "services/replica/scans/read_part.h"
@@ -130,7 +131,7 @@ void shard_destroy(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     shard_close(shard, HENGE_OK);
     jobs_free(shard);
-    copy_destroy(shard, shard->restore.copy);
+    restore_free(shard);
     rescan_free(shard);
     scrub_free(shard);
     tombstone_sweep_free(shard);
@@ -312,6 +313,7 @@ static void follow_view(struct henge_shard *shard) {
         handover_begin(shard, view);
         leases_end_epoch(shard);
         collect_end_epoch(shard);
+        outage_end_epoch(shard, view);
         dispatch_wake_all(shard); /* operations may be waiting for a new primary */
     }
     fence_switch(shard, view);

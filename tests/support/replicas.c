@@ -102,7 +102,8 @@ static bool report_damage(struct table *table, struct henge_storage_call *call,
     const struct row *row = *place_of(table, key);
     const bool is_damaged = has_key(row, key) && row->is_damaged;
     if (is_damaged) {
-        henge_storage_damaged(call, key->hash, key->hash);
+        henge_storage_damaged(call, key->hash & ~table->damage_mask,
+                              key->hash | table->damage_mask);
     }
     return is_damaged;
 }

@@ -27,6 +27,7 @@ struct held_merge {
 struct table {
     struct henge_storage_state state;
     bool is_full, holds_syncs, fails_scans, fails_gets, fails_syncs, ignores_discards;
+    uint64_t damage_mask; /* the low bits of a hash that a report of damage leaves open */
     struct henge_storage_call *held_sync;
     struct held_merge held_merge;
     uint32_t merge_ms;  /* after which a merge takes effect and completes */

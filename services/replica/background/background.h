@@ -133,6 +133,7 @@ void rescan_free(struct henge_shard *shard);
 /* --- restore.c --- */
 
 void restore_step(struct henge_shard *shard);
+void restore_free(struct henge_shard *shard);
 
 /* --- scrub.c --- */
 

@@ -10,9 +10,22 @@
  *
  * Another owner may have lost the piece too, to damage or with its disk. Its remaining records are
  * then all that there will ever be, but they are accepted only if some owner is intact and up. One
- * that has yet to catch up could be arbitrarily old, so the piece is reported as unrecoverable. */
+ * that has yet to catch up could be arbitrarily old, so the piece is reported as unrecoverable.
+ *
+ * An owner that is marked down may never answer, and replacing it needs this shard as a source. It
+ * can be skipped if the intact owners overlap every majority, as with five replicas. Otherwise the
+ * list of unsettled keys has to account for the lost writes (outage.h), each of which is
+ *
+ *     settled   every owner has it
+ *     later     than the outage floor, so one of the remaining owners has it
+ *     listed    with its version, which shows whether the copies have brought it back
+ *
+ * The piece is then restored except for the listed keys that still lack their version. Those may
+ * have a committed write on the skipped owner alone, so they wait for it or for a newer write. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
+#include "services/replica/background/shortfall.h"
+#include "services/replica/recovery/outage.h"
 #include <inttypes.h>
 
 #define PAUSE_NS NS_PER_S /* after a walk over the ranges that has restored none */
@@ -23,19 +36,43 @@ static uint64_t rings_epoch_of(const struct henge_shard *shard) {
     return shard->view->topology->record.rings_epoch;
 }
 
-static void piece_end(struct henge_shard *shard) {
+void restore_free(struct henge_shard *shard) {
     struct restore *restore = &shard->restore;
     copy_destroy(shard, restore->copy);
+    shortfall_destroy(shard, restore->shortfall);
     restore->copy = NULL;
+    restore->shortfall = NULL;
+}
+
+static void piece_end(struct henge_shard *shard) {
+    struct restore *restore = &shard->restore;
+    restore_free(shard);
     restore->cursor = restore->piece.last + 1;
     restore->is_at_end = restore->cursor == 0;
     restore->task.run = walk;
     task_schedule(shard, &restore->task, 0);
 }
 
-static void mark_restored(struct henge_shard *shard) {
-    shard->restore.has_restored |=
-        damage_remove(&shard->blocks, &shard->storage.damage, shard->restore.piece);
+static void mark_restored(struct henge_shard *shard, struct hash_range range) {
+    shard->restore.has_restored |= damage_remove(&shard->blocks, &shard->storage.damage, range);
+}
+
+static void mark_restored_around(struct henge_shard *shard, struct hash_range rest,
+                                 const struct shortfall *shortfall) {
+    for (const struct hash_range *lacking;
+         (lacking = shortfall_next(shortfall, rest.first)) != NULL && !MUTANT(RESTORE_IGNORES_LIST);
+         rest.first = lacking->last + 1) {
+        if (MUTANT(SHORTFALL_KEEPS_PIECE)) {
+            return;
+        }
+        if (lacking->first > rest.first) {
+            mark_restored(shard, (struct hash_range){rest.first, lacking->first - 1});
+        }
+        if (lacking->last == rest.last) {
+            return;
+        }
+    }
+    mark_restored(shard, rest);
 }
 
 static bool flush(struct henge_shard *shard,
@@ -45,35 +82,78 @@ static bool flush(struct henge_shard *shard,
 
 /* --- One piece --- */
 
+/* Returns whether this many intact owners include one of every majority. */
+static bool overlap_majorities(const struct henge_route *route, uint32_t intact) {
+    return 2 * intact >= route->owners_count;
+}
+
+static bool needs_list(const struct restore *restore) {
+    return restore->has_skipped && !overlap_majorities(&restore->route, restore->intact);
+}
+
+static void conclude(struct henge_shard *shard, const struct restore *restore) {
+    if (needs_list(restore)) {
+        mark_restored_around(shard, restore->piece, restore->shortfall);
+        return;
+    }
+    mark_restored(shard, restore->piece);
+    if (restore->has_loss && !restore->has_skipped) {
+        log_write(shard->replica->log, HENGE_LOG_WARN,
+                  "%s: restored hashes %016" PRIx64 " to %016" PRIx64
+                  ", which another owner had lost too. A write that only those two owners had "
+                  "is gone",
+                  henge_node_name(shard->replica->node), restore->piece.first, restore->piece.last);
+    }
+}
+
 static void last_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     const struct restore *restore = owner;
     if (answer->status == ANSWER_DONE && restore->failures == shard->commit.failures &&
         restore->rings_epoch == rings_epoch_of(shard) &&
         ranges_overlap(shard->storage.restoring, restore->piece)) {
-        mark_restored(shard);
-        if (!restore->are_all_intact) {
-            log_write(shard->replica->log, HENGE_LOG_WARN,
-                      "%s: restored hashes %016" PRIx64 " to %016" PRIx64
-                      ", which another owner had lost too. A write that only those two owners had "
-                      "is gone",
-                      henge_node_name(shard->replica->node), restore->piece.first,
-                      restore->piece.last);
-        }
+        conclude(shard, restore);
     }
     piece_end(shard);
 }
 
+static void shortfall_found(struct henge_shard *shard, void *owner, bool is_complete) {
+    (void)owner;
+    if (!is_complete || !flush(shard, last_flushed)) {
+        piece_end(shard);
+    }
+}
+
+/* Returns false if the piece has to wait for a later walk. */
+static bool copies_end(struct henge_shard *shard, struct restore *restore) {
+    if (needs_list(restore)) {
+        const bool has_sources = restore->has_current && !restore->has_loss;
+        if (restore->shortfall == NULL || !(has_sources || MUTANT(RESTORE_WITHOUT_SOURCE))) {
+            return false;
+        }
+        shortfall_check(shard, restore->shortfall, shortfall_found, restore);
+        return true;
+    }
+    const bool is_recovered = restore->has_current || (restore->intact > 0 && !restore->has_loss);
+    restore->unrecoverable += !is_recovered && !restore->has_skipped;
+    return is_recovered && flush(shard, last_flushed);
+}
+
+/* An owner that is marked down is tried too, because it may only have been set aside. */
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
     struct restore *restore = owner;
-    const bool is_intact = copy_had_intact_source(restore->copy);
-    if (!is_complete) {
+    if (!is_complete && (restore->down >> restore->owner & 1) == 0) {
         piece_end(shard);
         return;
     }
-    restore->are_all_intact &= is_intact;
-    restore->has_intact |= is_intact;
-    restore->has_current |=
-        is_intact && roster_is_up(shard->view, restore->route.owners[restore->owner].slot);
+    if (!is_complete) {
+        restore->has_skipped = true;
+    } else if (copy_had_intact_source(restore->copy)) {
+        restore->intact++;
+        restore->has_current |=
+            roster_is_up(shard->view, restore->route.owners[restore->owner].slot);
+    } else {
+        restore->has_loss = true;
+    }
     restore->owner = MUTANT(RESTORES_FROM_ONE) ? restore->route.owners_count : restore->owner + 1;
     task_schedule(shard, &restore->task, 0);
 }
@@ -99,7 +179,7 @@ static void copy_next(struct henge_shard *shard, struct task *task) {
             continue;
         }
         if (has_lost_disk(shard, options.source)) {
-            restore->are_all_intact = false;
+            restore->has_loss = true;
         } else if (restore->rings_epoch == rings_epoch_of(shard) &&
                    (restore->copy = copy_create(shard, &options)) != NULL) {
             copy_run(shard, restore->copy);
@@ -109,12 +189,25 @@ static void copy_next(struct henge_shard *shard, struct task *task) {
             return;
         }
     }
-    const bool is_recovered =
-        restore->has_current || (restore->has_intact && restore->are_all_intact);
-    restore->unrecoverable += !is_recovered;
-    if (!is_recovered || !flush(shard, last_flushed)) {
+    if (!copies_end(shard, restore)) {
         piece_end(shard);
     }
+}
+
+/* Returns a bit for each other owner that is marked down, if the piece can do without them. */
+static uint32_t dispensable_owners(struct henge_shard *shard, const struct henge_route *route) {
+    uint32_t down = 0, remaining = 0;
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        const uint32_t slot = route->owners[i].slot;
+        if (slot != shard->self && roster_is_down(shard->view, slot)) {
+            down |= 1U << i;
+        } else {
+            remaining += slot != shard->self;
+        }
+    }
+    const bool is_possible = overlap_majorities(route, remaining) ||
+                             outage_is_listed(shard, outage_floor(shard, route));
+    return is_possible && !MUTANT(RESTORE_NEEDS_DOWN_OWNER) ? down : 0;
 }
 
 static void first_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
@@ -127,6 +220,11 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
      * other owners only after the piece has been copied from them. */
     if (!MUTANT(DAMAGE_KEEPS_VOTE)) {
         rounds_fail(shard, restore->piece);
+    }
+    const uint64_t floor = outage_floor(shard, &restore->route);
+    restore->down = dispensable_owners(shard, &restore->route);
+    if (restore->down != 0 && outage_is_listed(shard, floor)) {
+        restore->shortfall = shortfall_create(shard, restore->piece, floor);
     }
     restore->failures = shard->commit.failures;
     restore->task.run = copy_next;
@@ -142,11 +240,12 @@ static bool fit_piece(const struct henge_shard *shard, enum henge_ring_which whi
 }
 
 static bool are_all_reachable(struct henge_shard *shard, const struct henge_route *route) {
+    const uint32_t dispensable = dispensable_owners(shard, route);
     bool are_reachable = true;
     for (uint32_t i = 0; i < route->owners_count; i++) {
         const uint32_t slot = route->owners[i].slot;
-        are_reachable &=
-            slot == shard->self || has_lost_disk(shard, slot) || peer_at(shard, slot)->shards > 0;
+        are_reachable &= slot == shard->self || has_lost_disk(shard, slot) ||
+                         peer_at(shard, slot)->shards > 0 || (dispensable >> i & 1) != 0;
     }
     return are_reachable || MUTANT(RESTORES_FROM_ONE);
 }
@@ -158,12 +257,11 @@ static void piece_begin(struct henge_shard *shard, struct hash_range piece) {
     restore->piece = piece;
     restore->route = current_owners(shard->view, piece.first);
     restore->rings_epoch = rings_epoch_of(shard);
-    restore->owner = 0;
-    restore->are_all_intact = true;
-    restore->has_intact = restore->has_current = false;
+    restore->owner = restore->intact = 0;
+    restore->has_loss = restore->has_current = restore->has_skipped = false;
     storage_begin_restore(&shard->storage, piece);
     if (!is_current_owner && !is_next_owner) {
-        mark_restored(shard); /* a member that gains a range fetches all of it */
+        mark_restored(shard, piece); /* a member that gains a range fetches all of it */
         piece_end(shard);
     } else if (!are_all_reachable(shard, &restore->route) || !flush(shard, first_flushed)) {
         piece_end(shard);
@@ -208,7 +306,11 @@ static void walk(struct henge_shard *shard, struct task *task) {
 void restore_step(struct henge_shard *shard) {
     struct restore *restore = &shard->restore;
     counter_set(STAT(shard, ranges_damaged), damage_count(&shard->storage.damage));
-    if (damage_count(&shard->storage.damage) == 0 || restore->is_running) {
+    if (damage_count(&shard->storage.damage) == 0) {
+        gap_note_intact(&shard->gap);
+        return;
+    }
+    if (restore->is_running) {
         return;
     }
     restore->is_running = true;

@@ -46,7 +46,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
 
 __attribute__((noinline)) static const struct peer *peer_refresh(struct henge_shard *shard,
                                                                  uint32_t slot) {
-    static const struct peer none;
+    static const struct peer none = {.involved = {UINT64_MAX, UINT64_MAX}};
     struct peers *peers = &shard->peers;
     while (slot >= peers->slots_capacity) {
         if (slot >= HENGE_NO_SLOT ||
@@ -56,7 +56,9 @@ __attribute__((noinline)) static const struct peer *peer_refresh(struct henge_sh
             return &none;
         }
     }
+    const struct henge_record_version involved = peers->by_slot[slot].involved;
     peers->by_slot[slot] = peer_look_up(shard, slot);
+    peers->by_slot[slot].involved = involved;
     return &peers->by_slot[slot];
 }
 
@@ -66,6 +68,14 @@ const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
     return slot < peers->slots_capacity && peers->by_slot[slot].view_number == shard->view->number
                ? &peers->by_slot[slot]
                : peer_refresh(shard, slot);
+}
+
+void peer_note_involved(struct henge_shard *shard, uint32_t slot,
+                        struct henge_record_version version) {
+    if (peer_at(shard, slot)->view_number == shard->view->number) { /* unless out of memory */
+        struct peer *peer = &shard->peers.by_slot[slot];
+        peer->involved = version_newer(peer->involved, version);
+    }
 }
 
 static bool is_reported_silent(const struct henge_view *view, const char *name) {
@@ -266,6 +276,9 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
         }
         if (ended.is_write && answer->status != ANSWER_DONE) {
             note_missed_write(shard, ended.sent_ns);
+        } else if (ended.is_write && !MUTANT(OUTAGE_IGNORES_ACKS)) {
+            shard->peers.by_slot[ended.target->slot].involved =
+                (struct henge_record_version){VERSION_MANAGED | shard->epoch, shard->sequence};
         }
     }
     if (ended.owner != NULL) {

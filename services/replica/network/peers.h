@@ -16,6 +16,9 @@ struct peer {
     bool is_hung;       /* according to its own report */
     bool loses_replies; /* it reports that its large packets to this member are dropped */
     enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
+    /* This shard's latest version when the member last acknowledged one of its writes, or when
+     * peer_note_involved was called. Unlike the other fields, it outlives the view. */
+    struct henge_record_version involved;
 };
 
 /* relay.c: the way around a failing link. */
@@ -96,6 +99,9 @@ static inline uint64_t deadline_of(const struct henge_shard *shard, const struct
 
 void links_init(struct henge_shard *shard);
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+/* The member may have writes up to this version that another owner lacks: see outage.h. */
+void peer_note_involved(struct henge_shard *shard, uint32_t slot,
+                        struct henge_record_version version);
 /* Returns whether a member that is marked down will not answer. It may instead be stopping or have
  * been set aside, and then its answers are worth waiting for. */
 bool peer_is_silent(struct henge_shard *shard, uint32_t slot);

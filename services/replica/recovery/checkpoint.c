@@ -126,6 +126,9 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_
         runtime_wall_ms(shard->replica->node->runtime);
     continuity_init(&shard->continuity, is_inherited, predates_tombstones);
     gap_init(&shard->gap, floor->value);
+    if (damage_count(&shard->storage.damage) > 0) {
+        gap_inherit_damage(&shard->gap);
+    }
     shard->checkpoint = (struct checkpoint){.run = runs.current, .previous_run = runs.previous};
     task_init(&shard->checkpoint.task, run);
 }

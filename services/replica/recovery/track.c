@@ -1,5 +1,6 @@
 /* track.c - lists and settles versions, and reports each entry that leaves the list to whatever
  * has relied on it: the scans in progress and, after an eviction, the gap and the readiness. */
+#include "services/replica/recovery/outage.h"
 #include "services/replica/recovery/recovery.h"
 #include "services/replica/recovery/watch.h"
 
@@ -13,13 +14,14 @@ static void note_eviction(struct henge_shard *shard, const struct entry *entry) 
         unsettled_note_doubt(&shard->unsettled, entry->newest);
         trust_forget(shard);
     }
-    gap_extend(&shard->gap, entry->newest);
+    gap_extend(&shard->gap, entry->oldest, entry->newest);
 }
 
-/* An entry on which the readiness depends is evicted only as a last resort. */
+/* An entry on which the readiness or a restore depends is evicted only as a last resort. */
 static void evict_for(struct henge_shard *shard, size_t key_bytes) {
     for (struct entry *victim; (victim = unsettled_victim(&shard->unsettled, key_bytes)) != NULL;) {
-        if (!trust_depends_on(shard, victim) || !unsettled_spare(&shard->unsettled, victim)) {
+        const bool is_needed = trust_depends_on(shard, victim) || outage_depends_on(shard, victim);
+        if (!is_needed || !unsettled_spare(&shard->unsettled, victim)) {
             note_eviction(shard, victim);
             drop(shard, victim);
         }
@@ -37,8 +39,10 @@ struct entry *track_version(struct henge_shard *shard, const struct henge_record
     entry = unsettled_add(&shard->unsettled, record, line, shard->now_ns);
     if (entry == NULL) {
         /* It may be about to be sent, so it counts as uncommitted. */
-        const struct entry lost = {
-            .hash = record->hash, .newest = record->version, .uncommitted = 1};
+        const struct entry lost = {.hash = record->hash,
+                                   .oldest = record->version,
+                                   .newest = record->version,
+                                   .uncommitted = 1};
         note_eviction(shard, &lost);
     }
     return entry;

@@ -6,7 +6,8 @@
 /* Only a graceful stop with an empty list saves an infinite floor. */
 void gap_init(struct gap *gap, uint64_t floor) {
     const bool is_empty = floor == FLOOR_INFINITE;
-    *gap = (struct gap){.start_epoch = is_empty ? 0 : UINT64_MAX, .is_list_complete = is_empty};
+    *gap = (struct gap){
+        .start_epoch = is_empty ? 0 : UINT64_MAX, .is_list_complete = is_empty, .lowest = floor};
 }
 
 /* Earlier processes have stored only versions from before the epoch that records this one. */
@@ -17,7 +18,11 @@ bool gap_note_start(struct gap *gap, uint64_t epoch) {
     return gap->start_epoch != UINT64_MAX;
 }
 
-void gap_extend(struct gap *gap, struct henge_record_version newest) {
+void gap_extend(struct gap *gap, struct henge_record_version oldest,
+                struct henge_record_version newest) {
+    if (!MUTANT(EVICTION_KEEPS_LOWEST)) {
+        gap->lowest = time_earlier(gap->lowest, floor_of(oldest));
+    }
     if (!MUTANT(EVICTION_LEAVES_NO_GAP)) {
         gap->evicted = version_newer(gap->evicted, newest);
         gap->evictions++;
@@ -30,11 +35,17 @@ bool gap_close(struct gap *gap, struct gap_mark mark) {
     if (gap_has_grown(gap, mark)) {
         return false;
     }
-    *gap = (struct gap){.evictions = gap->evictions, .is_list_complete = true};
+    *gap = (struct gap){.evictions = gap->evictions,
+                        .is_list_complete = true,
+                        .lowest = MUTANT(RESCAN_RAISES_LOWEST) ? FLOOR_INFINITE : gap->lowest};
     return true;
 }
 
 void gap_lists_arrived(struct gap *gap, struct gap_mark mark) {
     ASSERT(mark.evictions <= gap->evictions);
     gap->is_list_complete |= !gap_has_grown(gap, mark);
+}
+
+void gap_inherit_damage(struct gap *gap) {
+    gap->lowest = MUTANT(INHERITED_DAMAGE_LISTED) ? gap->lowest : 0;
 }

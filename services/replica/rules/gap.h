@@ -15,6 +15,9 @@ struct gap {
     struct henge_record_version evicted;
     uint64_t evictions;
     bool is_list_complete; /* it has every committed, unsettled write that the shard stores */
+    /* The list lacks no unsettled version below this floor, not even one that has been lost to
+     * damage (damage.h). A rescan cannot find those, so closing the gap does not raise it. */
+    uint64_t lowest;
 };
 
 /* A zeroed struct marks the start of the process. */
@@ -27,16 +30,26 @@ void gap_init(struct gap *gap, uint64_t floor);
 /* Takes the epoch that has recorded the start of this process, or 0. Returns whether the gap has an
  * upper bound, which a rescan needs. */
 bool gap_note_start(struct gap *gap, uint64_t epoch);
-/* The list has evicted an entry with versions up to this one. */
-void gap_extend(struct gap *gap, struct henge_record_version newest);
+/* The list has evicted an entry with these versions. */
+void gap_extend(struct gap *gap, struct henge_record_version oldest,
+                struct henge_record_version newest);
 /* Every record in the gap has been listed since the mark. Returns whether that has closed it. */
 bool gap_close(struct gap *gap, struct gap_mark mark);
 /* All primaries have sent their lists since the mark. They do not know of this shard's orphans, so
  * the gap stays open. */
 void gap_lists_arrived(struct gap *gap, struct gap_mark mark);
+/* An earlier process has left damaged ranges, so any version may have been lost. */
+void gap_inherit_damage(struct gap *gap);
 
 static inline bool gap_is_open(const struct gap *gap) {
     return gap->start_epoch != 0 || (gap->evicted.high | gap->evicted.low) != 0;
+}
+
+/* The shard has no damaged ranges. */
+static inline void gap_note_intact(struct gap *gap) {
+    if (gap->lowest != FLOOR_INFINITE && !gap_is_open(gap)) {
+        gap->lowest = FLOOR_INFINITE;
+    }
 }
 
 /* The version is that of a stored record. */

@@ -22,6 +22,7 @@
  *   space/        *.c                 disk space
  *   load/         *.c                 measures latency, and finds hot keys and the number of keys
  *   recovery/     trust.c             when a primary may rely on its own copy
+ *                 outage.c            which writes may need an owner that is marked down
  *                 watch.c             which keys are listed during a scan
  *                 track.c             lists the versions that may be unsettled
  *                 notices.c           settles acknowledged writes, and notifies the other owners
@@ -53,6 +54,7 @@
  *                 digest.c            sums up the records from before replication
  *                 jobs.c              carries out this shard's part of an order
  *                 rescan.c            lists the records that the list has lost
+ *                 shortfall.c         finds the listed versions that are not stored
  *                 restore.c           restores the damaged ranges
  *                 scrub.c             periodic and requested repair passes
  *                 settle.c            settles the other entries, which repairs missed writes
@@ -224,8 +226,12 @@ struct restore {
     struct henge_route route;
     uint32_t owner; /* the one that is being copied */
     uint64_t rings_epoch, failures;
-    bool are_all_intact, has_intact, has_current; /* of the other owners so far */
+    uint32_t down; /* a bit for each owner that was marked down before the first copy */
+    /* These describe the other owners so far. Only one in `down` can be skipped. */
+    uint32_t intact;
+    bool has_loss, has_current, has_skipped;
     struct copy *copy;
+    struct shortfall *shortfall; /* NULL unless the list makes up for those that are down */
 };
 
 /* operation_terms.c: whether all members allow expiry, as of this view. */
@@ -469,6 +475,11 @@ static inline const struct topology_member *roster_at(const struct henge_view *v
 static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
     const struct topology_member *member = roster_at(view, slot);
     return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
+}
+
+static inline bool roster_is_down(const struct henge_view *view, uint32_t slot) {
+    const struct topology_member *member = roster_at(view, slot);
+    return member != NULL && member->status == TOPOLOGY_DOWN;
 }
 
 /* The hashes of such a piece have the same current owners. */

@@ -293,7 +293,7 @@ static void advise_joiners(const struct advice_facts *facts, struct advice *advi
     add(advice, ADVICE_OR_ABORT, nobody);
 }
 
-/* A damaged range is restored from all other owners, including one that is being taken out. */
+/* A damaged range can wait for an owner that is down, even for one that is being taken out. */
 static void advise_damage(const struct advice_facts *facts, struct advice *advice) {
     const struct member_group owners = {.all = MEMBER_GONE, .none = MEMBER_JOINING};
     if (any(facts, with(MEMBER_DAMAGED)) && any(facts, owners)) {

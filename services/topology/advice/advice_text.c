@@ -104,7 +104,7 @@ static const struct wording {
     [ADVICE_MOVE_JOINER] = {.text = "restart {name} in zone \"{zone}\"" CHANGE_WAITS},
     [ADVICE_RESTART_JOINERS] = {.text = "restart {members}" CHANGE_WAITS},
     [ADVICE_RESTART_FOR_DAMAGE] = {.text =
-        "restart {members}, because every owner is needed to restore the damaged ranges of "
+        "restart {members}, because only {it|they} may have the latest writes to the damaged ranges of "
         "{others}"},
     [ADVICE_RESTART_OWNERS] = {.joint = ". Also ", .text =
         "restart {members}, with an empty data_dir if {its|a} disk was lost or restored from a "

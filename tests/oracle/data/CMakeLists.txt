@@ -7,8 +7,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls inspect leases lists
-        load orphans pages records recovery refills relays repairs scenario shape silence slowness stage
-        scans storage walk)
+        load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
+        stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -56,7 +56,8 @@ add_test(NAME data_oracle_walks COMMAND data_oracle --directed random_walk --see
 henge_register_test(data_oracle_walks sim 600)
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
-foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c)
+foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
+        replica/rebuilds.c)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
     file(READ ${file} text)
     string(APPEND scenarios "${text}")
@@ -195,6 +196,8 @@ if(TARGET mutant_protocol)
         # It is restored from all owners, including the writes in flight, and repair finds it.
         RESTORES_FROM_ONE:damaged_primary RESTORE_OVERTAKES_WRITE:damaged_acknowledgment
         DAMAGE_KEEPS_VOTE:damaged_own_vote VALUES_NOT_VERIFIED:unread_damage
+        # An owner that is down is needed only for the listed versions that no other one has.
+        RESTORE_NEEDS_DOWN_OWNER:damaged_rebuild RESTORE_IGNORES_LIST:damaged_rebuild_of_missed_write
         # A deletion also covers a record that its quorum lacks.
         UNKNOWN_KEY_SURVIVES:unknown_copy
         # A relay bridges failing links, and a write that it delays does not undo a deletion.

@@ -24,6 +24,7 @@ extern const struct directed directed_scenarios[]; /* replica/directed.c */
 extern const struct directed lease_scenarios[];    /* replica/leases.c */
 extern const struct directed list_scenarios[];     /* replica/lists.c */
 extern const struct directed page_scenarios[];     /* replica/pages.c */
+extern const struct directed rebuild_scenarios[];  /* replica/rebuilds.c */
 
 /* A mutant may derail a script, which does not count as catching the mutant. */
 extern bool directed_ignores_preconditions;

@@ -7,7 +7,7 @@ henge_unit_test(test_replica
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_expiry.c test_last_copy.c test_recovery.c test_settling.c
-        test_handoff.c test_load.c test_recovery_rules.c test_walker.c
+        test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_walker.c
         test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
 # test_streaming.c makes some keys collide.
@@ -19,7 +19,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_test_program(replica_mutants test_flow.c test_recovery_rules.c traffic.c
+    henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
@@ -41,6 +41,16 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(FLOWS_NOT_SUMMED flow/overload_from_many_flows)
     replica_finds(LOADS_UNLIMITED flow/an_engine_that_is_overloaded_with_reads)
     replica_finds(SYNCS_UNLIMITED flow/an_engine_that_is_overloaded_with_writes)
+
+    replica_finds(RESTORE_WITHOUT_SOURCE rebuild/a_settled_key_waits_if_the_remaining_owner)
+    replica_finds(SHORTFALL_KEEPS_PIECE rebuild/only_a_key_whose_last_write_is_missing_waits)
+    replica_finds(OUTAGE_ALWAYS_LISTED rebuild/a_list_that_has_lost_such_a_write)
+    replica_finds(EVICTION_KEEPS_LOWEST rebuild/a_list_that_has_lost_such_a_write)
+    replica_finds(OUTAGE_ENTRIES_EVICTED rebuild/the_list_may_overflow_during_the_outage)
+    replica_finds(OUTAGE_IGNORES_ACKS rebuild/an_owner_that_is_set_aside)
+    replica_finds(OUTAGE_IGNORES_MOVES rebuild/a_move_around_the_dead_owner)
+    replica_finds(RESCAN_RAISES_LOWEST rebuild/a_rescan_does_not_make_up_for_an_overflow)
+    replica_finds(INHERITED_DAMAGE_LISTED rebuild/a_restart_forgets)
 
     replica_finds(LISTED_ONLY_IF_STORED recovery_rules/a_primary_lists_a_write_that_only_the_others_store)
     replica_finds(COPY_OF_UNSYNCED recovery_rules/a_copy_reveals_only_synced_records)

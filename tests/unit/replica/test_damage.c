@@ -1,6 +1,6 @@
 /* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
 #include "henge/maintenance.h"
-#include "services/replica/records/damage.h"
+#include "services/replica/background/background.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -127,7 +127,7 @@ Test(damage, a_refill_gets_past_damage_on_both_sources) {
     expect_all_keys();
 }
 
-Test(damage, hundreds_of_ranges_on_two_members_wait_for_the_third_and_spare_other_keys) {
+Test(damage, hundreds_of_ranges_on_two_members_spare_other_keys_while_the_third_is_down) {
     form(3, (uint32_t[]){1, 1, 1});
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
@@ -168,11 +168,19 @@ Test(damage, a_burst_of_reports_repeats_no_write_of_another_key) {
     cr_expect_eq(replicas_stats(0).write_rounds, rounds + 1);
 }
 
+/* After that, a restore on this member needs every owner. See test_rebuild.c. */
+static void lose_list(uint32_t member) {
+    struct henge_shard *shard = henge_replica_shard(replicas.members[member].replica, 0);
+    gap_extend(&shard->gap, (struct henge_record_version){0, 1}, VERSION_INFINITE);
+    rescan_postpone(shard, TIME_NEVER);
+}
+
 Test(damage, a_restore_waits_for_an_owner_that_is_down_until_it_is_declared_lost) {
     const uint32_t key = 7;
     form(3, (uint32_t[]){1, 1, 1});
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
+    lose_list(0);
     replicas_damage(0, &key, sizeof(key));
     henge_replica_repair(replicas.members[0].replica);
     replicas_run(20000);
@@ -206,17 +214,18 @@ Test(damage, the_topology_is_not_settled_until_the_range_is_restored) {
 
 Test(damage, the_advice_unblocks_a_removal_whose_source_is_damaged) {
     form(4, (uint32_t[]){1, 1, 1, 1});
-    for (uint32_t key = 0; key < KEYS; key++) {
-        if (replicas_find(0, &key, sizeof(key)) != NULL && key % 10 == 0) {
-            replicas_damage(0, &key, sizeof(key));
-        }
-    }
     replicas_close(&replicas.members[3]);
     henge_node_destroy(replicas.members[3].node);
     replicas.members[3].node = NULL;
     replicas_lose_all(3);
     free(replicas.members[3].tables);
     REPLICAS_AWAIT(status_of(0).down == 1);
+    lose_list(0);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (replicas_find(0, &key, sizeof(key)) != NULL && key % 10 == 0) {
+            replicas_damage(0, &key, sizeof(key));
+        }
+    }
     change(HENGE_CHANGE_OUT, "m3");
     replicas_run(30000);
     cr_assert_neq(status_of(0).change_epoch, 0);

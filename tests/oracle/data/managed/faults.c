@@ -224,7 +224,7 @@ static void drain(struct member *member) {
     }
 }
 
-static void take_out(struct member *member) {
+void managed_faults_take_out(struct member *member) {
     if (may_leave(member)) {
         host_of(member)->is_leaving = true;
         operator_request(roll(2) == 0 ? HENGE_CHANGE_OUT : HENGE_CHANGE_DRAIN, member, NULL, 0);
@@ -292,7 +292,7 @@ const struct fault managed_faults[] = {
     FAULT(mount_foreign_disk, 6, 1, 100),
     FAULT(faults_join, 3, 2, 40),
     FAULT(drain, 3, 2, 40),
-    FAULT(take_out, 2, 1, 30),
+    {"take_out", managed_faults_take_out, 2, 1, 30},
     FAULT(change_weight, 2, 2, 30),
     FAULT(destroy, 2, 1, 25),
     FAULT(replace, 2, 1, 30),

@@ -19,6 +19,8 @@ bool managed_faults_may_damage(const struct member *member);
 /* Whether no range of the member has another replica that is lost and unrepaired, and no other
  * member has a damaged copy. */
 bool managed_faults_may_lose_data(const struct member *member);
+/* Requests its removal, if enough members remain. */
+void managed_faults_take_out(struct member *member);
 /* Makes the member fail for good, and returns a successor that has not started, or NULL. */
 struct member *managed_faults_destroy(struct member *member, bool has_successor);
 

@@ -6,6 +6,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -119,11 +120,12 @@ void damage_key(const struct member *member, enum copy_damage kind) {
     PRECONDITION(is_damaged);
 }
 
-/* Leaves a new value on the two other owners only. */
+/* Leaves a new value on the two other owners only, and keeps them from repairing that. */
 static void write_without(const struct member *member) {
-    stage_execute(stage.first, ACTION_PUT, 0);
+    recovery_hold_reviews(true);
+    stage_miss(member);
+    stage_release_streams();
     world_run(500);
-    stage_plant(member, stage.original);
 }
 
 /* The only other copy of the last write is slow. */

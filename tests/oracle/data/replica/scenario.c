@@ -64,6 +64,7 @@
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/rebuilds.h"
 #include "tests/oracle/data/replica/recovery.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
@@ -88,6 +89,7 @@ bool replica_scenario_direct(const char *name) {
     directed = directed != NULL ? directed : directed_find(directed_scenarios, name);
     directed = directed != NULL ? directed : directed_find(list_scenarios, name);
     directed = directed != NULL ? directed : directed_find(page_scenarios, name);
+    directed = directed != NULL ? directed : directed_find(rebuild_scenarios, name);
     directed = directed != NULL ? directed : directed_find(expiry_scenarios, name);
     return directed != NULL;
 }
@@ -201,7 +203,7 @@ static bool heals(void) {
 static void run_faults(const uint32_t kinds[2], uint32_t count) {
     static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
     if (has_damage) {
-        damage_inject();
+        (roll(3) == 0 ? rebuilds_inject : damage_inject)();
     }
     storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
     world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);

@@ -27,8 +27,8 @@ Test(gap, after_a_crash_it_reaches_from_the_floor_to_the_start) {
 
 Test(gap, it_covers_the_newest_version_ever_evicted) {
     gap_init(&gap, FLOOR_INFINITE);
-    gap_extend(&gap, version_at(20));
-    gap_extend(&gap, version_at(10));
+    gap_extend(&gap, version_at(20), version_at(20));
+    gap_extend(&gap, version_at(10), version_at(10));
     cr_expect(gap_is_open(&gap) && !gap.is_list_complete);
     cr_expect(gap_has(&gap, 0, version_at(20)));
     cr_expect_not(gap_has(&gap, 0, version_at(21)));
@@ -37,7 +37,7 @@ Test(gap, it_covers_the_newest_version_ever_evicted) {
 Test(gap, only_a_rescan_without_evictions_closes_it) {
     gap_init(&gap, 0);
     const struct gap_mark mark = gap_mark(&gap);
-    gap_extend(&gap, version_at(10));
+    gap_extend(&gap, version_at(10), version_at(10));
     cr_expect_not(gap_close(&gap, mark));
     cr_expect(gap_has(&gap, 0, version_at(10)));
     cr_expect(gap_close(&gap, gap_mark(&gap)));
@@ -48,9 +48,20 @@ Test(gap, only_a_rescan_without_evictions_closes_it) {
 Test(gap, a_catch_up_without_evictions_completes_the_list_but_leaves_it_open) {
     gap_init(&gap, 0);
     const struct gap_mark mark = gap_mark(&gap);
-    gap_extend(&gap, version_at(10));
+    gap_extend(&gap, version_at(10), version_at(10));
     gap_lists_arrived(&gap, mark);
     cr_expect_not(gap.is_list_complete);
     gap_lists_arrived(&gap, gap_mark(&gap));
     cr_expect(gap_is_open(&gap) && gap.is_list_complete);
+}
+
+Test(gap, its_lowest_version_outlives_a_rescan_while_there_is_damage) {
+    gap_init(&gap, floor_at(30));
+    gap_extend(&gap, version_at(10), version_at(40));
+    gap_note_intact(&gap);
+    cr_expect_eq(gap.lowest, floor_at(10));
+    cr_assert(gap_close(&gap, gap_mark(&gap)));
+    cr_expect_eq(gap.lowest, floor_at(10));
+    gap_note_intact(&gap);
+    cr_expect_eq(gap.lowest, FLOOR_INFINITE);
 }
