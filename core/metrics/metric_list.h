@@ -249,7 +249,10 @@
     X(GAUGE_NO_JSON, replica_disk_free_bytes, \
       counter_get(&replica->free_bytes), "Disk space that new records can use.") \
     X(GAUGE_NO_JSON, replica_stored_bytes, \
-      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.")
+      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.") \
+    X(GAUGE_NO_JSON, replica_storages_unverified, \
+      replica_stats.storages_unverified, \
+      "Storages that are still being compared with the other owners after a crash.")
 
 /* clang-format on */
 

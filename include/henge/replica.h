@@ -464,6 +464,7 @@ struct henge_replica_stats {
     uint64_t records_verified;     /* whose values a repair pass has read */
     uint64_t keys_unsettled;       /* at present: those that some owner may lack, or in doubt */
     uint64_t rescans_pending;      /* at present: shards that have lost track of some such keys */
+    uint64_t storages_unverified;  /* at present: those still being compared after a crash */
 };
 typedef struct henge_replica_stats henge_replica_stats_t;
 

@@ -305,7 +305,8 @@ static uint64_t exchange(struct henge_shard *shard) {
 
 static void follow_view(struct henge_shard *shard) {
     const struct henge_view *view = fence_next_view(shard);
-    shard->is_open = atomic_load_explicit(&shard->replica->is_open, memory_order_relaxed);
+    shard->is_open = atomic_load_explicit(&shard->replica->is_open, memory_order_relaxed) &&
+                     shard->checkpoint.closing_ns == 0;
     if (view == NULL) {
         return;
     }

@@ -62,6 +62,7 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
  * has only compared may not be. */
 void copy_run(struct henge_shard *shard, struct copy *copy);
 bool copy_had_intact_source(const struct copy *copy);
+bool copy_had_verified_source(const struct copy *copy);
 /* Merges that it has queued are still applied. NULL is ignored. */
 void copy_destroy(struct henge_shard *shard, struct copy *copy);
 
@@ -200,7 +201,8 @@ bool identity_allows_fetch(struct henge_replica *replica);
 enum stop_step {
     STOP_NONE = 0,
     STOP_QUIET,   /* the shard has no write in flight as a primary, and begins none */
-    STOP_FINISHED /* it has no primaries and no operations, and other shards know that */
+    STOP_IDLE,    /* it has no primaries and no operations, and other shards know that */
+    STOP_FINISHED /* it has also made its last save */
 };
 
 /* Any shard. */

@@ -32,7 +32,7 @@ struct copy {
     /* Progress, which survives a failure. */
     uint32_t source_shards, source_shard;
     struct cursor cursor;
-    bool has_damaged_source, has_compared;
+    bool has_damaged_source, has_unverified_source, has_compared;
     /* The page is a range whose listed keys are pulled, a part of the list's table at a time. */
     bool is_listed;
     uint64_t bucket, next_bucket;
@@ -148,6 +148,7 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
     const uint64_t bytes = WIRE_HEADER_BYTES + answer->body_bytes;
     const bool is_incomplete = answer->status == ANSWER_INCOMPLETE && copy->options.is_restore;
     copy->has_damaged_source |= is_incomplete;
+    copy->has_unverified_source |= answer->is_unverified && answer->status == ANSWER_DONE;
     copy->call = NULL;
     pacer_settle(shard, &shard->receiving, &copy->task, bytes);
     pacer_note_page(shard, copy->page.first, copy->options.is_restore);
@@ -461,7 +462,6 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
     const bool is_covered =
         copy->options.is_catch_up && catch_up_covers(shard, copy->cursor.hash, &copy->page.last);
     if (is_covered && copy->has_compared) {
-        continuity_note_skipped_comparison(&shard->continuity);
         copy->is_listed = true;
         copy->bucket = 0;
         copy->mark = gap_mark(&shard->gap);
@@ -504,6 +504,10 @@ void copy_run(struct henge_shard *shard, struct copy *copy) {
 
 bool copy_had_intact_source(const struct copy *copy) {
     return !copy->has_damaged_source;
+}
+
+bool copy_had_verified_source(const struct copy *copy) {
+    return !copy->has_unverified_source;
 }
 
 void copy_destroy(struct henge_shard *shard, struct copy *copy) {

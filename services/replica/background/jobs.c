@@ -98,10 +98,26 @@ static void fetch_flushed(struct henge_shard *shard, void *owner, const struct a
 
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete);
 
+/* A catch-up may miss a write, because that stays in the list of an owner which has it. */
+static bool has_enough_sources(struct henge_shard *shard, const struct job *job) {
+    const struct henge_topology_event *event = &job->order->event;
+    struct votes votes = {.needed = event->sources_needed, .cast = job->complete};
+    for (uint32_t i = 0; i < event->sources_count && event->missed_since == 0; i++) {
+        if ((job->complete >> i & 1) != 0 && !copy_had_verified_source(job->copies[i]) &&
+            !MUTANT(UNVERIFIED_SOURCE_COUNTS)) {
+            votes.unverified |= 1U << i;
+        }
+        if (owner_is_available(shard, event->sources[i], REQUEST_COMPARE)) {
+            votes.available |= 1U << i;
+        }
+    }
+    return votes_suffice(votes);
+}
+
 static void fetch_continue(struct henge_shard *shard, struct task *task) {
     struct job *job = (struct job *)task;
     const struct henge_topology_event *event = &job->order->event;
-    if ((uint32_t)__builtin_popcount(job->complete) >= event->sources_needed) {
+    if (has_enough_sources(shard, job)) {
         flush(shard, job, fetch_flushed);
         return;
     }

@@ -108,10 +108,11 @@ bool rescan_create(struct henge_shard *shard) {
 
 static void take_saved_list(struct henge_shard *shard) {
     shard->rescan->has_begun = true;
-    if (!list_file_load(shard)) {
+    bool is_sealed = false;
+    if (!list_file_load(shard, &is_sealed)) {
         return;
     }
-    continuity_note_saved_list(&shard->continuity);
+    continuity_note_saved_list(&shard->continuity, is_sealed);
     if (gap_is_open(&shard->gap)) {
         close_gap(shard, (struct gap_mark){0});
     }
@@ -122,10 +123,11 @@ void rescan_step(struct henge_shard *shard) {
     if (!rescan->has_begun && shard->view->topology != NULL) {
         take_saved_list(shard);
     }
-    if (continuity_take_comparison(&shard->continuity)) {
+    if (rescan->has_begun && continuity_take_comparison(&shard->continuity)) {
         scrub_repair_soon(shard, 0, UINT64_MAX);
     }
     counter_set(STAT(shard, rescans_pending), gap_is_open(&shard->gap));
+    counter_set(STAT(shard, storages_unverified), !continuity_is_verified(&shard->continuity));
     if (!gap_is_open(&shard->gap) || rescan->is_flushing || !walker_is_idle(&rescan->walker) ||
         !shard->is_open || shard->view->topology == NULL) {
         return;

@@ -17,7 +17,10 @@
  * reading values uses at most a tenth of stream_bytes_per_s on average. Each periodic pass starts
  * at a random hash, so frequent restarts leave no part of the data out. A pass skips the owners
  * that are not up. A comparison that fails is retried every 5 s, and raises repair_incomplete after
- * a minute. */
+ * a minute.
+ *
+ * An unverified storage (continuity.h) is compared by a retry of all hashes. That includes the
+ * owners that are catching up, and a piece fails unless it has been compared with some owner. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
@@ -46,6 +49,7 @@ struct piece {
     struct byte_buffer rest; /* if the listing is a slice, where the next one begins */
     uint32_t owner;          /* the next one to compare with */
     bool has_failed;
+    bool has_compared, has_skipped; /* some other owner */
 };
 
 struct scrub {
@@ -175,8 +179,11 @@ static void piece_drop(struct henge_shard *shard) {
 
 static void piece_end(struct henge_shard *shard) {
     struct scrub *scrub = shard->scrub;
-    const struct piece *piece = &scrub->piece;
+    struct piece *piece = &scrub->piece;
     struct hash_range *left = &piece->walk->now;
+    piece->has_failed |= piece->has_skipped && !piece->has_compared &&
+                         !continuity_is_verified(&shard->continuity) &&
+                         !MUTANT(VERIFIED_WITHOUT_SOURCE);
     if (piece->has_failed) {
         scrub_repair_soon(shard, left->first, piece->last);
     }
@@ -261,12 +268,21 @@ static void compared(struct henge_shard *shard, void *owner, bool is_complete) {
     struct piece *piece = owner;
     const uint32_t own = shard->replica->options.shards;
     const uint32_t other = peer_at(shard, piece->route.owners[piece->owner++].slot)->shards;
+    piece->has_compared |= is_complete;
     if (!is_complete) {
         piece_fail(shard);
     }
     /* If the other owner has fewer shards, each of them serves several of this member's. A timeout
      * is not work, and counting it would let one failing link stop the whole pass. */
     step_end(shard, is_complete && other != 0 ? (own + other - 1) / other : 0);
+}
+
+static bool may_compare_with(const struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *owner = roster_at(shard->view, slot);
+    return roster_is_up(shard->view, slot) ||
+           (!continuity_is_verified(&shard->continuity) && owner != NULL &&
+            owner->status == TOPOLOGY_CATCHING_UP && !member_is_empty(owner) &&
+            henge_view_is_up(shard->view, slot));
 }
 
 static bool compare_next(struct henge_shard *shard) {
@@ -284,12 +300,15 @@ static bool compare_next(struct henge_shard *shard) {
             continue;
         }
         /* Without digests, every pass would transfer all keys. */
-        if (roster_is_up(shard->view, slot) && peer_understands(shard, slot, REQUEST_COMPARE) &&
-            (scrub->copy = copy_create(shard, &options)) != NULL) {
+        if (!may_compare_with(shard, slot) || !peer_understands(shard, slot, REQUEST_COMPARE)) {
+            piece->has_skipped |= !may_compare_with(shard, slot);
+            COUNT(shard, repair_failures, 1);
+        } else if ((scrub->copy = copy_create(shard, &options)) != NULL) {
             copy_run(shard, scrub->copy);
             return true;
+        } else {
+            piece_fail(shard);
         }
-        COUNT(shard, repair_failures, 1);
     }
     return false;
 }
@@ -372,8 +391,19 @@ bool scrub_create(struct henge_shard *shard) {
     return true;
 }
 
+static uint64_t oldest_call(const struct storage *storage) {
+    return list_is_empty(&storage->running)
+               ? UINT64_MAX
+               : LIST_ITEM(storage->running.next, struct henge_storage_call, link)->number;
+}
+
 void scrub_step(struct henge_shard *shard) {
     struct scrub *scrub = shard->scrub;
+    if (!continuity_is_verified(&shard->continuity) && is_empty(scrub->retry.now) &&
+        is_empty(scrub->retry.next)) {
+        continuity_note_compared(&shard->continuity, shard->storage.calls_begun,
+                                 oldest_call(&shard->storage));
+    }
     if (shard->epoch == 0 || scrub->piece.walk != NULL || task_is_scheduled(&scrub->task)) {
         return;
     }

@@ -8,7 +8,7 @@
  *
  * A list that overflows, as it does next to an older release or on a full disk, cannot show that a
  * tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
- * it to all owners first. */
+ * it to all owners first. It also does that while an owner is unverified, and may have lost it. */
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 
@@ -126,6 +126,21 @@ static bool are_all_up(struct henge_shard *shard, const struct henge_quorum *quo
     return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
+/* A member's status changes with each restart. */
+static bool are_all_verified(struct henge_shard *shard, const struct removal *removal) {
+    bool are_verified = true;
+    for (uint32_t i = 0; i < removal->quorum.count; i++) {
+        const uint32_t slot = removal->quorum.slots[i];
+        if (slot != shard->self) {
+            const struct peer_link *link = link_for(shard, slot, removal->hash);
+            const struct topology_member *owner = roster_at(shard->view, slot);
+            are_verified &= link != NULL && owner != NULL &&
+                            link->verified_epoch >= time_later(owner->status_epoch, 1);
+        }
+    }
+    return are_verified || MUTANT(FORGETS_ON_UNVERIFIED);
+}
+
 static bool is_moving(const struct henge_quorum *quorum) {
     return quorum->voters[HENGE_RING_NEXT] != quorum->voters[HENGE_RING_CURRENT];
 }
@@ -172,7 +187,8 @@ static bool collect(struct henge_shard *shard, struct removal *removal, const st
     removal->quorum = queue->quorum;
     removal->record.size = 0;
     return wire_put_record(&shard->blocks, &removal->record, &copy) &&
-           (trust == TRUST_SETTLED || MUTANT(COLLECTS_UNSETTLED)
+           ((trust == TRUST_SETTLED && are_all_verified(shard, removal)) ||
+                    MUTANT(COLLECTS_UNSETTLED)
                 ? send_round(shard, removal, REQUEST_FORGET, forgotten)
                 : send_round(shard, removal, REQUEST_WRITE, written));
 }

@@ -6,12 +6,14 @@
  *   move. It still votes, but rejects forwarded operations, which their senders retry.
  * - It stops once its own operations have completed and nothing has been forwarded to it for a
  *   while, because an operation that arrived as the connection closed would be in doubt.
- * - A shard whose list is empty then saves an infinite floor, and each saves its list. */
+ * - Then, or shortly before the timeout, the shards stop voting and seal their storages. One whose
+ *   list is empty saves an infinite floor, and each saves its list. */
 #include "services/replica/background/background.h"
 #include "services/topology/member/extensions.h"
 
 #define LINGER_NS (250 * NS_PER_MS)
 #define CHECK_NS (10 * NS_PER_MS)
+enum { CLOSING_PARTS = 8 }; /* the last save may take one part in this many of the timeout */
 
 static enum stop_step step_of(struct henge_shard *shard) {
     const struct topology_member *self = roster_at(shard->view, shard->self);
@@ -20,7 +22,7 @@ static enum stop_step step_of(struct henge_shard *shard) {
     }
     if (shard->epoch == 0 ||
         atomic_load_explicit(&shard->replica->has_no_successor, memory_order_relaxed)) {
-        return STOP_FINISHED;
+        return STOP_IDLE;
     }
     if (self != NULL && self->weight > 0 && self->status != TOPOLOGY_DOWN) {
         return STOP_QUIET;
@@ -29,7 +31,7 @@ static enum stop_step step_of(struct henge_shard *shard) {
     return shard->queues.count == 0 &&
                    shard->now_ns >=
                        time_later(shard->handed_over_ns, shard->forwarded_ns) + LINGER_NS
-               ? STOP_FINISHED
+               ? STOP_IDLE
                : STOP_QUIET;
 }
 
@@ -37,7 +39,10 @@ void stop_shard_step(struct henge_shard *shard) {
     shard->is_stopping = counter_get(&shard->replica->stop_timeout_ms) != 0;
     if (shard->is_stopping) {
         enum stop_step step = step_of(shard);
-        step = step == STOP_FINISHED && !checkpoint_close(shard) ? STOP_QUIET : step;
+        if (atomic_load_explicit(&shard->replica->is_closing, memory_order_relaxed) &&
+            checkpoint_close(shard) && step == STOP_IDLE) {
+            step = STOP_FINISHED;
+        }
         atomic_store_explicit(&shard->stop_step, step, memory_order_relaxed);
         shard_wake_at(shard, shard->now_ns + CHECK_NS);
     }
@@ -76,6 +81,11 @@ void stop_member_step(struct henge_shard *shard) {
     }
     if (!has_other_coordinator(replica)) {
         atomic_store_explicit(&replica->has_no_successor, true, memory_order_relaxed);
+    }
+    if ((step >= STOP_IDLE ||
+         elapsed_ns >= timeout_ns - time_earlier(timeout_ns / CLOSING_PARTS, CLOSE_WAIT_NS)) &&
+        !atomic_exchange_explicit(&replica->is_closing, true, memory_order_relaxed)) {
+        replica_wake_all(replica);
     }
     if (step == STOP_FINISHED || elapsed_ns >= timeout_ns || MUTANT(STOPS_ABRUPTLY)) {
         replica_end(replica, HENGE_STOPPED);

@@ -37,7 +37,11 @@ static bool reply(struct henge_shard *shard, struct respondent respondent, const
 /* Returns false if it has neither sent nor kept the answer. */
 static bool reply_or_keep(struct henge_shard *shard, struct respondent respondent,
                           const struct answer *answer) {
-    const uint64_t header[] = {htole64((uint64_t)answer->status), htole64(answer->next)};
+    /* A relay passes the flag on. */
+    const uint64_t flags = answer->is_unverified || !continuity_is_verified(&shard->continuity)
+                               ? ANSWER_IS_UNVERIFIED
+                               : 0;
+    const uint64_t header[] = {htole64(flags << 32 | answer->status), htole64(answer->next)};
     const size_t size = sizeof(header) + answer->body_bytes;
     const struct charge charge = charge_of(BUDGET_ANSWERS, sender_id(respondent.id), size);
     struct unsent_answer *unsent;

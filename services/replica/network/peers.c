@@ -290,17 +290,23 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
     if ((uintptr_t)event->context % 2 == 0) {
         return false;
     }
+    struct call *call = (void *)((char *)event->context - 1);
     struct answer answer = {.status = ANSWER_NONE,
                             .is_in_doubt = event->status == HENGE_OK || event->in_doubt};
     if (event->status == HENGE_OK && event->payload_bytes >= WIRE_HEADER_BYTES) {
         struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
-        answer.status = (uint32_t)bytes_get_u64(&reader);
+        const uint64_t word = bytes_get_u64(&reader);
+        answer.status = (uint32_t)word;
+        answer.is_unverified = (word >> 32 & ANSWER_IS_UNVERIFIED) != 0;
         answer.next = bytes_get_u64(&reader);
         answer.body = reader.at;
         answer.body_bytes = bytes_left(&reader);
         answer.shared = messenger_event_buffer(shard->messenger);
     }
-    call_end(shard, (struct call *)(void *)((char *)event->context - 1), &answer);
+    if (answer.status != ANSWER_NONE) {
+        call->target->verified_epoch = answer.is_unverified ? 0 : shard->epoch;
+    }
+    call_end(shard, call, &answer);
     return true;
 }
 

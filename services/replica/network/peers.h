@@ -38,6 +38,7 @@ struct peer_link {
     struct list_link writes; /* those that are a WRITE, oldest first */
     uint64_t served_ns;      /* when it last sent a request as a primary */
     uint64_t reached_epoch;  /* of the last join or return in which it accepted a connection */
+    uint64_t verified_epoch; /* of its last answer; 0 if that was unverified */
     /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */

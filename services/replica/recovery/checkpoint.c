@@ -1,4 +1,4 @@
-/* checkpoint.c - raises the floor and advances the serial (rules 5 and 9).
+/* checkpoint.c - raises the floor and advances the serial (rules 5, 9 and 10).
  *
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
  * the saves, and only the checkpoint that finds no more writes has a sync of its own. */
@@ -6,7 +6,6 @@
 #include "services/replica/recovery/recovery.h"
 
 #define PERIOD_NS (1500 * NS_PER_MS)
-#define CLOSE_WAIT_NS NS_PER_S /* for the last save of a graceful stop */
 enum { SERIAL_MS = 5000, WITNESSES = 8 };
 
 /* --- Serials --- */
@@ -114,6 +113,15 @@ void checkpoint_step(struct henge_shard *shard) {
 
 /* --- Starting and stopping --- */
 
+/* The infinite floor of a graceful stop does not say when that was, but the saved epoch bounds it. */
+static uint64_t finite_floor(const struct henge_shard *shard) {
+    const struct henge_record_version saved = {VERSION_MANAGED | shard->storage.engine.state.epoch,
+                                               0};
+    return shard->floor.value != FLOOR_INFINITE || MUTANT(STOPPED_COPY_HAS_NO_AGE)
+               ? shard->floor.value
+               : floor_of(saved);
+}
+
 void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_runs runs) {
     struct floor *floor = &shard->floor;
     const bool is_inherited = runs.previous != 0;
@@ -124,32 +132,49 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_
     const bool predates_tombstones =
         floor_ms + shard->replica->options.tombstone_age_s * UINT64_C(1000) <=
         runtime_wall_ms(shard->replica->node->runtime);
-    continuity_init(&shard->continuity, is_inherited, predates_tombstones);
+    continuity_init(&shard->continuity,
+                    (struct continuity_start){.is_new = shard->storage.engine.state.disk_id == 0,
+                                              .is_inherited = is_inherited,
+                                              .predates_tombstones = predates_tombstones});
     gap_init(&shard->gap, floor->value);
     if (damage_count(&shard->storage.damage) > 0) {
         gap_inherit_damage(&shard->gap);
     }
-    shard->checkpoint = (struct checkpoint){.run = runs.current, .previous_run = runs.previous};
+    shard->checkpoint = (struct checkpoint){
+        .first_floor = finite_floor(shard), .run = runs.current, .previous_run = runs.previous};
     task_init(&shard->checkpoint.task, run);
 }
 
+/* After a failure, the next start has a gap and is unverified. */
 static void closed(struct henge_shard *shard, void *owner, const struct answer *answer) {
-    (void)owner;
-    (void)answer; /* after a failure, the next start has a gap */
-    shard->checkpoint.is_closed = true;
+    struct checkpoint *checkpoint = owner;
+    checkpoint->is_closed = true;
+    checkpoint->is_sealed =
+        answer->status == ANSWER_DONE &&
+        (continuity_is_verified(&shard->continuity) || MUTANT(STOP_SEALS_UNVERIFIED));
+}
+
+/* A snapshot may have any of the unsynced writes, so the seal follows a sync. */
+static void save_last(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct checkpoint *checkpoint = owner;
+    (void)answer; /* the writes that have failed were not acknowledged */
+    if (!gap_is_open(&shard->gap) && (shard->unsettled.count == 0 || MUTANT(STOP_IGNORES_LIST))) {
+        floor_close(&shard->floor);
+    }
+    floor_seal(&shard->floor);
+    checkpoint->is_closed =
+        commit_call(shard, commit_save(shard, true), closed, checkpoint) == NULL;
 }
 
 bool checkpoint_close(struct henge_shard *shard) {
     struct checkpoint *checkpoint = &shard->checkpoint;
     if (checkpoint->closing_ns == 0) {
-        if (gap_is_open(&shard->gap) ||
-            (shard->unsettled.count > 0 && !MUTANT(STOP_IGNORES_LIST))) {
-            return true;
-        }
-        floor_close(&shard->floor);
         checkpoint->closing_ns = shard->now_ns;
+        shard->is_open = false;
+        /* With a gap, there will be no list file to vouch for the seal. */
         checkpoint->is_closed =
-            commit_call(shard, commit_save(shard, true), closed, checkpoint) == NULL;
+            gap_is_open(&shard->gap) ||
+            commit_call(shard, commit_open(shard, BATCH_WAIT, 0), save_last, checkpoint) == NULL;
     }
     return checkpoint->is_closed || shard->now_ns >= checkpoint->closing_ns + CLOSE_WAIT_NS;
 }

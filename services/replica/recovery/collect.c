@@ -6,12 +6,18 @@
  * ever more slowly, until it is ready for all keys.
  *
  *     request  the token is the epoch; u32 the sender's shard, u32 its number of shards, u32 that
- *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor
+ *              of the target, u32 whether it also wants the target's keys as a primary, u64 cursor,
+ *              u64 the floor with which the sender has started (not in 0.3.0)
  *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
  *              target remembers of the sender, and records without values */
 #include "services/replica/recovery/recovery.h"
 
-enum { PAGE_IS_COMPLETE = 1 << 0, PAGE_IS_AUTHORITATIVE = 1 << 1 };
+enum {
+    PAGE_IS_COMPLETE = 1 << 0,
+    PAGE_IS_AUTHORITATIVE = 1 << 1,
+    /* The target may have removed a tombstone that is not below that floor. */
+    PAGE_HAS_COLLECTED = 1 << 2
+};
 enum { LIST_MS = 2000, PAGE_BYTES = 64 << 10, PAGE_BUCKETS = 4096, RANGES_PER_STEP = 1024 };
 #define RETRY_NS_MIN (5 * NS_PER_MS)
 #define RETRY_NS_MAX (8 * NS_PER_S)
@@ -50,6 +56,17 @@ static uint64_t page_flags(const struct henge_shard *shard) {
     return !is_complete ? 0 : PAGE_IS_COMPLETE | (is_ready ? PAGE_IS_AUTHORITATIVE : 0);
 }
 
+/* A tombstone can be younger than tombstone_age_s if space was short. A floor that has only an epoch
+ * has no age at all, and then an earlier process of this member may have collected one too. */
+static bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
+    bool has_collected = (uint32_t)floor == 0 && floor >> 32 < fence_start_epoch(shard);
+    for (size_t i = 0; i < BUDGET_IDS; i++) {
+        const struct henge_record_version version = shard->relaying.forgotten[i];
+        has_collected |= version.high != 0 && !floor_is_above(floor, version);
+    }
+    return has_collected;
+}
+
 /* Returns false if out of memory. */
 static bool put_entries(struct henge_shard *shard, const struct requester *requester,
                         uint64_t *cursor, struct byte_buffer *body) {
@@ -76,9 +93,12 @@ void collect_receive(struct henge_shard *shard, uint32_t sender, const struct re
     const uint32_t own_shards = bytes_get_u32(&reader);
     requester.is_catching_up = bytes_get_u32(&reader) != 0;
     uint64_t cursor = bytes_get_u64(&reader);
+    const uint64_t floor = bytes_left(&reader) > 0 ? bytes_get_u64(&reader) : FLOOR_INFINITE;
     const uint64_t flags = page_flags(shard);
     const struct peer_link *link = link_at(shard, sender, requester.index);
-    const uint64_t header[] = {htole64(flags), htole64(link != NULL ? link->floor.serial : 0)};
+    const uint64_t header[] = {
+        htole64(flags | (has_collected_since(shard, floor) ? PAGE_HAS_COLLECTED : 0)),
+        htole64(link != NULL ? link->floor.serial : 0)};
     struct byte_buffer body = {0};
     struct answer answer = {.status = ANSWER_REJECTED};
     /* Until the member is ready in the epoch, it may still admit writes under older tokens. */
@@ -102,13 +122,14 @@ void collect_receive(struct henge_shard *shard, uint32_t sender, const struct re
 static void page_received(struct henge_shard *shard, void *owner, const struct answer *answer);
 
 static void request_page(struct henge_shard *shard, struct peer_link *link, uint64_t cursor) {
-    uint8_t body[24];
+    uint8_t body[32];
     struct bytes_writer writer = bytes_writer_of(body, sizeof(body));
     bytes_put_u32(&writer, shard->index);
     bytes_put_u32(&writer, shard->replica->options.shards);
     bytes_put_u32(&writer, peer_at(shard, link->slot)->shards);
     bytes_put_u32(&writer, link->lists.is_authoritative);
     bytes_put_u64(&writer, cursor);
+    bytes_put_u64(&writer, shard->checkpoint.first_floor);
     const struct request request = {.kind = REQUEST_LIST,
                                     .token = shard->epoch,
                                     .body = body,
@@ -125,14 +146,12 @@ static bool is_done(const struct henge_shard *shard) {
 static void transfer_ended(struct henge_shard *shard, struct peer_link *link, bool is_complete) {
     struct collection *collection = &shard->collection;
     link->lists.answered_epoch = shard->epoch;
-    if (is_complete) {
-        trust_note_list(shard, link);
-    }
+    const bool is_progress = is_complete && trust_note_list(shard, link, link->lists.is_verified);
     link->lists.authoritative_epoch =
         link->lists.is_authoritative ? shard->epoch : link->lists.authoritative_epoch;
     collection->authoritative_lists +=
         link->lists.is_authoritative && !gap_has_grown(&shard->gap, link->floor.mark);
-    if (is_complete && !is_done(shard) && collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
+    if (is_progress && !is_done(shard) && collection->task.due_ns > shard->now_ns + RETRY_NS_MIN) {
         task_schedule(shard, &collection->task, shard->now_ns + RETRY_NS_MIN);
     }
 }
@@ -145,9 +164,16 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     const uint64_t serial = bytes_get_u64(&reader);
     const uint64_t resets = shard->readiness.resets;
     link->lists.transfer = NULL;
-    if (answer->status != ANSWER_DONE || reader.failed || !serial_verify(shard, serial)) {
+    if (answer->status != ANSWER_DONE || reader.failed) {
         return;
     }
+    if ((flags & PAGE_HAS_COLLECTED) != 0) {
+        continuity_note_collection(&shard->continuity);
+    }
+    if (!serial_verify(shard, serial)) {
+        return;
+    }
+    link->lists.is_verified &= !answer->is_unverified;
     link->lists.is_authoritative &= (flags & PAGE_IS_AUTHORITATIVE) != 0;
     while (wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
@@ -170,32 +196,33 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
 void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up) {
     if (link->lists.transfer == NULL) {
         link->lists.is_authoritative = is_catching_up;
+        link->lists.is_verified = true;
         request_page(shard, link, 0);
     }
 }
 
 /* --- The walk --- */
 
-/* Returns whether every shard of the owner that shares keys with this one has sent its list since
- * the token. If `asks`, it requests the others, which are optional once the shard is ready. */
-static bool visit_owner(struct henge_shard *shard, uint32_t slot, uint64_t token, bool asks,
-                        bool is_ready) {
+/* Returns the lowest grade among the lists of the owner's shards that share keys with this one. If
+ * `asks`, it requests those that are missing, which are optional once the shard is ready. Until
+ * then it also requests the unverified ones again. */
+static enum list_grade visit_owner(struct henge_shard *shard, uint32_t slot, uint64_t token,
+                                   bool asks, bool is_ready) {
     const uint32_t shards = peer_at(shard, slot)->shards;
-    bool has_all = shards > 0;
+    enum list_grade lowest = shards > 0 ? LIST_VERIFIED : LIST_MISSING;
     const struct shard_span span = lane_span(shard_lane(shard), shards);
     for (uint32_t i = span.first; i <= span.last; i++) {
         struct peer_link *link = link_at(shard, slot, i);
-        if (link != NULL &&
-            link->lists.listed_epoch >= (MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token)) {
-            continue;
-        }
-        has_all = false;
-        if (link != NULL && asks && (!is_ready || link->lists.answered_epoch != shard->epoch)) {
+        const enum list_grade grade = trust_grade_list(link, token);
+        lowest = grade < lowest ? grade : lowest;
+        if (link != NULL && asks &&
+            (is_ready ? grade < LIST_UNVERIFIED && link->lists.answered_epoch != shard->epoch
+                      : grade != LIST_VERIFIED)) {
             shard->collection.is_done = false;
             collect_from(shard, link, false);
         }
     }
-    return has_all;
+    return lowest;
 }
 
 /* A member that is marked down may be stopping, or may have been set aside. Then it answers. */
@@ -210,13 +237,14 @@ static bool visit_range(struct henge_shard *shard, uint64_t hash) {
     if (henge_quorum_begin(shard->view, hash, &quorum) != HENGE_OK) {
         return false;
     }
-    bool is_ready = quorum.since_epoch <= shard->readiness.epoch;
+    enum list_grade grades[HENGE_QUORUM_SLOTS_MAX] = {LIST_MISSING};
     for (uint32_t i = 0; i < quorum.count; i++) {
-        const uint32_t slot = quorum.slots[i];
-        if (slot == shard->self || visit_owner(shard, slot, quorum.since_epoch, false, false)) {
-            is_ready |= henge_quorum_add(&quorum, slot);
+        if (quorum.slots[i] != shard->self) {
+            grades[i] = visit_owner(shard, quorum.slots[i], quorum.since_epoch, false, false);
         }
     }
+    const bool is_ready =
+        quorum.since_epoch <= shard->readiness.epoch || trust_has_lists(shard, quorum, grades);
     for (uint32_t i = 0; i < quorum.count; i++) {
         if (may_ask(shard, quorum.slots[i], is_ready)) {
             (void)visit_owner(shard, quorum.slots[i], quorum.since_epoch, true, is_ready);

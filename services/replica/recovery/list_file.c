@@ -2,8 +2,9 @@
  *
  *     u64 the synced serial, records without values, u64 a checksum that is seeded with the run
  *
- * Only the next run accepts it, and only with a storage that has that serial. The file is not
- * synced, because without it the start has a gap, as after a crash. */
+ * Only the next run accepts it, and only with a storage that has that serial. The checksum is
+ * inverted unless the storage was sealed. The file is not synced, because without it the start has
+ * a gap, as after a crash. */
 #include "services/replica/recovery/list_file.h"
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
@@ -59,8 +60,11 @@ void list_file_save(struct henge_shard *shard) {
             is_ok = MUTANT(STOP_IGNORES_LIST) || put_entry(shard, &buffer, entry);
         }
     } while (cursor != 0);
-    is_ok = is_ok && put_word(shard, &buffer,
-                              checksum_of(shard, buffer.bytes, buffer.size, shard->checkpoint.run));
+    if (is_ok) {
+        const uint64_t checksum =
+            checksum_of(shard, buffer.bytes, buffer.size, shard->checkpoint.run);
+        is_ok = put_word(shard, &buffer, shard->checkpoint.is_sealed ? checksum : ~checksum);
+    }
     /* It has the application's keys. */
     const int fd =
         is_ok ? open(path_of(shard, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
@@ -92,7 +96,7 @@ static bool take_file(struct henge_shard *shard, struct byte_buffer *buffer) {
     return is_ok;
 }
 
-bool list_file_load(struct henge_shard *shard) {
+bool list_file_load(struct henge_shard *shard, bool *is_sealed_out) {
     const uint64_t previous_run = shard->checkpoint.previous_run;
     struct byte_buffer buffer = {0};
     struct henge_record record;
@@ -101,9 +105,11 @@ bool list_file_load(struct henge_shard *shard) {
         const size_t size = buffer.size - WORD_BYTES;
         struct bytes_reader reader = bytes_reader_of(buffer.bytes, size);
         struct bytes_reader trailer = bytes_reader_of(buffer.bytes + size, WORD_BYTES);
-        is_valid =
-            bytes_get_u64(&trailer) == checksum_of(shard, buffer.bytes, size, previous_run) &&
-            bytes_get_u64(&reader) <= shard->floor.serial;
+        const uint64_t checksum = checksum_of(shard, buffer.bytes, size, previous_run);
+        const uint64_t stored = bytes_get_u64(&trailer);
+        *is_sealed_out = stored == checksum;
+        is_valid = (stored == checksum || stored == ~checksum) &&
+                   bytes_get_u64(&reader) <= shard->floor.serial;
         while (is_valid && wire_get_record(&reader, &record)) {
             record.hash = key_hash(shard, &record);
             (void)track_version(shard, &record, LINE_WAITING);

@@ -7,7 +7,8 @@
 
 /* Call this when the shard will start no more writes. */
 void list_file_save(struct henge_shard *shard);
-/* Returns true if it has listed all that the previous process had listed at its end. */
-bool list_file_load(struct henge_shard *shard);
+/* Returns true if it has listed all that the previous process had listed at its end, and then says
+ * whether that process has sealed this storage. */
+bool list_file_load(struct henge_shard *shard, bool *is_sealed_out);
 
 #endif

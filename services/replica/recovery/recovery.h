@@ -44,7 +44,9 @@ void track_settled(struct henge_shard *shard, struct entry *entry,
  * and both start at zero. */
 void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_runs runs);
 void checkpoint_step(struct henge_shard *shard);
-/* Saves an infinite floor if the list is empty. Returns false while a stop should wait for it. */
+#define CLOSE_WAIT_NS NS_PER_S /* for the last save of a graceful stop */
+/* Stops admitting requests, seals the storage if it is verified, and saves an infinite floor if the
+ * list is empty. Returns false while a stop should wait for that. */
 bool checkpoint_close(struct henge_shard *shard);
 void serial_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
@@ -60,8 +62,34 @@ struct owners all_owners(const struct henge_view *view, uint64_t hash);
  * it has committed. `entry` is the key's, or NULL. */
 bool is_committed_here(const struct henge_shard *shard, const struct entry *entry,
                        struct henge_record_version version, uint64_t token);
-/* The peer has sent its complete list in this epoch. */
-void trust_note_list(const struct henge_shard *shard, struct peer_link *link);
+/* Returns whether the owner is worth waiting for. One that is catching up is. */
+bool owner_is_available(struct henge_shard *shard, uint32_t slot, enum request_kind kind);
+/* Returns the votes of the current owners that have been added to the quorum, for a request of this
+ * kind. In the sets, bit i stands for slots[i]. */
+struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quorum,
+                      uint32_t unverified, enum request_kind kind);
+/* Rule 10: returns whether the other owners may have a write that this shard's storage has lost. */
+static inline bool may_have_lost_writes(const struct henge_shard *shard,
+                                        const struct henge_quorum *quorum) {
+    return !continuity_is_verified(&shard->continuity) && quorum->needed[HENGE_RING_CURRENT] > 1 &&
+           !MUTANT(UNVERIFIED_COPY_TRUSTED);
+}
+
+enum list_grade {
+    LIST_MISSING = 0,
+    /* The peer has crashed, and has no complete list yet. It is not waited for, because its
+     * catch-up is waiting for a primary that is ready. */
+    LIST_LOST,
+    LIST_UNVERIFIED,
+    LIST_VERIFIED
+};
+/* Grades the best complete list that the peer has sent since the token. `link` may be NULL. */
+enum list_grade trust_grade_list(const struct peer_link *link, uint64_t token);
+/* `grades` has one for each slot of the quorum, except that this shard's own is ignored. */
+bool trust_has_lists(struct henge_shard *shard, struct henge_quorum quorum,
+                     const enum list_grade *grades);
+/* The peer has sent its complete list in this epoch. Returns false if that has changed nothing. */
+bool trust_note_list(const struct henge_shard *shard, struct peer_link *link, bool is_verified);
 /* A quorum has done so for every key. That counts only if readiness.resets is still `resets`. */
 void trust_note_all_lists(struct henge_shard *shard, uint64_t resets);
 /* Rule 4: returns whether the list has every write of this key that was committed under an earlier
@@ -73,7 +101,8 @@ enum trust {
     TRUST_SETTLED
 };
 /* Rule 2, for the primary's copy of a key. An absent key has version zero. The copy must have been
- * loaded in the key's current turn, outside damaged ranges and with no storage failure since. */
+ * loaded in the key's current turn, outside damaged ranges and with no storage failure since. If
+ * may_have_lost_writes, a settled copy may still be outdated. */
 enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
                     const struct henge_record *copy);
 /* Returns whether evicting the entry would cost the shard its readiness. */

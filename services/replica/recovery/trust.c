@@ -1,4 +1,5 @@
 /* trust.c - when a primary may rely on its own copy of a key without asking the other owners. */
+#include "services/replica/network/relay.h"
 #include "services/replica/recovery/recovery.h"
 
 struct owners all_owners(const struct henge_view *view, uint64_t hash) {
@@ -24,8 +25,65 @@ bool is_committed_here(const struct henge_shard *shard, const struct entry *entr
     return is_own && unsettled_is_committed(&shard->unsettled, entry, version);
 }
 
-void trust_note_list(const struct henge_shard *shard, struct peer_link *link) {
+bool owner_is_available(struct henge_shard *shard, uint32_t slot, enum request_kind kind) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    const struct peer *peer = peer_at(shard, slot);
+    return member != NULL && member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
+           henge_view_is_up(shard->view, slot) && peer->shards > 0 && !peer->is_hung &&
+           peer_understands(shard, slot, kind) && !link_is_failing(shard, slot);
+}
+
+/* Every committed write is on a majority of the current owners, also while the range is moving. */
+struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quorum,
+                      uint32_t unverified, enum request_kind kind) {
+    const uint32_t voters = quorum->voters[HENGE_RING_CURRENT];
+    struct votes votes = {.needed = quorum->needed[HENGE_RING_CURRENT],
+                          .cast = quorum->added & voters,
+                          .unverified = unverified};
+    for (uint32_t i = 0; i < quorum->count && unverified != 0; i++) {
+        if ((voters >> i & 1) != 0 && quorum->slots[i] != shard->self &&
+            owner_is_available(shard, quorum->slots[i], kind)) {
+            votes.available |= 1U << i;
+        }
+    }
+    return votes;
+}
+
+enum list_grade trust_grade_list(const struct peer_link *link, uint64_t token) {
+    const uint64_t since = MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token;
+    if (link == NULL) {
+        return LIST_MISSING;
+    }
+    if (link->lists.listed_epoch < since) {
+        return link->lists.answered_epoch >= since && link->verified_epoch == 0 ? LIST_LOST
+                                                                                : LIST_MISSING;
+    }
+    return link->lists.verified_epoch >= since || MUTANT(UNVERIFIED_LIST_COUNTS) ? LIST_VERIFIED
+                                                                                 : LIST_UNVERIFIED;
+}
+
+bool trust_has_lists(struct henge_shard *shard, struct henge_quorum quorum,
+                     const enum list_grade *grades) {
+    const enum list_grade own =
+        continuity_is_verified(&shard->continuity) ? LIST_VERIFIED : LIST_UNVERIFIED;
+    uint32_t unverified = 0, lost = 0;
+    bool has_quorum = false;
+    for (uint32_t i = 0; i < quorum.count; i++) {
+        const enum list_grade grade = quorum.slots[i] == shard->self ? own : grades[i];
+        has_quorum |= grade >= LIST_UNVERIFIED && henge_quorum_add(&quorum, quorum.slots[i]);
+        unverified |= (uint32_t)(grade == LIST_UNVERIFIED) << i;
+        lost |= (uint32_t)(grade == LIST_LOST) << i;
+    }
+    struct votes votes = votes_in(shard, &quorum, unverified, REQUEST_LIST);
+    votes.available &= ~lost;
+    return has_quorum && votes_suffice(votes);
+}
+
+bool trust_note_list(const struct henge_shard *shard, struct peer_link *link, bool is_verified) {
+    const bool is_repeated = link->lists.listed_epoch == shard->epoch;
     link->lists.listed_epoch = shard->epoch;
+    link->lists.verified_epoch = is_verified ? shard->epoch : link->lists.verified_epoch;
+    return is_verified || !is_repeated;
 }
 
 void trust_note_all_lists(struct henge_shard *shard, uint64_t resets) {
@@ -34,12 +92,13 @@ void trust_note_all_lists(struct henge_shard *shard, uint64_t resets) {
     }
 }
 
-static bool has_listed(struct henge_shard *shard, uint32_t slot, uint64_t hash, uint64_t token) {
+static enum list_grade grade_for(struct henge_shard *shard, uint32_t slot, uint64_t hash,
+                                 uint64_t token) {
     const struct peer_link *link = link_for(shard, slot, hash);
     if (link != NULL && MUTANT(READY_PER_MEMBER)) {
         link = link_for(shard, slot, hash & ~(uint64_t)UINT32_MAX);
     }
-    return link != NULL && link->lists.listed_epoch >= (MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token);
+    return trust_grade_list(link, token);
 }
 
 bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash) {
@@ -48,15 +107,16 @@ bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, 
     }
     /* A member that is being refilled lacks settled records, which are in no list. */
     const struct topology_member *self = roster_at(shard->view, shard->self);
-    struct henge_quorum listed = *quorum;
-    for (uint32_t i = 0; self != NULL && !member_is_empty(self) && i < quorum->count; i++) {
-        const uint32_t slot = quorum->slots[i];
-        if ((slot == shard->self || has_listed(shard, slot, hash, quorum->since_epoch)) &&
-            henge_quorum_add(&listed, slot)) {
-            return true;
+    if (self == NULL || member_is_empty(self)) {
+        return false;
+    }
+    enum list_grade grades[HENGE_QUORUM_SLOTS_MAX] = {LIST_MISSING};
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        if (quorum->slots[i] != shard->self) {
+            grades[i] = grade_for(shard, quorum->slots[i], hash, quorum->since_epoch);
         }
     }
-    return false;
+    return trust_has_lists(shard, *quorum, grades);
 }
 
 enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
@@ -88,7 +148,7 @@ void trust_forget(struct henge_shard *shard) {
     }
     for (uint32_t i = 0; i < shard->peers.links_count; i++) {
         struct link_lists *lists = &shard->peers.links[i]->lists;
-        lists->listed_epoch = 0;
+        lists->listed_epoch = lists->verified_epoch = 0;
         if (!MUTANT(EVICTION_KEEPS_TRANSFER)) {
             call_abandon(&lists->transfer);
         }

@@ -6,7 +6,8 @@
  * The local copy is a valid base if it is trusted (trust.c), or if this shard wrote it under the
  * current fencing token, even if that write failed: the new version then makes it take effect. A
  * batch that starts with a put needs no base. Otherwise the base is the newest version on a quorum,
- * which a READ round finds.
+ * which a READ round finds. On an unverified storage, such a round also has to confirm a trusted
+ * copy from an earlier token.
  *
  * A batch that changes nothing needs only a barrier or a lease (leases.h) if its base is trusted.
  * Any other base is rewritten under a new version, so that no failed write can supersede it later.
@@ -332,9 +333,12 @@ static bool may_trust_absence(struct henge_shard *shard, const struct queue *que
 
 static void choose_base(struct henge_shard *shard, struct queue *queue) {
     const bool is_absent = queue->base.size == 0;
-    const bool is_trusted =
-        ((!is_absent || may_trust_absence(shard, queue)) && is_base_trusted(shard, queue)) ||
-        (is_absent && MUTANT(ABSENCE_TRUSTED)) || (!is_absent && MUTANT(RECOVERY_SKIPPED));
+    const bool may_be_outdated =
+        may_have_lost_writes(shard, &queue->quorum) && !is_base_current(queue);
+    const bool is_trusted = (!may_be_outdated && (!is_absent || may_trust_absence(shard, queue)) &&
+                             is_base_trusted(shard, queue)) ||
+                            (is_absent && MUTANT(ABSENCE_TRUSTED)) ||
+                            (!is_absent && MUTANT(RECOVERY_SKIPPED));
     if (is_trusted || is_base_current(queue)) {
         execute_on_own_copy(shard, queue, is_trusted);
     } else {

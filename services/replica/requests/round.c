@@ -11,7 +11,7 @@
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
 #include "services/replica/network/relay.h"
-#include "services/replica/requests/requests.h"
+#include "services/replica/requests/findings.h"
 
 enum { BARRIER_MS = 2000 };
 /* An owner with an unanswered write of this age gets only the requests that a quorum needs, so that
@@ -38,9 +38,11 @@ struct round {
     uint64_t entry_id;                   /* WRITE: the key's entry in the list, or 0 */
     struct henge_record_version version; /* WRITE */
     uint64_t asked_ns, deadline_ns;      /* asked_ns: when it began, or last asked an owner again */
+    uint64_t stalled_ns;                 /* STALLED_NS after its votes formed a quorum, or 0 */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
     struct round_result result;
+    struct findings findings;         /* READ */
     enum henge_status storage_status; /* of the last owner whose storage has failed */
     bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
     bool is_persistent, has_failures, was_repeated;
@@ -67,20 +69,15 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     COUNT(shard, rounds_failed, !is_ok);
 }
 
-/* Returns false if there is no memory for the answer's record. */
-static bool keep_newest(struct henge_shard *shard, struct round *round,
-                        const struct answer *answer) {
-    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
-    struct henge_record record;
-    struct byte_buffer newer = {0};
-    if (!wire_get_record(&reader, &record) ||
-        !henge_record_version_is_newer(record.version, record_in(&round->result.newer).version)) {
-        return true;
-    }
-    if (!wire_put_record(&shard->blocks, &newer, &record)) {
+/* A READ may have to wait for more than a quorum. Returns whether the round has succeeded. */
+static bool conclude(struct henge_shard *shard, struct round *round) {
+    if (round->stalled_ns == 0 ||
+        (round->request.kind == REQUEST_READ &&
+         !findings_conclude(shard, &round->findings, &round->quorum,
+                            shard->now_ns >= round->stalled_ns, &round->result))) {
         return false;
     }
-    byte_buffer_move(&shard->blocks, &round->result.newer, &newer);
+    decide(shard, round, true);
     return true;
 }
 
@@ -132,14 +129,15 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     if (round->is_decided) {
         return;
     }
-    if (answer->status == ANSWER_DONE &&
-        (answer->body_bytes == 0 || keep_newest(shard, round, answer))) {
+    if (round->request.kind == REQUEST_READ
+            ? findings_add(shard, &round->findings, &round->quorum,
+                           (uint32_t)(ballot - round->ballots), answer, &round->result)
+            : answer->status == ANSWER_DONE) {
         ballot->state = BALLOT_VOTED;
         round->result.is_same &= answer->next == 0;
         round->result.is_own_same |= is_own && answer->next == 0;
-        if (henge_quorum_add(&round->quorum, ballot->slot)) {
-            decide(shard, round, true);
-            return;
+        if (henge_quorum_add(&round->quorum, ballot->slot) && round->stalled_ns == 0) {
+            round->stalled_ns = shard->now_ns + STALLED_NS;
         }
     } else {
         if (MUTANT(LISTED_ONLY_IF_STORED) && is_own) {
@@ -148,8 +146,8 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
         count_failure(round, is_own, answer);
         round->is_persistent &= !is_own || !round->needs_own_vote;
     }
-    if ((round->has_failures || round->open_count == 0) && !may_repeat(round) &&
-        !may_succeed(round)) {
+    if (!conclude(shard, round) && (round->has_failures || round->open_count == 0) &&
+        !may_repeat(round) && !may_succeed(round)) {
         decide(shard, round, false);
     }
 }
@@ -402,7 +400,7 @@ static void reopen(struct round *round, struct ballot *ballot) {
 
 /* A blocked ballot is tried too, because the event that it waits for may belong to a relay. */
 void round_repeat(struct henge_shard *shard, struct round *round) {
-    if (!round->is_persistent || round->is_decided ||
+    if (round->is_decided || conclude(shard, round) || !round->is_persistent ||
         !(round->has_failures || round->has_deferred) || has_prospect(shard, round)) {
         return;
     }
@@ -517,7 +515,10 @@ void round_abandon(struct henge_shard *shard, struct round *round) {
         list_remove(&ballot->link);
     }
     list_remove(&round->link);
-    byte_buffer_free(&shard->blocks, &round->result.newer);
+    if (round->request.kind == REQUEST_READ) {
+        byte_buffer_free(&shard->blocks, &round->result.newer);
+        byte_buffer_free(&shard->blocks, &round->findings.newer);
+    }
     blocks_release(&shard->blocks, round, round_bytes(round->quorum.count));
 }
 

@@ -26,16 +26,23 @@ static void transition(struct continuity *continuity, enum event event) {
     ASSERT(has_rolled_back(continuity) == (continuity->lost_serial != 0));
 }
 
-void continuity_init(struct continuity *continuity, bool is_inherited, bool predates_tombstones) {
-    *continuity = (struct continuity){.is_inherited = is_inherited,
-                                      .is_verified = !is_inherited,
-                                      .predates_tombstones = predates_tombstones,
-                                      .comparison = COMPARISON_IF_SKIPPED};
+void continuity_init(struct continuity *continuity, struct continuity_start start) {
+    *continuity =
+        (struct continuity){.is_inherited = start.is_inherited,
+                            .predates_tombstones = start.predates_tombstones,
+                            .is_serial_checked = !start.is_inherited,
+                            .verification = start.is_new ? VERIFICATION_DONE : VERIFICATION_DUE};
 }
 
-void continuity_note_saved_list(struct continuity *continuity) {
-    continuity->comparison = COMPARISON_NONE;
+void continuity_note_saved_list(struct continuity *continuity, bool is_sealed) {
+    if (is_sealed && !has_rolled_back(continuity)) {
+        continuity->verification = VERIFICATION_DONE;
+    }
     transition(continuity, EVENT_PROOF);
+}
+
+void continuity_note_collection(struct continuity *continuity) {
+    continuity->predates_tombstones |= !MUTANT(EARLY_COLLECTION_IGNORED);
 }
 
 static enum continuity_action note_rollback(struct continuity *continuity, uint64_t remembered) {
@@ -46,7 +53,11 @@ static enum continuity_action note_rollback(struct continuity *continuity, uint6
     }
     continuity->lost_serial = time_later(continuity->lost_serial, remembered);
     transition(continuity, EVENT_ROLLBACK);
-    return is_known ? CONTINUITY_PROCEED : CONTINUITY_COMPARE;
+    if (is_known) {
+        return CONTINUITY_PROCEED;
+    }
+    continuity->verification = VERIFICATION_DUE; /* a seal may have been restored with the copy */
+    return CONTINUITY_COMPARE;
 }
 
 enum continuity_action continuity_note_witness(struct continuity *continuity, uint64_t serial,
@@ -57,38 +68,45 @@ enum continuity_action continuity_note_witness(struct continuity *continuity, ui
     if (is_comparable && (uint32_t)remembered > (uint32_t)serial && !MUTANT(RESTORE_UNDETECTED)) {
         return note_rollback(continuity, remembered);
     }
-    continuity->is_verified = true;
+    continuity->is_serial_checked = true;
     if (is_comparable && continuity->is_inherited) {
         transition(continuity, EVENT_PROOF);
     }
     return CONTINUITY_PROCEED;
 }
 
-void continuity_note_skipped_comparison(struct continuity *continuity) {
-    ASSERT(continuity_may_skip_comparison(continuity));
-    if (continuity->comparison == COMPARISON_IF_SKIPPED) {
-        continuity->comparison = COMPARISON_DUE;
-    }
-}
-
 uint64_t continuity_note_up(struct continuity *continuity) {
     const uint64_t lost_serial = continuity->lost_serial;
-    continuity->comparison = COMPARISON_NONE;
-    continuity->is_verified |= lost_serial != 0;
+    continuity->is_serial_checked |= lost_serial != 0;
     continuity->lost_serial = 0;
     transition(continuity, EVENT_UP);
     return lost_serial;
 }
 
+/* A restored copy must not make up the difference before a peer has seen its serial. */
+bool continuity_may_advance_serial(const struct continuity *continuity) {
+    return continuity->is_serial_checked || MUTANT(SERIAL_ADVANCES_EARLY);
+}
+
+/* --- Verification --- */
+
 bool continuity_take_comparison(struct continuity *continuity) {
-    if (continuity->comparison != COMPARISON_DUE) {
+    if (continuity->verification != VERIFICATION_DUE) {
         return false;
     }
-    continuity->comparison = COMPARISON_NONE;
+    continuity->verification = VERIFICATION_COMPARING;
     return true;
 }
 
-/* A restored copy must not make up the difference before a peer has seen its serial. */
-bool continuity_may_advance_serial(const struct continuity *continuity) {
-    return continuity->is_verified || MUTANT(SERIAL_ADVANCES_EARLY);
+/* An answer is marked when it is sent, so a read that may lack a write has to end first. */
+void continuity_note_compared(struct continuity *continuity, uint64_t last_call,
+                              uint64_t oldest_call) {
+    if (continuity->verification == VERIFICATION_COMPARING) {
+        continuity->verification = VERIFICATION_DRAINING;
+        continuity->last_call = last_call;
+    }
+    if (continuity->verification == VERIFICATION_DRAINING &&
+        (oldest_call > continuity->last_call || MUTANT(VERIFIED_DURING_READ))) {
+        continuity->verification = VERIFICATION_DONE;
+    }
 }

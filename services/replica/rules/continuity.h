@@ -1,12 +1,15 @@
-/* continuity.h - decides whether a shard's storage may be an old copy (rule 9 of
+/* continuity.h - decides whether a shard's storage may be an old copy (rules 9 and 10 of
  * tests/model/recovery/README.md). Only the shard's thread may call these functions.
  *
- * A storage that was restored from a copy lacks writes that no list mentions. If a peer remembers a
- * later serial than a restarted shard has, or no peer remembers it after a crash, the member
- * therefore compares all keys before it is up. A copy that is older than tombstone_age_s could
- * bring back deleted keys, so the replica fails instead. The serial does not reveal a copy that
- * lacks only the last few seconds of writes, so after any crash, the member also compares all keys
- * in the background. */
+ * A storage that was rolled back lacks writes that no list mentions, and nothing in it shows that.
+ * So unless the previous process has *sealed* it in a graceful stop, it is *unverified* until all
+ * of its keys have been compared with the other owners. That happens in the background, while the
+ * member serves and no node relies on its answers alone (votes.h).
+ *
+ * The serial reveals a copy that is more than a few seconds old. If a peer remembers a later one
+ * than a restarted shard has, or no peer remembers it after a crash, the member also compares all
+ * keys before it is up. A copy that may lack a tombstone which has since been collected would bring
+ * a deleted key back, so the replica fails instead. */
 #ifndef SERVICES_REPLICA_RULES_CONTINUITY_H
 #define SERVICES_REPLICA_RULES_CONTINUITY_H
 
@@ -27,36 +30,55 @@ enum continuity_action {
     CONTINUITY_FAIL     /* the copy is too old to be repaired */
 };
 
+enum verification {
+    VERIFICATION_DONE = 0,
+    VERIFICATION_DUE,
+    VERIFICATION_COMPARING,
+    VERIFICATION_DRAINING /* reads that began before the end of the comparison are in flight */
+};
+
+/* What a shard finds at its start. */
+struct continuity_start {
+    bool is_new;              /* the storage has never acknowledged anything */
+    bool is_inherited;        /* the serial continues that of the previous process */
+    bool predates_tombstones; /* the stored floor is older than tombstone_age_s */
+};
+
 struct continuity {
     enum continuity_state state;
     uint64_t lost_serial; /* the latest that has shown a rollback; 0 once the member is up */
-    bool is_inherited;    /* the serial continues that of the previous process */
-    bool is_verified;     /* the serial is new, or a peer has found that it is not outdated */
-    bool predates_tombstones;
-    /* After a crash, the serial says nothing about the last few seconds. So a comparison that the
-     * catch-up skips is made up for in the background. */
-    enum { COMPARISON_NONE = 0, COMPARISON_IF_SKIPPED, COMPARISON_DUE } comparison;
+    bool is_inherited, predates_tombstones;
+    bool is_serial_checked; /* it is new, or a peer has found that it is not outdated */
+    enum verification verification;
+    uint64_t last_call; /* to the storage, when the comparison ended */
 };
 
-/* `predates_tombstones` means that the stored floor is older than tombstone_age_s. */
-void continuity_init(struct continuity *continuity, bool is_inherited, bool predates_tombstones);
-/* The previous process has stopped gracefully, with this storage. */
-void continuity_note_saved_list(struct continuity *continuity);
+void continuity_init(struct continuity *continuity, struct continuity_start start);
+/* The previous process has left its list. Call this before continuity_take_comparison. */
+void continuity_note_saved_list(struct continuity *continuity, bool is_sealed);
+/* A peer has removed a tombstone that is not below the floor which the shard found at its start. */
+void continuity_note_collection(struct continuity *continuity);
 /* Compares the storage's serial with the one that a peer remembers, which is 0 if it has none. */
 enum continuity_action continuity_note_witness(struct continuity *continuity, uint64_t serial,
                                                uint64_t remembered);
-/* A catch-up has relied on lists instead of comparing keys. */
-void continuity_note_skipped_comparison(struct continuity *continuity);
 /* The member has caught up. Returns the serial from which the storage has to continue, or 0. */
 uint64_t continuity_note_up(struct continuity *continuity);
+bool continuity_may_advance_serial(const struct continuity *continuity);
+
 /* Returns true, once, when all keys should be compared in the background. */
 bool continuity_take_comparison(struct continuity *continuity);
-bool continuity_may_advance_serial(const struct continuity *continuity);
+/* No comparison is left to do. Calls to the storage are numbered: `last_call` is the latest that has
+ * begun, and `oldest_call` the earliest in flight, or UINT64_MAX. Repeat it until it is verified. */
+void continuity_note_compared(struct continuity *continuity, uint64_t last_call,
+                              uint64_t oldest_call);
+
+static inline bool continuity_is_verified(const struct continuity *continuity) {
+    return continuity->verification == VERIFICATION_DONE;
+}
 
 /* Returns whether continuity_note_up has yet to be called. */
 static inline bool continuity_awaits_up(const struct continuity *continuity) {
-    return continuity->state != CONTINUITY_PROVEN ||
-           continuity->comparison == COMPARISON_IF_SKIPPED;
+    return continuity->state != CONTINUITY_PROVEN;
 }
 
 static inline bool continuity_may_skip_comparison(const struct continuity *continuity) {

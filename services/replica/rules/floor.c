@@ -132,6 +132,10 @@ void floor_restore_serial(struct floor *floor, uint64_t serial) {
     floor->serial = time_later(floor->serial, serial);
 }
 
+void floor_seal(struct floor *floor) {
+    floor->serial += (uint32_t)floor->serial != UINT32_MAX && !MUTANT(SEAL_KEEPS_SERIAL);
+}
+
 void floor_close(struct floor *floor) {
     floor->value = FLOOR_INFINITE;
 }

@@ -97,6 +97,8 @@ void floor_checkpoint_ended(struct floor *floor, struct henge_record_version now
 void floor_gap_closed(struct floor *floor);
 /* Continues from a serial that the storage had lost. Ignores 0. */
 void floor_restore_serial(struct floor *floor, uint64_t serial);
+/* Takes a serial that no copy from before the last write can have. */
+void floor_seal(struct floor *floor);
 /* Everything that the shard stores is settled. A later write lowers the floor again. */
 void floor_close(struct floor *floor);
 

@@ -319,7 +319,7 @@ static bool is_ready(struct henge_shard *shard, const struct queue *queue, struc
             is_ready = is_ready_for(shard, &queue->quorum, high | lane_of(index, shards).first);
         }
     }
-    return is_ready || MUTANT(PAGE_WITHOUT_LISTS);
+    return (is_ready && !may_have_lost_writes(shard, &queue->quorum)) || MUTANT(PAGE_WITHOUT_LISTS);
 }
 
 /* The quorum is taken again, because it must be from the same view as the end of the scan. */

@@ -1,5 +1,6 @@
 /* survey.c - see survey.h. */
 #include "services/replica/scans/survey.h"
+#include "services/replica/recovery/recovery.h"
 
 enum { TIMEOUT_MS = 2000 };
 
@@ -16,6 +17,9 @@ struct survey {
     struct survey_options options;
     struct henge_quorum quorum;
     uint32_t awaited[HENGE_QUORUM_SLOTS_MAX]; /* answers; it stays above 0 after a failure */
+    /* A bit for each owner. One that has timed out, or whose storage has failed, is `broken`. */
+    uint32_t unverified, broken;
+    bool has_quorum;
     uint32_t count, capacity;
     struct question questions[];
 };
@@ -66,16 +70,38 @@ static bool take_answer(struct henge_shard *shard, const struct survey_options *
     return true;
 }
 
+static bool is_complete(struct henge_shard *shard, const struct survey *survey) {
+    struct votes votes = votes_in(shard, &survey->quorum, survey->unverified, REQUEST_SURVEY);
+    votes.available &= MUTANT(SURVEY_AWAITS_BROKEN_OWNER) ? UINT32_MAX : ~survey->broken;
+    return survey->has_quorum && (votes_suffice(votes) || MUTANT(UNVERIFIED_SURVEY_COUNTS));
+}
+
+static bool has_calls(const struct survey *survey) {
+    bool has_any = false;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        has_any |= survey->questions[i].call != NULL;
+    }
+    return has_any;
+}
+
 static void answered(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct question *question = owner;
     struct survey *survey = question->survey;
     const uint32_t slot = survey->quorum.slots[question->owner];
     const bool is_ok = MUTANT(SURVEY_IGNORES_KEYS) || take_answer(shard, &survey->options, answer);
     question->call = NULL;
-    if (is_ok ? --survey->awaited[question->owner] == 0 && henge_quorum_add(&survey->quorum, slot)
-              : henge_quorum_fail(&survey->quorum, slot)) {
+    survey->unverified |= (uint32_t)answer->is_unverified << question->owner;
+    if (answer->status == ANSWER_NONE || answer->status == ANSWER_STORAGE_ERROR) {
+        survey->broken |= 1U << question->owner;
+    }
+    if (is_ok && --survey->awaited[question->owner] == 0) {
+        survey->has_quorum = henge_quorum_add(&survey->quorum, slot);
+    }
+    const bool has_succeeded = is_complete(shard, survey);
+    if (has_succeeded || (!is_ok && henge_quorum_fail(&survey->quorum, slot)) ||
+        !has_calls(survey)) {
         abandon_calls(survey);
-        survey->options.ended(shard, survey->options.owner, is_ok);
+        survey->options.ended(shard, survey->options.owner, has_succeeded);
     }
 }
 
@@ -127,6 +153,7 @@ struct survey *survey_begin(struct henge_shard *shard, const struct survey_optio
     for (uint32_t i = 0; i < survey->quorum.count && !has_failed; i++) {
         const uint32_t slot = survey->quorum.slots[i];
         if (slot == shard->self && options->has_own_vote) {
+            survey->unverified |= (uint32_t)!continuity_is_verified(&shard->continuity) << i;
             /* An owner that is a quorum by itself is ready. */
             has_failed = henge_quorum_add(&survey->quorum, slot);
         } else if (slot == shard->self || !ask_owner(shard, survey, i)) {
@@ -163,7 +190,9 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
                                  .body_bytes = body.size,
                                  .is_repeatable = true});
     } else {
-        respond_with(shard, surveyed->respondent, ANSWER_REJECTED);
+        respond_with(shard, surveyed->respondent,
+                     call->is_incomplete || call->status == HENGE_SYSTEM ? ANSWER_STORAGE_ERROR
+                                                                         : ANSWER_REJECTED);
     }
     byte_buffer_free(&shard->blocks, &body);
     surveyed_end(shard, surveyed);

@@ -8,13 +8,14 @@
 
 /* In a peer_link. */
 struct link_lists {
-    struct byte_buffer notices[2]; /* for the next SETTLED and the next REPORT */
-    struct list_link unsent;       /* in notices.unsent */
-    uint64_t listed_epoch;         /* in which the peer last sent a complete list */
-    uint64_t answered_epoch;       /* in which it last answered a LIST to the end */
-    uint64_t authoritative_epoch;  /* in which it last sent only authoritative pages */
-    struct call *transfer;         /* the LIST in flight */
-    bool is_authoritative;         /* all pages of that transfer so far */
+    struct byte_buffer notices[2];      /* for the next SETTLED and the next REPORT */
+    struct list_link unsent;            /* in notices.unsent */
+    uint64_t listed_epoch;              /* in which the peer last sent a complete list */
+    uint64_t verified_epoch;            /* the same, from a verified storage */
+    uint64_t answered_epoch;            /* in which it last answered a LIST to the end */
+    uint64_t authoritative_epoch;       /* in which it last sent only authoritative pages */
+    struct call *transfer;              /* the LIST in flight */
+    bool is_authoritative, is_verified; /* all pages of that transfer so far */
 };
 
 struct notices {
@@ -23,7 +24,7 @@ struct notices {
     struct list_link tallies; /* of the committed writes that await acknowledgments */
 };
 
-/* trust.c, which also writes each link's listed_epoch. */
+/* trust.c, which also writes each link's listed_epoch and verified_epoch. */
 struct readiness {
     uint64_t epoch;  /* in which the shard was ready for all of its keys */
     uint64_t resets; /* by evictions */

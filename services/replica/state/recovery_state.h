@@ -9,12 +9,15 @@
 
 struct checkpoint {
     struct task task;
-    uint64_t advertised; /* a serial */
-    uint64_t epoch;      /* in which it was advertised */
-    uint32_t next_link;  /* to advertise it on */
-    bool is_unsynced;    /* no sync has been requested since the last save */
-    bool is_closed;      /* a graceful stop has saved an infinite floor, or failed to */
-    uint64_t closing_ns; /* when it began that save, or 0 */
+    uint64_t advertised;  /* a serial */
+    uint64_t epoch;       /* in which it was advertised */
+    uint32_t next_link;   /* to advertise it on */
+    bool is_unsynced;     /* no sync has been requested since the last save */
+    uint64_t first_floor; /* the storage had every tombstone below it at the start */
+
+    uint64_t closing_ns; /* since when a graceful stop has admitted no requests, or 0 */
+    bool is_closed;      /* it has made its last save, or failed to */
+    bool is_sealed; /* that save has a new serial, and follows all writes of a verified storage */
 
     uint64_t run, previous_run; /* the latter is 0 unless the stamp is inherited */
 };

@@ -31,6 +31,7 @@
  *                 collect.c           a new primary collects the owners' lists
  *                 catch_up.c          a returning member collects the primaries' lists
  *   requests/     serve.c             an owner's side of a round
+ *                 findings.c          what the owners have answered to a READ
  *                 round.c             one request to all owners of a key
  *                 lag.c               notices an owner that is much slower than the others
  *                 handover.c          lets a former primary finish its writes
@@ -105,6 +106,7 @@
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
+#include "services/replica/rules/votes.h"
 #include "services/replica/state/mail_state.h"
 #include "services/replica/state/lag_state.h"
 #include "services/replica/state/leases.h"
@@ -385,6 +387,7 @@ struct henge_replica {
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
     _Atomic bool is_open, has_no_successor;
     _Atomic bool is_outdated;  /* a peer remembers a later serial than a storage has */
+    _Atomic bool is_closing;   /* a graceful stop is about to end */
     _Atomic bool wants_expiry; /* a write is waiting for it */
     counter stop_timeout_ms;   /* plus 1; 0: no stop was requested */
     counter stream_bytes_per_s;

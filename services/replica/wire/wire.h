@@ -1,7 +1,7 @@
 /* wire.h - the messages between shards. docs/protocol.md describes each kind.
  *
  *     request  u64 token, u32 kind, u32 flags, body
- *     answer   u32 status, u32 unused, u64 next, body
+ *     answer   u32 status, u32 flags, u64 next, body
  *     record   u64 version.high, u64 version.low, u32 key bytes, u32 value bytes (all ones for a
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
  *     envelope u32 kind, u32 index of the target's shard, a name padded with zeros to 64 bytes
@@ -83,6 +83,9 @@ enum answer_status {
     ANSWER_NONE = 255  /* the request has failed; only a relay sends this, if it is in doubt */
 };
 
+/* Releases up to 0.3.0 set none, and ignore them. */
+enum answer_flag { ANSWER_IS_UNVERIFIED = 1 << 0 };
+
 struct answer {
     uint32_t status; /* enum answer_status */
     uint64_t next;
@@ -92,8 +95,9 @@ struct answer {
     /* The request has had no effect. If the answer would have to wait and its budget is used up,
      * it is replaced by a REJECTED whose `next` is its size. */
     bool is_repeatable;
-    bool is_in_doubt; /* ANSWER_NONE: the member may have executed the request */
-    bool is_rerouted; /* ANSWER_NONE: a gateway has abandoned it on a failing link */
+    bool is_in_doubt;   /* ANSWER_NONE: the member may have executed the request */
+    bool is_unverified; /* the storage of its sender may have lost writes: see votes.h */
+    bool is_rerouted;   /* ANSWER_NONE: a gateway has abandoned it on a failing link */
 };
 
 static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {

@@ -70,7 +70,7 @@ static void adopt_key(struct shard *shard, int key) {
     }
     if (is_gained) {
         storage_erase(&shard->storage, key);
-        state->fetched = 0;
+        state->fetched = state->unverified = 0;
     }
 }
 
@@ -209,6 +209,7 @@ void post(struct message message) {
 struct message reply_to(const struct message *request, enum message_type type) {
     struct message reply = *request;
     reply.type = type;
+    reply.is_unverified = request->to->is_unverified;
     reply.from = request->to;
     reply.to = request->from;
     return reply;

@@ -132,7 +132,9 @@ static void hand_over(const struct target *target) {
 /* Starts replacing an owner with the spare member, or aborts that. */
 static void join(const struct target *target) {
     (void)target;
-    if (may_move_data() || (may_restart() && latest()->next != 0 && pick(4) == 0)) {
+    const bool is_idle = has_spare_epochs() && latest()->next == 0 && latest()->empty == 0;
+    if ((is_idle && world.restored == 0) ||
+        (may_restart() && latest()->next != 0 && pick(4) == 0)) {
         struct epoch *epoch = new_epoch();
         const int joiner = __builtin_ctz(~epoch->owners);
         const unsigned staying = epoch->owners & ~bit(pick_member(epoch->owners));
@@ -197,7 +199,15 @@ static void restore(const struct target *target) {
     }
 }
 
+static void roll_back(const struct target *target) {
+    roll_back_disk(target->either->member);
+}
+
 /* --- Background work --- */
+
+static void verify(const struct target *target) {
+    for_each_shard(target->members, compare_keys);
+}
 
 static void repair(const struct target *target) {
     const int source = pick_member(latest()->owners);
@@ -244,40 +254,18 @@ static const struct {
     char letter;
     int weight;
     void (*happen)(const struct target *target);
-} event_kinds[] = {{'g', 8, get},
-                   {'a', 4, learn_epoch},
-                   {'p', 3, put},
-                   {'u', 3, update},
-                   {'d', 3, erase},
-                   {'o', 8, write_to_some},
-                   {'T', 3, abandon},
-                   {'P', 3, open_page},
-                   {'n', 3, advance_page},
-                   {'s', 5, settle},
-                   {'c', 4, collect},
-                   {'E', 4, renew_leases},
-                   {'z', 5, stall},
-                   {'e', 3, fail_storage},
-                   {'D', 3, drop_write},
-                   {'x', 5, partition},
-                   {'f', 6, fail_over},
-                   {'h', 3, hand_over},
-                   {'j', 1, join},
-                   {'F', 3, advance_fetch},
-                   {'k', 2, kill_process},
-                   {'K', 2, fail_power},
-                   {'q', 2, stop_process},
-                   {'U', 1, change_release},
-                   {'w', 1, lose_disk},
-                   {'b', 1, take_backup},
-                   {'B', 3, restore},
-                   {'r', 8, repair},
-                   {'t', 5, report},
-                   {'L', 8, transfer_lists},
-                   {'S', 5, advance_rescan},
-                   {'l', 5, save_floor},
-                   {'v', 3, overflow},
-                   {'R', 4, recover}};
+} event_kinds[] = {{'g', 8, get},        {'a', 4, learn_epoch},    {'p', 3, put},
+                   {'u', 3, update},     {'d', 3, erase},          {'o', 8, write_to_some},
+                   {'T', 3, abandon},    {'P', 3, open_page},      {'n', 3, advance_page},
+                   {'s', 5, settle},     {'c', 4, collect},        {'E', 4, renew_leases},
+                   {'z', 5, stall},      {'e', 3, fail_storage},   {'D', 3, drop_write},
+                   {'x', 5, partition},  {'f', 6, fail_over},      {'h', 3, hand_over},
+                   {'j', 1, join},       {'F', 3, advance_fetch},  {'k', 2, kill_process},
+                   {'K', 2, fail_power}, {'q', 2, stop_process},   {'U', 1, change_release},
+                   {'w', 1, lose_disk},  {'b', 1, take_backup},    {'B', 3, restore},
+                   {'O', 3, roll_back},  {'V', 3, verify},         {'r', 8, repair},
+                   {'t', 5, report},     {'L', 8, transfer_lists}, {'S', 5, advance_rescan},
+                   {'l', 5, save_floor}, {'v', 3, overflow},       {'R', 4, recover}};
 
 enum { EVENT_KINDS = sizeof(event_kinds) / sizeof(event_kinds[0]) };
 
@@ -300,6 +288,7 @@ static void draw_swarm(const char *events) {
         const bool is_on = i < 2 || is_listed || (events[0] == '\0' && pick(5) < density);
         total += is_on ? event_kinds[i].weight << pick(4) : 0;
         swarm.bounds[i] = total;
+        world.has_rollbacks |= is_on && event_kinds[i].happen == roll_back;
     }
     swarm.keys = 1 + pick(KEYS);
     swarm.promptness = 1 + pick(4);

@@ -89,12 +89,19 @@ static bool has_listed(struct shard *shard, int member, int key) {
     return epoch >= (WEAKENED(READY_OUTLIVES_TOKEN) ? 1 : view_of(shard)->token[key]);
 }
 
+static bool lacks_verified_list(struct shard *shard, int member, int key) {
+    return world.has_rollbacks && !WEAKENED(UNVERIFIED_LIST_COUNTS) &&
+           link_to(shard, shard_for(member, key))->verified_epoch < view_of(shard)->token[key];
+}
+
 static bool is_ready(struct shard *shard, int key) {
-    unsigned listed = bit(shard->member);
+    unsigned listed = bit(shard->member), unverified = shard->is_unverified ? listed : 0;
     for (int m = 0; m < members_count(); m++) {
         listed |= has_listed(shard, m, key) || WEAKENED(READY_WITHOUT_LISTS) ? bit(m) : 0;
+        unverified |= m != shard->member && lacks_verified_list(shard, m, key) ? bit(m) : 0;
     }
-    return !member_of(shard)->is_legacy && is_quorum(view_of(shard), shard->member, listed);
+    return !member_of(shard)->is_legacy && is_quorum(view_of(shard), shard->member, listed) &&
+           votes_suffice(view_of(shard), listed, unverified, majority());
 }
 
 bool is_settled(struct shard *shard, int key, int version) {
@@ -133,7 +140,7 @@ void evict(struct shard *shard, int key) {
         shard->doubt = WEAKENED(EVICTION_LEAVES_NO_DOUBT) ? 0 : max_of(shard->doubt, newest);
         for (int i = 0; i < SHARDS_MAX && !WEAKENED(EVICTION_KEEPS_READINESS); i++) {
             struct link *link = &shard->links[i];
-            link->listed_epoch = 0;
+            link->listed_epoch = link->verified_epoch = 0;
             link->transfer = WEAKENED(EVICTION_KEEPS_TRANSFER) ? link->transfer : 0;
         }
     }
@@ -195,7 +202,8 @@ void raise_floor(struct shard *shard) {
         storage->is_dirty = true;
         return;
     }
-    if (shard->epoch < member->born || (!shard->is_verified && !WEAKENED(SERIAL_ADVANCES_EARLY))) {
+    if (shard->epoch < member->born ||
+        (!shard->is_serial_checked && !WEAKENED(SERIAL_ADVANCES_EARLY))) {
         return;
     }
     int floor = 0;
@@ -253,7 +261,9 @@ static void request_page(struct shard *shard, struct shard *peer, int key) {
 
 static bool needs_list(struct shard *shard, int member, int key) {
     const bool catches_up = !shard->is_complete && !shard->keys[key].has_primary_list;
-    return !shard->is_verified || (is_primary(shard, key) && !has_listed(shard, member, key)) ||
+    return !shard->is_serial_checked ||
+           (is_primary(shard, key) &&
+            (!has_listed(shard, member, key) || lacks_verified_list(shard, member, key))) ||
            (catches_up && view_of(shard)->primary[key] == member);
 }
 
@@ -269,7 +279,7 @@ void request_lists(struct shard *shard) {
                 shard_has(shard, key) && needs_list(shard, m, key)) {
                 struct link *link = link_to(shard, peer);
                 link->transfer = ++world.ids;
-                link->is_complete = link->is_authoritative = true;
+                link->is_complete = link->is_authoritative = link->is_verified = true;
                 request_page(shard, peer, next_shared_key(shard, peer, 0));
                 asked = peer;
             }
@@ -323,7 +333,7 @@ void receive_list_page(const struct message *page) {
     TRACE("%c%d gets %c%d's list: k%d @%d, complete %d\n", NAME(shard), NAME(page->from), page->key,
           page->record.version, page->is_complete);
     compare_serial(shard, page->number);
-    if (!shard->is_verified) {
+    if (!shard->is_serial_checked) {
         return;
     }
     const int primary = view_of(shard)->primary[page->key];
@@ -331,6 +341,7 @@ void receive_list_page(const struct message *page) {
         enlist(shard, page->key, page->record.version);
     }
     link->is_complete &= page->is_complete;
+    link->is_verified &= !page->is_unverified;
     link->is_authoritative &= page->is_authoritative;
     const int next = next_shared_key(shard, page->from, page->key + 1);
     if (next < KEYS) {
@@ -340,6 +351,7 @@ void receive_list_page(const struct message *page) {
     link->transfer = 0;
     if (link->is_complete) {
         link->listed_epoch = shard->epoch;
+        link->verified_epoch = link->is_verified ? shard->epoch : link->verified_epoch;
     }
     if (link->is_authoritative) {
         take_primary_list(shard, page->from);

@@ -6,6 +6,7 @@
  *   primary.c   operations and settling
  *   owner.c     the requests that an owner serves, and copying
  *   restarts.c  crashes, stops, downgrades and restored copies
+ *   rollbacks.c disks that were rolled back, and unverified storages
  *   events.c    random schedules
  *   scripts.c   fixed schedules
  *   safety.c    invariants and linearizability
@@ -74,7 +75,9 @@ struct message {
     struct record record;
     bool is_complete, is_authoritative; /* LIST_PAGE */
     bool is_relayed;
-    int due; /* the step in which it arrives */
+    bool is_unverified; /* its sender was */
+    bool is_quiet;      /* COPY: no write of the key was on its way to the source */
+    int due;            /* the step in which it arrives */
 };
 
 /* --- Storage --- */
@@ -124,9 +127,10 @@ struct operation {
     enum message_type request;
     int id, epoch, call, failures;
     int listed; /* CHECK: the entry's newest version when it began */
-    unsigned votes;
+    unsigned votes, unverified;
     struct record record;
     bool is_same, was_listed;
+    bool is_unverified; /* the shard was, when it began */
 };
 
 /* The acknowledgments of a write, which are counted beyond the end of its round. */
@@ -137,11 +141,12 @@ struct tally {
 };
 
 struct link {
-    int listed_epoch;                   /* in which the peer last sent a complete list */
-    int transfer;                       /* the ID of the LIST in progress */
-    bool is_complete, is_authoritative; /* all of its pages so far */
-    int serial;                         /* the highest that the peer has advertised */
-    int lease_end;                      /* of the peer's promise */
+    int listed_epoch;   /* in which the peer last sent a complete list */
+    int verified_epoch; /* the same, from a verified storage */
+    int transfer;       /* the ID of the LIST in progress */
+    bool is_complete, is_authoritative, is_verified; /* all of its pages so far */
+    int serial;                                      /* the highest that the peer has advertised */
+    int lease_end;                                   /* of the peer's promise */
 };
 
 struct key_state {
@@ -150,8 +155,9 @@ struct key_state {
     struct tally tallies[TALLIES];
     int writes;
     bool has_primary_list;
-    int pull, pull_deadline; /* the ID of the PULL in flight */
-    unsigned fetched;        /* sources */
+    int pull, pull_deadline;      /* the ID of the PULL in flight */
+    unsigned fetched, unverified; /* sources */
+    unsigned compared;            /* owners, since the start */
 };
 
 struct shard {
@@ -166,8 +172,9 @@ struct shard {
     bool is_complete;
     int rescan, rescan_step; /* the ID of its current attempt, and its progress */
     int serial, synced_serial;
-    bool has_saved_list; /* it has stopped with a list, but without a gap */
-    bool is_verified;    /* a peer has compared its serial since the start */
+    bool has_saved_list;    /* it has stopped with a list, but without a gap */
+    bool is_serial_checked; /* a peer has compared its serial since the start */
+    bool is_unverified, is_sealed;
 
     struct key_state keys[KEYS];
     struct link links[SHARDS_MAX];
@@ -180,6 +187,7 @@ struct member {
     int shards_count;
     struct shard shards[KEYS];
     struct disk backup[KEYS];
+    int collected[KEYS]; /* as in the histories, when the backup was taken */
     bool has_backup;
 };
 
@@ -218,6 +226,9 @@ struct world {
     bool has_leases;
     unsigned restored; /* the member that runs on a restored copy, until that is detected */
     bool is_restore_detected;
+    bool has_rollbacks;
+    unsigned rolled_back; /* the member whose disk was, until it is verified */
+    unsigned ever_rolled_back;
     const char *violation;
     struct member members[MEMBERS_MAX];
     struct history histories[KEYS];
@@ -228,7 +239,7 @@ struct world {
 /* How often the runs have reached the cases that the design exists for. */
 struct coverage {
     uint64_t old_reads, absent_reads, leased_reads, page_reads, checks, collections, catch_ups,
-        restores, progress_checks;
+        restores, rollbacks, progress_checks;
 };
 
 struct settings {
@@ -266,6 +277,10 @@ static inline bool has(unsigned set, int index) {
 /* The owners and one spare. */
 static inline int members_count(void) {
     return settings.owners + 1;
+}
+
+static inline int majority(void) {
+    return settings.owners / 2 + 1;
 }
 
 static inline struct member *member_of(const struct shard *shard) {
@@ -391,6 +406,15 @@ void replace_disk(int member);
 void back_up(int member);
 void restore_backup(int member);
 void compare_serial(struct shard *shard, int remembered);
+
+/* --- rollbacks.c --- */
+
+/* The votes must form a quorum by the other rules. `needed` owners overlap every majority. */
+bool votes_suffice(const struct epoch *epoch, unsigned votes, unsigned unverified, int needed);
+bool has_unverified_owner(const struct epoch *epoch, int key);
+void roll_back_disk(int member);
+bool has_writes_in_flight(const struct shard *source, int key);
+void compare_keys(struct shard *shard);
 
 /* --- events.c, scripts.c, progress.c --- */
 

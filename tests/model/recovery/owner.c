@@ -59,6 +59,7 @@ static void serve_pull(const struct message *request) {
     struct message copy = reply_to(request, COPY);
     copy.record = shard->storage.visible.records[request->key];
     copy.number = shard->floor;
+    copy.is_quiet = !has_writes_in_flight(shard, request->key);
     reveal(copy, WEAKENED(COPY_OF_UNSYNCED));
 }
 
@@ -84,7 +85,10 @@ static bool continue_fetch(struct shard *shard, int key) {
     const struct epoch *view = view_of(shard);
     const unsigned fetched = shard->keys[key].fetched;
     const unsigned sources = view->owners & ~fetched & ~bit(shard->member);
-    if (2 * __builtin_popcount(fetched) >= settings.owners) {
+    const unsigned unverified =
+        WEAKENED(UNVERIFIED_SOURCE_COUNTS) ? 0 : shard->keys[key].unverified;
+    const int needed = (settings.owners + 1) / 2;
+    if (__builtin_popcount(fetched) >= needed && votes_suffice(view, fetched, unverified, needed)) {
         return true;
     }
     if (has((view->next & ~view->owners) | view->empty, shard->member) && sources != 0) {
@@ -96,9 +100,11 @@ static bool continue_fetch(struct shard *shard, int key) {
 static void copy_merged(const struct message *message) {
     struct shard *shard = message->to;
     unsigned *fetched = &shard->keys[message->key].fetched;
+    shard->keys[message->key].compared |= message->is_quiet ? bit(message->number) : 0;
     if (message->token >= view_of(shard)->gained[shard->member] &&
         !has(*fetched, message->number)) {
         *fetched |= bit(message->number);
+        shard->keys[message->key].unverified |= message->is_unverified ? bit(message->number) : 0;
         (void)continue_fetch(shard, message->key);
     }
 }

@@ -84,7 +84,7 @@ static void start_round(struct shard *shard, int key, struct operation *op,
     op->phase = request == FORGET ? IDLE : IN_ROUND;
     op->request = request;
     op->id = ++world.ids;
-    op->votes = 0;
+    op->votes = op->unverified = 0;
     op->is_same = true;
     if (request == WRITE) {
         const int slot = WEAKENED(ACKS_OF_NEWEST_ONLY) ? 0 : state->writes++ % TALLIES;
@@ -162,7 +162,9 @@ static void collect(struct shard *shard, int key, struct operation *op) {
         view_of(shard)->empty != 0) {
         return;
     }
-    if (member_of(shard)->is_legacy && is_committed_here(shard, key, version)) {
+    const bool may_be_lost = has_unverified_owner(view_of(shard), key) &&
+                             is_settled(shard, key, version) && !WEAKENED(FORGETS_ON_UNVERIFIED);
+    if (may_be_lost || (member_of(shard)->is_legacy && is_committed_here(shard, key, version))) {
         start_round(shard, key, op, WRITE);
     } else if (is_settled(shard, key, version) ||
                (WEAKENED(COLLECTS_UNSETTLED) && is_trusted(shard, key, version))) {
@@ -183,7 +185,8 @@ static void execute(struct shard *shard, int key, struct operation *op) {
     /* A failed write under this token is a valid base, since the new version commits it. */
     if (changes(op) && is_own_version(shard, key, version)) {
         write_version(shard, key, op);
-    } else if (!is_trusted(shard, key, version)) {
+    } else if (!is_trusted(shard, key, version) ||
+               (op->is_unverified && !is_own_version(shard, key, version))) {
         start_round(shard, key, op, READ);
     } else if (changes(op)) {
         expect_committed(key, op->record);
@@ -237,7 +240,9 @@ void begin(struct shard *shard, int key, enum kind kind) {
                              .call = history->calls_count,
                              .failures = shard->storage.failures,
                              .record = shard->storage.visible.records[key],
-                             .was_listed = state->entry.newest != 0};
+                             .was_listed = state->entry.newest != 0,
+                             .is_unverified =
+                                 shard->is_unverified && !WEAKENED(UNVERIFIED_COPY_TRUSTED)};
     TRACE("%c%d: %s k%d (call %d)\n", NAME(shard), names[kind], key, op->call);
     if (kind <= PAGE) {
         history->calls[history->calls_count++] =
@@ -260,7 +265,8 @@ void continue_page(struct shard *shard, int key) {
         TRACE("  %c%d scans k%d @%d\n", NAME(shard), key, op->record.version);
     } else if (op->phase == SCANNED) {
         op->phase = IDLE;
-        if (is_settled(shard, key, op->record.version) && op->failures == shard->storage.failures &&
+        if (!op->is_unverified && is_settled(shard, key, op->record.version) &&
+            op->failures == shard->storage.failures &&
             (!op->was_listed || WEAKENED(PAGE_CHECKED_LATE))) {
             coverage.page_reads++;
             confirm_read(shard, key, op);
@@ -308,11 +314,16 @@ static void vote(struct shard *shard, struct operation *op, const struct message
     const bool needs_all =
         (op->request == CHECK && !WEAKENED(CHECK_BY_QUORUM)) || op->kind == COLLECT;
     op->votes |= bit(answer->from->member);
+    op->unverified |= answer->is_unverified ? bit(answer->from->member) : 0;
     if (op->request == READ || op->request == CHECK) {
         op->is_same &= answer->record.version == op->record.version;
         op->record = answer->record.version > op->record.version ? answer->record : op->record;
     }
     if (needs_all ? op->votes != all_owners(epoch) : !is_quorum(epoch, shard->member, op->votes)) {
+        return;
+    }
+    if (op->request == READ && !votes_suffice(epoch, op->votes, op->unverified, majority()) &&
+        !WEAKENED(UNVERIFIED_VOTE_COUNTS)) {
         return;
     }
     if (op->record.version / EPOCH > op->epoch) {

@@ -21,6 +21,7 @@ void work_in_background(struct shard *shard) {
     for (int i = 0; i < KEYS + 1; i++) {
         rescan(shard);
     }
+    compare_keys(shard);
     request_lists(shard);
     send_reports(shard);
     raise_floor(shard);
@@ -40,9 +41,10 @@ static bool is_all_settled(void) {
             is_trusted(primary, key, primary->storage.visible.records[key].version);
         for (int m = 0; m < members_count(); m++) {
             const struct shard *shard = shard_for(m, key);
-            is_settled_everywhere &= !has(latest()->owners, m) ||
-                                     (shard->gap == 0 && shard->keys[key].entry.newest == 0 &&
-                                      shard->serial != 0 && shard->is_verified);
+            is_settled_everywhere &=
+                !has(latest()->owners, m) ||
+                (shard->gap == 0 && shard->keys[key].entry.newest == 0 && shard->serial != 0 &&
+                 shard->is_serial_checked && !shard->is_unverified);
         }
     }
     return is_settled_everywhere;
@@ -119,6 +121,9 @@ static void check_failover(void) {
 static void check_graceful_stop(void) {
     const int member = pick_member(latest()->owners);
     restart(member, STOPPED, false);
+    if (shard_for(member, 0)->is_unverified) {
+        violate("a graceful stop needs a comparison");
+    }
     if (shard_for(member, 0)->gap != 0 || shard_for(member, 1)->gap != 0) {
         violate("a graceful stop needs a rescan");
     }

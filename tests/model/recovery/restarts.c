@@ -16,13 +16,14 @@
  * instead compares only serials with the same stamp.
  *
  * This detection is best effort. It misses a copy that is newer than the last advertised serial, or
- * whose peers have restarted too. The model restores only copies that it can detect. */
+ * whose peers have restarted too. The model restores only copies that it can detect, and leaves the
+ * others to rule 10. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 
-/* While a restored copy is undetected, its peers must keep their memory of its serial. */
+/* While a restored copy is undetected or unverified, its peers have to keep running. */
 bool may_restart(void) {
-    return has_spare_epochs() && world.restored == 0;
+    return has_spare_epochs() && world.restored == 0 && world.rolled_back == 0;
 }
 
 bool may_move_data(void) {
@@ -40,7 +41,7 @@ static void open_shard(struct shard *shard, int epoch) {
                             .promised_epoch = old.promised_epoch,
                             .promise_end = old.promise_end,
                             .sequence = pick(4) * 100,
-                            .is_verified = settings.owners == 1,
+                            .is_serial_checked = settings.owners == 1,
                             .storage = {.visible = old.storage.visible,
                                         .durable = old.storage.durable,
                                         .stall = old.storage.stall,
@@ -63,6 +64,8 @@ static void open_shard(struct shard *shard, int epoch) {
         storage->last_saved = storage->bound = shard->floor;
     }
     TRACE("%c%d starts with floor %d\n", NAME(shard), shard->floor);
+    shard->is_unverified =
+        world.has_rollbacks && !member->is_legacy && (old.is_unverified || !old.is_sealed);
     shard->is_complete = true;
     if (old.has_saved_list && shard->serial != 0) {
         for (int key = 0; key < KEYS; key++) {
@@ -93,7 +96,7 @@ void create_world(uint64_t seed, unsigned legacy_members, unsigned sharded_membe
             shard->index = i;
             shard->epoch = 1;
             shard->sequence = pick(4) * 100;
-            shard->is_complete = shard->is_verified = true;
+            shard->is_complete = shard->is_serial_checked = true;
         }
     }
 }
@@ -109,6 +112,7 @@ static void stop_shard(struct shard *shard) {
     for (int key = 0; key < KEYS; key++) {
         is_clean &= shard->keys[key].entry.newest == 0 || WEAKENED(STOP_IGNORES_LIST);
     }
+    shard->is_sealed = shard->gap == 0 && shard->serial != 0;
     if (is_clean) {
         shard->floor = INFINITE;
         storage_save(shard);
@@ -179,6 +183,9 @@ void replace_disk(int m) {
 void back_up(int m) {
     struct member *member = &world.members[m];
     member->has_backup = true;
+    for (int key = 0; key < KEYS; key++) {
+        member->collected[key] = world.histories[key].collected;
+    }
     for (int i = 0; i < member->shards_count; i++) {
         member->backup[i] = member->shards[i].storage.durable;
     }
@@ -217,8 +224,11 @@ void restore_backup(int m) {
 }
 
 void compare_serial(struct shard *shard, int remembered) {
-    if (shard->serial == 0 || remembered <= shard->serial || WEAKENED(RESTORE_UNDETECTED)) {
-        shard->is_verified = true;
+    /* A rollback is never detected, so that rule 10 has to cope on its own. */
+    const bool is_ignored = has(world.ever_rolled_back & ~world.restored, shard->member);
+    if (shard->serial == 0 || remembered <= shard->serial || is_ignored ||
+        WEAKENED(RESTORE_UNDETECTED)) {
+        shard->is_serial_checked = true;
     } else if (has(world.restored, shard->member)) {
         world.is_restore_detected = true;
     } else {

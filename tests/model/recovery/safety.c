@@ -11,7 +11,7 @@
  * - Trust: A primary reads, builds on or collects an uncommitted record without a round.
  * - Forks: An owner stores a fork of the last committed version.
  * - Lists and floors: An orphan is neither listed nor in the gap, or is below a stored floor; a
- *   complete list lacks a missed write. A restored copy is exempt until it is detected.
+ *   complete list lacks a missed write. A restored copy is exempt until it is detected or verified.
  * - Serials: An intact storage is taken for a restored copy.
  * - Progress, after the faults: A list or a gap remains; a graceful stop needs a rescan; a hot key
  *   holds the floor down; a read needs a round after a failover, or after an overflow with the old
@@ -23,8 +23,8 @@
  *
  * - A joiner drops its leftovers before it answers any request for the key.
  * - An older release's first save is not interrupted between the write and the sync.
- * - A storage does not silently lose a record. The primary would take the key for absent, also as
- *   the base of an update. */
+ * - A storage does not silently lose a record while it runs. The primary would take the key for
+ *   absent, also as the base of an update. */
 #include "tests/model/recovery/model.h"
 
 enum { DEAD_ENDS = 1 << 12 };
@@ -74,8 +74,9 @@ static bool is_missing_somewhere(int key, struct record record) {
     const struct history *history = &world.histories[key];
     bool is_missing = false;
     for (int m = 0; m < members_count(); m++) {
-        is_missing |= has(latest()->owners & ~latest()->empty & ~world.restored, m) &&
-                      shard_for(m, key)->storage.durable.records[key].version < record.version;
+        is_missing |=
+            has(latest()->owners & ~latest()->empty & ~world.restored & ~world.rolled_back, m) &&
+            shard_for(m, key)->storage.durable.records[key].version < record.version;
     }
     return is_missing && is_committed(key, record) && record.version > history->collected;
 }
@@ -118,8 +119,9 @@ void check_invariants(void) {
                 violate("an owner has a record that would undo a committed write");
             }
             /* A restored copy has lost writes that it acknowledged, so a late SETTLED can delist
-             * its orphan. Rule 9 must keep it from being trusted, which the other checks cover. */
-            if (!settings.ignores_invariants && !has(world.restored, m)) {
+             * its orphan. Rules 9 and 10 must keep it from being trusted, which the other checks
+ * cover. */
+            if (!settings.ignores_invariants && !has(world.restored | world.rolled_back, m)) {
                 check_list(shard, key);
             }
         }

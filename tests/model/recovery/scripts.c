@@ -5,7 +5,7 @@
  * random events between its actions, so an action does nothing if it is not possible. */
 #include "tests/model/recovery/model.h"
 
-enum { A, B, C };
+enum { A, B, C, D };
 #define ALL (~0U)
 
 static void (*interleave)(void);
@@ -312,6 +312,83 @@ static void save_after_restore(void) {
     submit(A, GET, ALL);
 }
 
+/* --- Rollbacks --- */
+
+static void lose_write(unsigned reached) {
+    back_up(A);
+    submit(A, PUT, reached);
+    roll_back_disk(A);
+    run_on(ALL, adopt);
+}
+
+static void read_on_rolled_back_primary(void) {
+    lose_write(ALL);
+    make_primary(A, ALL);
+    run_on(ALL, request_lists);
+    submit(A, GET, ALL);
+}
+
+/* Only B still has the write, and the other two form a quorum. */
+static void lose_unsettled_write(void) {
+    lose_write(bit(A) | bit(B));
+    world.network.partitioned = bit(B);
+    make_primary(C, ALL);
+}
+
+static void read_without_holder(void) {
+    lose_unsettled_write();
+    submit(C, GET, ALL);
+}
+
+static void collect_lists_without_holder(void) {
+    lose_unsettled_write();
+    scan(A, 2 * KEYS + 2);
+    run_on(bit(C), request_lists);
+    submit(C, GET, ALL);
+}
+
+static void compare_without_holder(void) {
+    lose_unsettled_write();
+    for (int i = 0; i < 16; i++) {
+        run_on(bit(A), compare_keys);
+    }
+    submit(C, GET, ALL);
+}
+
+static void replace_holder(void) {
+    lose_unsettled_write();
+    if (world.rolled_back != 0 && has_spare_epochs() && latest()->next == 0 &&
+        latest()->owners == (bit(A) | bit(B) | bit(C))) {
+        struct epoch *epoch = new_epoch();
+        epoch->next = bit(A) | bit(C) | bit(D);
+        epoch->gained[D] = world.last_epoch;
+        world.members[D].has_backup = false;
+        elect(epoch, 0, bit(C));
+        elect(epoch, 1, bit(C));
+    }
+    for (int i = 0; i < 16; i++) {
+        run_on(ALL, adopt);
+        fetch();
+    }
+    make_primary(C, ALL);
+    submit(C, GET, ALL);
+}
+
+/* The rolled-back owner has the deleted value again, and misses the FORGET. */
+static void collect_lost_tombstone(void) {
+    back_up(A);
+    make_primary(B, ALL);
+    submit(B, DELETE, ALL);
+    roll_back_disk(A);
+    run_on(ALL, adopt);
+    world.network.partitioned = bit(A);
+    run_on(bit(B), request_lists);
+    submit(B, COLLECT, ALL);
+    world.network.partitioned = 0;
+    make_primary(A, ALL);
+    submit(A, GET, ALL);
+}
+
 static void (*const scripts[VARIANTS_COUNT])(void) = {
     [COPY_OF_UNSYNCED] = copy_unsynced_fork,
     [READ_OF_UNSYNCED] = read_unsynced_fork,
@@ -329,7 +406,13 @@ static void (*const scripts[VARIANTS_COUNT])(void) = {
     [BOUND_SURVIVES_RESTART] = kill_after_lowering,
     [RESCAN_IGNORES_FAILURE] = fail_during_rescan,
     [RELAY_OUTLIVES_TOMBSTONE] = relay_past_collection,
-    [SERIAL_ADVANCES_EARLY] = save_after_restore};
+    [SERIAL_ADVANCES_EARLY] = save_after_restore,
+    [UNVERIFIED_COPY_TRUSTED] = read_on_rolled_back_primary,
+    [UNVERIFIED_VOTE_COUNTS] = read_without_holder,
+    [UNVERIFIED_LIST_COUNTS] = collect_lists_without_holder,
+    [UNVERIFIED_SOURCE_COUNTS] = replace_holder,
+    [COMPARED_WITH_ONE] = compare_without_holder,
+    [FORGETS_ON_UNVERIFIED] = collect_lost_tombstone};
 
 bool has_script(enum variant variant) {
     return scripts[variant] != NULL && settings.owners == 3;
@@ -337,6 +420,7 @@ bool has_script(enum variant variant) {
 
 void play_script(enum variant variant, void (*between_actions)(void)) {
     interleave = NULL;
+    world.has_rollbacks |= variant >= UNVERIFIED_COPY_TRUSTED;
     make_primary(A, ALL);
     begin(shard_for(A, 1), 1, PUT);
     submit(A, PUT, ALL);

@@ -67,7 +67,14 @@
     X(RESTORE_UNDETECTED, "pflLtbB")                                                               \
     X(SERIAL_ADVANCES_EARLY, "pflLtbBS")                                                           \
     X(SERIAL_SENT_UNSYNCED, "plLtzK")                                                              \
-    X(SERIAL_RESTARTS_AT_ZERO, "plLtUkS")
+    X(SERIAL_RESTARTS_AT_ZERO, "plLtUkS")                                                          \
+    /* Rule 10: rollbacks */                                                                       \
+    X(UNVERIFIED_COPY_TRUSTED, "puflLtbOV")                                                        \
+    X(UNVERIFIED_VOTE_COUNTS, "puoxfbOV")                                                          \
+    X(UNVERIFIED_LIST_COUNTS, "puoxfLSbOV")                                                        \
+    X(UNVERIFIED_SOURCE_COUNTS, "poxjFbOV")                                                        \
+    X(COMPARED_WITH_ONE, "poxfbOV")                                                                \
+    X(FORGETS_ON_UNVERIFIED, "pdcxfLbOV")
 
 #define VARIANT_ENUMERATOR(name, events) name,
 enum variant { VARIANTS(VARIANT_ENUMERATOR) VARIANTS_COUNT };

@@ -8,7 +8,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
 endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls inspect leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
-        stage scans storage walk)
+        rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -33,6 +33,10 @@ add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds}
 henge_register_test(data_oracle_replica sim 600)
 add_test(NAME data_oracle_old_engine COMMAND data_oracle --replica --only old_engine --seeds 2)
 henge_register_test(data_oracle_old_engine sim 600)
+henge_seeds(seeds 8)
+add_test(NAME data_oracle_lost_writes
+    COMMAND data_oracle --replica --only lost_writes --seeds ${seeds})
+henge_register_test(data_oracle_lost_writes sim 600)
 henge_seeds(seeds 13)
 add_test(NAME data_oracle_firewalls
     COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})
@@ -221,7 +225,7 @@ if(TARGET mutant_protocol)
         LEASE_WITHOUT_QUORUM:lease_minority LEASE_WITHOUT_MARGIN:lease_slow_clock
         LEASE_COUNTED_FROM_ANSWER:lease_late_grant LEASE_IGNORES_GRANT:lease_short_grant
         LEASE_CLOCK_CACHED:lease_paused LEASE_OUTLIVES_EPOCH:lease_released
-        # The nine rules of tests/model/recovery/README.md. 1: List a version before it is stored.
+        # The first nine rules of tests/model/recovery/README.md. 1: List a version before it is stored.
         WRITES_NOT_LISTED:missed_write COPIES_NOT_LISTED:copied_orphan
         # 2: Trust only a copy that is committed here, or settled.
         GAP_TRUSTED:orphan_in_gap

@@ -6,7 +6,7 @@ henge_unit_test(test_replica
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
-        test_expiry.c test_last_copy.c test_recovery.c test_settling.c
+        test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
         test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_walker.c
         test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
@@ -20,7 +20,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
-        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c test_rollbacks.c rules/test_continuity.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     add_dependencies(sim_tests replica_mutants)
@@ -51,6 +51,22 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(OUTAGE_IGNORES_MOVES rebuild/a_move_around_the_dead_owner)
     replica_finds(RESCAN_RAISES_LOWEST rebuild/a_rescan_does_not_make_up_for_an_overflow)
     replica_finds(INHERITED_DAMAGE_LISTED rebuild/a_restart_forgets)
+
+    replica_finds(UNVERIFIED_COPY_TRUSTED rollbacks/a_primary_finds_the_settled_writes_that_it_has_lost)
+    replica_finds(UNVERIFIED_VOTE_COUNTS rollbacks/a_read_waits_for_the_other_owner)
+    replica_finds(UNVERIFIED_RECORD_WINS rollbacks/a_read_ignores_a_record_that_a_verified_quorum_lacks)
+    replica_finds(UNVERIFIED_LIST_COUNTS rollbacks/a_list_counts_once_its_sender_is_verified)
+    replica_finds(UNVERIFIED_SURVEY_COUNTS rollbacks/a_scan_waits_for_the_other_owner)
+    replica_finds(UNVERIFIED_SOURCE_COUNTS rollbacks/a_joiner_copies_from_the_other_owner_too)
+    replica_finds(FORGETS_ON_UNVERIFIED rollbacks/a_tombstone_stays_until_the_owner_has_it_again)
+    replica_finds(VERIFIED_WITHOUT_SOURCE rollbacks/the_comparison_needs_some_other_owner)
+    replica_finds(STOP_SEALS_UNVERIFIED rollbacks/a_graceful_stop_seals_only_a_verified_storage)
+    replica_finds(SEAL_KEEPS_SERIAL rollbacks/a_copy_from_just_before_a_graceful_stop_is_unverified)
+    replica_finds(EARLY_COLLECTION_IGNORED rollbacks/a_copy_that_predates_an_early_collection_is_refused)
+    replica_finds(STOPPED_COPY_HAS_NO_AGE rollbacks/a_cold_backup)
+    replica_finds(READ_AWAITS_SLOW_OWNER rollbacks/a_read_gives_up)
+    replica_finds(SURVEY_AWAITS_BROKEN_OWNER rollbacks/a_scan_does_not_wait)
+    replica_finds(VERIFIED_DURING_READ continuity/earlier_reads_end_before_the_storage_is_verified)
 
     replica_finds(LISTED_ONLY_IF_STORED recovery_rules/a_primary_lists_a_write_that_only_the_others_store)
     replica_finds(COPY_OF_UNSYNCED recovery_rules/a_copy_reveals_only_synced_records)

@@ -147,6 +147,7 @@ Test(recovery, reads_write_nothing_after_a_rolling_restart) {
 Test(recovery, full_disks_can_be_read_after_every_member_has_crashed_in_turn) {
     form();
     restart_in_turn(replicas_close);
+    replicas_run(QUIET_MS); /* until the storages are verified */
     for (uint32_t i = 0; i < MEMBERS; i++) {
         FOR_EACH_TABLE(table, i) {
             table->is_full = true;

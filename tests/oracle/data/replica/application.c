@@ -16,6 +16,7 @@
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/rollbacks.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
@@ -268,6 +269,7 @@ static uint64_t ranges_damaged(void) {
 }
 
 static void audit(uint32_t key, member_set owners, member_set voters) {
+    voters &= ~rollbacks_victims();
     storage_audit(key, owners, voters);
     recovery_audit(key, owners & voters);
 }

@@ -22,6 +22,14 @@ void inspect_hold_reviews(struct henge_shard *shard, bool holds) {
     shard->settling.running = shard->settling.running % ALL_TURNS + (holds ? ALL_TURNS : 0);
 }
 
+bool inspect_is_verified(const struct henge_shard *shard) {
+    return continuity_is_verified(&shard->continuity);
+}
+
+void inspect_skip_verification(struct henge_shard *shard) {
+    shard->continuity.verification = VERIFICATION_DONE;
+}
+
 void inspect_share_connections(struct henge_replica *replica) {
     replica->direct_members_max = 0;
 }

@@ -14,6 +14,9 @@ struct list_summary inspect_list(const struct henge_shard *shard);
 void inspect_limit_list(struct henge_shard *shard, uint32_t entries);
 /* Makes the shard too busy to review its list, so that it neither reports nor checks an entry. */
 void inspect_hold_reviews(struct henge_shard *shard, bool holds);
+bool inspect_is_verified(const struct henge_shard *shard);
+/* Makes a shard that has just started take its storage for verified. */
+void inspect_skip_verification(struct henge_shard *shard);
 /* Makes the member forward as it would in a large cluster. */
 void inspect_share_connections(struct henge_replica *replica);
 /* Delays the next step of its rescan. */

@@ -67,6 +67,11 @@ void recovery_open(const struct member *member) {
     for (uint32_t i = 0; i < process_shards(member) && shape.listed_records != 0; i++) {
         inspect_limit_listings(shard_at(member, i), shape.listed_records + (member->index + i) % 3);
     }
+    /* Until it is verified, a restarted shard distrusts so much that it would mask many mutants. */
+    for (uint32_t i = 0;
+         i < process_shards(member) && has_lists(member) && directed_ignores_preconditions; i++) {
+        inspect_skip_verification(shard_at(member, i));
+    }
     apply_hold(member);
     if (shape.list_entries[member->index] != 0) {
         recovery_limit_lists(member, shape.list_entries[member->index]);
@@ -163,6 +168,26 @@ bool recovery_is_done(void) {
     return find_unfinished(&shard) == NULL;
 }
 
+static const struct member *find_unverified(void) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        for (uint32_t j = 0; has_lists(member) && j < process_shards(member); j++) {
+            if (!inspect_is_verified(shard_at(member, j))) {
+                return member;
+            }
+        }
+    }
+    return NULL;
+}
+
+void recovery_await_verification(void) {
+    RUN_UNTIL(failures != 0 || find_unverified() == NULL, 3 * DRAIN_MS);
+    const struct member *member = find_unverified();
+    if (member != NULL && failures == 0) {
+        fail(FAILURE_STUCK, "the storage of %s is never verified", member->name);
+    }
+}
+
 void recovery_check_done(void) {
     uint32_t index;
     for (uint32_t i = 0; i < world.stores_used; i++) {
@@ -171,6 +196,7 @@ void recovery_check_done(void) {
             recovery_limit_lists(member, ENTRIES_MIN);
         }
     }
+    recovery_await_verification();
     RUN_UNTIL(failures != 0 || recovery_is_done(), DRAIN_MS);
     const struct member *member = find_unfinished(&index);
     if (member != NULL && failures == 0) {

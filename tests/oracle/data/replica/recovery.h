@@ -30,7 +30,9 @@ void recovery_exempt(uint32_t key);
 
 /* Whether every list is empty and complete, and every gap is closed. */
 bool recovery_is_done(void);
-/* Waits for that, in a healthy cluster without clients. */
+/* Waits until every storage is verified, in a healthy cluster. */
+void recovery_await_verification(void);
+/* Waits for both, in a healthy cluster without clients. */
 void recovery_check_done(void);
 /* Crashes a member of such a cluster for good, and checks that reads need no rounds. */
 void recovery_check_failover(struct member *victim);

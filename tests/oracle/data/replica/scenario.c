@@ -17,6 +17,7 @@
  * - the cluster recovers once the faults stop, all lists drain and all gaps close without a repair,
  *   one repair pass makes the owners identical, and all tombstones are collected;
  * - every damaged copy is restored without an operator;
+ * - all of that holds if one disk is rolled back while the others keep running (rollbacks.h);
  * - no member exceeds memory_bytes_max or keeps its memory when idle, and a shard returns
  *   HENGE_FULL only while it has an operation in flight;
  * - a second after a failover, reads of settled keys need neither a write nor another owner's
@@ -66,6 +67,7 @@
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/rebuilds.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/rollbacks.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
@@ -483,7 +485,9 @@ static bool survives_random_schedule(void) {
            (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
            (!only_selects("gray_check", kind >= 15) || gray_check()) &&
            (!only_selects("firewall_check", roll(6) == 0) || survives_firewall()) &&
-           (!only_selects("split_check", roll(6) == 0) || gray_check_split());
+           (!only_selects("split_check", roll(6) == 0) || gray_check_split()) &&
+           (!only_selects("lost_writes", roll(3) == 0) || world.parameters.replicas == 1 ||
+            rollbacks_are_survived());
 }
 
 static bool survives_directed_schedule(void) {

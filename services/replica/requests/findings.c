@@ -1,0 +1,57 @@
+/* findings.c - see findings.h. */
+#include "services/replica/requests/findings.h"
+
+static bool is_newer(const struct henge_record *record, const struct byte_buffer *newest) {
+    return henge_record_version_is_newer(record->version, record_in(newest).version);
+}
+
+/* Returns false if there is no memory for the answer's record. */
+static bool keep_newest(struct henge_shard *shard, struct byte_buffer *newest,
+                        const struct answer *answer) {
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_record record;
+    struct byte_buffer newer = {0};
+    if (answer->body_bytes == 0 || !wire_get_record(&reader, &record) ||
+        !is_newer(&record, newest)) {
+        return true;
+    }
+    if (!wire_put_record(&shard->blocks, &newer, &record)) {
+        return false;
+    }
+    byte_buffer_move(&shard->blocks, newest, &newer);
+    return true;
+}
+
+bool findings_add(struct henge_shard *shard, struct findings *findings,
+                  const struct henge_quorum *quorum, uint32_t index, const struct answer *answer,
+                  struct round_result *result) {
+    const bool is_own = quorum->slots[index] == shard->self;
+    if (answer->status != ANSWER_DONE) {
+        findings->broken |= (uint32_t)(answer->status == ANSWER_STORAGE_ERROR) << index;
+        return false;
+    }
+    if (is_own ? !continuity_is_verified(&shard->continuity) : answer->is_unverified) {
+        findings->unverified |= 1U << index;
+    }
+    return keep_newest(shard, answer->is_unverified ? &findings->newer : &result->newer, answer);
+}
+
+bool findings_conclude(struct henge_shard *shard, struct findings *findings,
+                       const struct henge_quorum *quorum, bool has_stalled,
+                       struct round_result *result) {
+    if (findings->unverified == 0) {
+        return true;
+    }
+    struct votes votes = votes_in(shard, quorum, findings->unverified, REQUEST_READ);
+    votes.available &= has_stalled && !MUTANT(READ_AWAITS_SLOW_OWNER) ? 0 : ~findings->broken;
+    if (!votes_suffice(votes) && !MUTANT(UNVERIFIED_VOTE_COUNTS)) {
+        return false;
+    }
+    /* If a verified quorum lacks the record, it is an orphan or its tombstone has been collected. */
+    const struct henge_record unverified = record_in(&findings->newer);
+    if ((!votes_are_verified(votes) || MUTANT(UNVERIFIED_RECORD_WINS)) &&
+        is_newer(&unverified, &result->newer)) {
+        byte_buffer_move(&shard->blocks, &result->newer, &findings->newer);
+    }
+    return true;
+}
