@@ -242,6 +242,23 @@ void descriptors_low_describe(const struct henge_node *node, struct henge_condit
                           "and ulimit -n or LimitNOFILE for the next start), or close clients");
 }
 
+/* --- Clocks of other members --- */
+
+/* The replica posts the condition for the clock of this member. */
+bool clock_skew_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return (node->conditions.inputs.fault_flags & FAULT_CLOCK_SKEW) != 0;
+}
+
+void clock_skew_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_CLOCK_SKEW, &list);
+    CONDITION_CAUSE(out, "the wall clock on %s disagrees with those of the other owners",
+                    list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(out, "synchronize the clock there, for example with NTP; 'henge status' on "
+                          "that member shows the offset");
+}
+
 /* --- Operations on other members --- */
 
 /* The replica posts the condition for the operations of this member. */

@@ -22,6 +22,8 @@ bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns);
 void disk_space_low_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool disks_full_holds(const struct henge_node *node, uint64_t now_ns);
 void disks_full_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool clock_skew_holds(const struct henge_node *node, uint64_t now_ns);
+void clock_skew_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool descriptors_low_holds(const struct henge_node *node, uint64_t now_ns);
 void descriptors_low_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);

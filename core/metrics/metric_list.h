@@ -252,7 +252,10 @@
       counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.") \
     X(GAUGE_NO_JSON, replica_storages_unverified, \
       replica_stats.storages_unverified, \
-      "Storages that are still being compared with the other owners after a crash.")
+      "Storages that are still being compared with the other owners after a crash.") \
+    X(CLOCK_OFFSET, replica_clock_offset_ms, \
+      replica_stats.clock_offset_ms, \
+      "How far the wall clock is ahead of or behind those of the co-owners.")
 
 /* clang-format on */
 

@@ -47,6 +47,7 @@
     NODE(SETTINGS_DIFFER, settings_differ, WARNING) \
     NODE(NAME_CONTESTED, name_contested, WARNING) \
     NODE(NODE_SLOW, node_slow, WARNING, .log_after_ms = ROUTINE_MS) \
+    NODE(CLOCK_SKEW, clock_skew, WARNING, BY_REPLICA) \
     NODE(DESCRIPTORS_LOW, descriptors_low, WARNING) \
     NODE(DISK_SPACE_LOW, disk_space_low, WARNING, BY_TOPOLOGY) \
     NODE(STORAGE_FAILING, storage_failing, WARNING) \

@@ -27,8 +27,9 @@
  *                    in doubt from then on: they may be gone, or reappear until overwritten.
  *   Damage           A record that a storage reports as damaged is never served or copied, and is
  *                    restored from the other owners. No write is lost unless two of its copies are.
- *   Expiry           An expired key never returns. The primary's wall clock decides, so a wrong
- *                    one makes keys expire early or late, but breaks no other guarantee.
+ *   Expiry           An expired key never returns. The co-owners outvote one wrong wall clock, so
+ *                    it makes no key expire more than 5 s early (docs/expiry.md). Wrong clocks
+ *                    break no other guarantee.
  *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
  *                    or in doubt. It is applied at most once.
  *   Order            Operations on one key that are submitted to one shard take effect in that
@@ -72,7 +73,11 @@ struct henge_key_info {
      * Recovery from a fault may also give an unchanged key a newer version. */
     struct henge_record_version version;
     uint64_t expires_ms; /* the key is deleted once now_ms exceeds this; 0: never */
-    uint64_t now_ms;     /* the primary's wall clock, in milliseconds since 1970 */
+    /* The primary's wall clock, or the time of the co-owners that outvote it, in milliseconds since
+     * 1970. Only operations that meet or set an expiry time wait for that comparison. If only two
+     * clocks are known and they disagree, it is the later one, so an update function can find that
+     * it exceeds expires_ms. */
+    uint64_t now_ms;
 };
 
 /* --- Read-modify-write --- */
@@ -465,6 +470,7 @@ struct henge_replica_stats {
     uint64_t keys_unsettled;       /* at present: those that some owner may lack, or in doubt */
     uint64_t rescans_pending;      /* at present: shards that have lost track of some such keys */
     uint64_t storages_unverified;  /* at present: those still being compared after a crash */
+    uint64_t clock_offset_ms;      /* at present: from the co-owners' wall clocks, either way */
 };
 typedef struct henge_replica_stats henge_replica_stats_t;
 

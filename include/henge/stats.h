@@ -147,6 +147,7 @@ struct henge_stats {
     /* As in struct henge_space; 0 if unknown. */
     uint64_t replica_disk_capacity_bytes, replica_disk_free_bytes, replica_stored_bytes;
     uint64_t replica_storages_unverified;
+    uint64_t replica_clock_offset_ms;
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

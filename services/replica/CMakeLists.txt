@@ -17,11 +17,11 @@ henge_room(replica
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/notices.c recovery/outage.c recovery/track.c recovery/trust.c recovery/watch.c
-        requests/apply.c requests/background_turns.c requests/findings.c requests/handover.c
-        requests/lag.c requests/lease.c requests/operation_terms.c requests/primary.c requests/queue.c
-        requests/round.c requests/serve.c requests/waiting.c
+        requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
+        requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c
+        requests/primary.c requests/queue.c requests/round.c requests/serve.c requests/waiting.c
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
-        rules/pieces.c rules/throttle.c rules/unsettled.c
+        rules/clock_judge.c rules/pieces.c rules/throttle.c rules/unsettled.c
         scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
         space/space.c space/space_level.c space/space_meter.c space/volumes.c
         state/fence.c

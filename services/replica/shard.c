@@ -53,6 +53,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     serve_init(shard);
     rounds_init(shard);
     handover_init(shard);
+    clocks_init(shard);
     queues_init(&shard->queues);
     surveyed_init(shard);
     parts_init(shard);
@@ -209,6 +210,8 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_BARRIER:
         if (request_is_probe(&request)) {
             lag_receive(shard, sender, &request, event->id);
+        } else if ((request.flags & REQUEST_WANTS_TIME) != 0) {
+            clocks_receive(shard, event->id);
         } else {
             respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});
         }
@@ -313,6 +316,7 @@ static void follow_view(struct henge_shard *shard) {
     if (henge_view_epoch(view) != shard->epoch) {
         handover_begin(shard, view);
         leases_end_epoch(shard);
+        clocks_end_epoch(shard);
         collect_end_epoch(shard);
         outage_end_epoch(shard, view);
         dispatch_wake_all(shard); /* operations may be waiting for a new primary */

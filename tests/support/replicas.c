@@ -324,14 +324,16 @@ uint64_t replicas_count(uint32_t index) {
 /* --- Members --- */
 
 static uint64_t wall_ms(void *context) {
-    (void)context;
-    return UINT64_C(1000000000000) + replicas.now_ms + replicas.wall_ahead_ms;
+    const struct replica_member *member = context;
+    return UINT64_C(1000000000000) + replicas.now_ms + replicas.wall_ahead_ms +
+           (uint64_t)(member != NULL ? member->wall_ahead_ms : 0);
 }
 
-/* `transport` may be NULL. */
-static struct henge_runtime *start_runtime(const struct henge_transport_adapter *transport) {
+/* Both arguments are NULL for the runtime that members share. */
+static struct henge_runtime *start_runtime(struct replica_member *member,
+                                           const struct henge_transport_adapter *transport) {
     const struct henge_clock clock = {
-        .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
+        .size_bytes = sizeof(clock), .context = member, .wall_ms = wall_ms, .is_simulated = true};
     const struct henge_log log = {.size_bytes = sizeof(log)};
     const struct henge_runtime_options options = {
         .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = transport};
@@ -356,7 +358,7 @@ static void start_on_network(uint32_t index, struct henge_config *config, const 
     const char *seeds[] = {first};
     network = network != NULL ? network : simnet_create(&options);
     const struct henge_transport_adapter adapter = simnet_adapter(network, index);
-    member->runtime = start_runtime(&adapter);
+    member->runtime = start_runtime(member, &adapter);
     (void)poll_runtime(member->runtime); /* sets its clock */
     snprintf(first, sizeof(first), "127.0.0.1:%d", SIMNET_FIRST_PORT);
     snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%u", SIMNET_FIRST_PORT + index);
@@ -372,7 +374,7 @@ void replicas_begin(void) {
     replicas.copies = 3;
     replicas.now_ms = 1000;
     replicas_require(mkdtemp(directory) != NULL, "a directory");
-    replicas.runtime = start_runtime(NULL);
+    replicas.runtime = start_runtime(NULL, NULL);
     replicas_run(TICK_MS);
 }
 

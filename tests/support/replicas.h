@@ -51,6 +51,7 @@ struct replica_member {
     bool may_end;                  /* otherwise its polls must return HENGE_OK */
     enum henge_status status;      /* of its last poll */
     bool is_blocked;               /* its shards are not polled, but its node runs */
+    int64_t wall_ahead_ms;         /* of its own runtime, in addition to the cluster's */
     uint32_t shards;
     struct table *tables;
     struct henge_storage storages[HENGE_SHARDS_MAX];

@@ -287,6 +287,7 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"ranges_damaged", stats.ranges_damaged},
                   {"ranges_unrecoverable", stats.ranges_unrecoverable},
                   {"storages_unverified", stats.storages_unverified},
+                  {"clock_offset_ms", stats.clock_offset_ms},
                   {"tombstones_collected", stats.tombstones_collected},
                   {"replica_memory_bytes", stats.memory_bytes}};
     buffer_append(text, title, strlen(title));

@@ -131,7 +131,8 @@ static enum update_code apply_change(struct henge_update *update, const struct c
     if ((change->conditions & ~holding) != 0) {
         return CODE_SKIPPED;
     }
-    if (change->action == DELETE_VALUE || (deadline_ms != 0 && deadline_ms <= info.now_ms)) {
+    /* Whether an absolute time has passed is left to henge, which compares the members' clocks. */
+    if (change->action == DELETE_VALUE || (change->expiry == EXPIRE_IN && change->time_ms <= 0)) {
         henge_update_delete(update);
         return CODE_OK;
     }

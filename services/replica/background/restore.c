@@ -205,8 +205,8 @@ static uint32_t dispensable_owners(struct henge_shard *shard, const struct henge
             remaining += slot != shard->self;
         }
     }
-    const bool is_possible = overlap_majorities(route, remaining) ||
-                             outage_is_listed(shard, outage_floor(shard, route));
+    const bool is_possible =
+        overlap_majorities(route, remaining) || outage_is_listed(shard, outage_floor(shard, route));
     return is_possible && !MUTANT(RESTORE_NEEDS_DOWN_OWNER) ? down : 0;
 }
 

@@ -1,6 +1,7 @@
 /* services/replica/member/conditions.c - see conditions.h. */
 #include "services/replica/member/conditions.h"
 #include "core/health/condition_posts.h"
+#include <stdlib.h>
 
 static bool not_initialized_holds(const struct replica_health *health) {
     return health->lacks_topology;
@@ -68,11 +69,28 @@ static void repair_incomplete_describe(const struct replica_health *health,
                           "them; the repair is retried automatically");
 }
 
+static bool clock_skew_holds(const struct replica_health *health) {
+    return !clock_offset_is_tolerable(health->time.offset_ms);
+}
+
+static void clock_skew_describe(const struct replica_health *health,
+                                struct henge_condition_state *out) {
+    const bool is_disputed = health->time.certainty == TIME_DISPUTED;
+    CONDITION_CAUSE(out, "the wall clock on %s is %.1f s %s %s", health->config->name,
+                    (double)llabs(health->time.offset_ms) / 1000,
+                    health->time.offset_ms > 0 ? "ahead of" : "behind",
+                    is_disputed ? "the only other one that it can compare, so keys may expire late"
+                                : "those of the other owners, so it uses their time for expiry");
+    CONDITION_REMEDY(out, "synchronize the %s, for example with NTP; no restart is needed",
+                     is_disputed ? "clocks of all members" : "clock");
+}
+
 const struct replica_rule replica_rules[CONDITION_COUNT] = {
     [CONDITION_NOT_INITIALIZED] = {not_initialized_holds, not_initialized_describe},
     [CONDITION_OPERATIONS_FAILING] = {operations_failing_holds, operations_failing_describe},
     [CONDITION_FETCH_STALLED] = {fetch_stalled_holds, fetch_stalled_describe},
     [CONDITION_REPAIR_INCOMPLETE] = {repair_incomplete_holds, repair_incomplete_describe},
+    [CONDITION_CLOCK_SKEW] = {clock_skew_holds, clock_skew_describe},
 };
 
 void replica_conditions_post(struct henge_node *node, const struct replica_health *health) {

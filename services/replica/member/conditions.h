@@ -5,6 +5,7 @@
 
 #include "core/runtime/condition_list.h"
 #include "henge/conditions.h"
+#include "services/replica/rules/clock_judge.h"
 
 /* What monitor.c has observed. */
 struct replica_health {
@@ -12,6 +13,7 @@ struct replica_health {
     bool lacks_topology; /* and the application has no gossip mode to serve in meanwhile */
     bool is_fetch_stalled, is_repair_incomplete;
     bool has_in_doubt, has_not_executed, has_rejected; /* among the recent operations */
+    struct judged_time time;
 };
 
 /* Both are NULL for the conditions of others. */

@@ -8,6 +8,7 @@
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 #include "services/replica/member/conditions.h"
+#include <stdlib.h>
 
 #define SAMPLE_NS NS_PER_S
 #define RECENT_NS (5 * NS_PER_S)
@@ -135,11 +136,15 @@ void monitor_step(struct henge_shard *shard) {
         return;
     }
     monitor->sample_ns = shard->now_ns + SAMPLE_NS;
+    const struct judged_time time = shard_time(shard);
+    counter_set(STAT(shard, clock_offset_ms), (uint64_t)llabs(time.offset_ms));
     henge_replica_stats(replica, &stats);
-    const struct replica_health health = health_of(replica, &stats, shard->now_ns);
+    struct replica_health health = health_of(replica, &stats, shard->now_ns);
+    health.time = time;
     const uint32_t faults =
         storage_faults_of(replica, &stats, shard->now_ns) | descriptor_faults_of(replica->node) |
-        (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u);
+        (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u) |
+        (replica_rules[CONDITION_CLOCK_SKEW].holds(&health) ? FAULT_CLOCK_SKEW : 0u);
     uint64_t words[COUNTERS_OF(struct henge_replica_stats)];
     memcpy(words, &stats, sizeof(words));
     counters_set(counters->stats, words, sizeof(words));

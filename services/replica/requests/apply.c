@@ -2,7 +2,9 @@
  * the key's primary, and has no effect until primary.c writes the final value.
  *
  * An expired base counts as absent, but the batch then has to write a version, even under a lease.
- * So no result shows an expiry that a primary with a slower clock could undo. */
+ * So no result shows an expiry that a primary with a slower clock could undo.
+ *
+ * Only a batch that meets or sets an expiry time depends on the clocks (clocks.h). */
 #include "services/replica/requests/requests.h"
 #include "services/replica/storage/call_handler.h"
 
@@ -21,22 +23,45 @@ struct application {
     struct henge_shard *shard;
     const struct queue *queue;
     struct value value;
-    uint64_t now_ms; /* 0 until it is needed */
+    bool has_time;   /* it has been read, which happens on first use */
+    bool lacks_time; /* a result depends on it while it is unknown, so the batch is repeated */
+    struct judged_time time;
 };
 
-static uint64_t now_ms_of(struct application *batch) {
-    batch->now_ms = batch->now_ms != 0 ? batch->now_ms : shard_wall_ms(batch->shard);
-    return batch->now_ms;
+static const struct judged_time *time_of(struct application *batch) {
+    if (!batch->has_time) {
+        batch->time = shard_time(batch->shard);
+        batch->has_time = true;
+    }
+    return &batch->time;
 }
 
+/* The time from which a lifetime is counted. */
+static uint64_t now_ms_of(struct application *batch) {
+    return MUTANT(CLOCK_DISPUTE_IGNORED) ? time_of(batch)->earliest_ms : time_of(batch)->latest_ms;
+}
+
+/* Every expiry time that the batch meets or sets passes through here. */
 static bool has_expired(struct application *batch, uint64_t expires_ms) {
-    return expires_ms != 0 && is_expired(expires_ms, now_ms_of(batch));
+    if (expires_ms == 0) {
+        return false;
+    }
+    const struct judged_time *time = time_of(batch);
+    batch->lacks_time = time->certainty == TIME_UNKNOWN && !MUTANT(CLOCK_NOT_AWAITED);
+    return is_expired(expires_ms, time->earliest_ms);
 }
 
 static struct henge_key_info info_of(struct application *batch) {
     const struct henge_record_version absent = {0};
     return (struct henge_key_info){batch->value.bytes != NULL ? batch->value.version : absent,
                                    batch->value.expires_ms, now_ms_of(batch)};
+}
+
+/* A result never shows a key that has outlived its expiry time, even if the time is disputed. */
+static struct henge_key_info result_info_of(struct application *batch) {
+    struct henge_key_info info = info_of(batch);
+    info.now_ms = info.expires_ms != 0 ? time_earlier(info.now_ms, info.expires_ms) : info.now_ms;
+    return info;
 }
 
 /* The sequence doubles as the age of a record. */
@@ -287,7 +312,7 @@ static enum henge_status apply_one(struct application *batch, struct operation *
             meets_condition(batch, operation->terms) ? apply_kind(batch, operation) : HENGE_STALE;
     }
     if (operation->terms != NULL) {
-        operation->terms->info = info_of(batch);
+        operation->terms->info = result_info_of(batch);
     }
     return status;
 }
@@ -320,8 +345,8 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
         operation->result = (struct henge_result){.existed = batch.value.bytes != NULL};
         const enum henge_status status =
             operation->is_completed ? HENGE_OK : apply_one(&batch, operation);
-        if (status == HENGE_NO_MEMORY) {
-            return EFFECT_NO_MEMORY;
+        if (status == HENGE_NO_MEMORY || batch.lacks_time) {
+            return EFFECT_RETRY;
         }
         if (status != HENGE_OK) {
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};

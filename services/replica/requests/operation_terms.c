@@ -1,6 +1,5 @@
 /* services/replica/requests/operation_terms.c - see operation_terms.h. */
 #include "services/replica/requests/operation_terms.h"
-#include "core/runtime/runtime_internal.h"
 
 /* --- The wire format --- */
 
@@ -48,10 +47,6 @@ bool info_take(struct henge_record *record, struct henge_key_info *info_out) {
 }
 
 /* --- Expiry --- */
-
-uint64_t shard_wall_ms(const struct henge_shard *shard) {
-    return runtime_wall_ms(shard->replica->node->runtime);
-}
 
 static bool has_obstacle(const struct henge_view *view) {
     struct henge_member member;

@@ -29,9 +29,6 @@ void info_write(const struct henge_key_info *info, uint8_t bytes_out[INFO_BYTES]
 bool terms_take(struct henge_record *record, struct henge_terms *terms_out);
 bool info_take(struct henge_record *record, struct henge_key_info *info_out);
 
-/* The clock that decides expiry. Unlike shard_steady_ns, it follows every correction. */
-uint64_t shard_wall_ms(const struct henge_shard *shard);
-
 static inline bool expiry_is_enabled(const struct henge_shard *shard) {
     return shard->view->topology != NULL && shard->view->topology->record.has_expiry;
 }

@@ -264,7 +264,7 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     const bool is_final =
         result->is_same &&
         (queue->base.size == 0 || (result->is_own_same && is_base_trusted(shard, queue)));
-    if (effect == EFFECT_NO_MEMORY || is_from_the_future(queue, &queue->base)) {
+    if (effect == EFFECT_RETRY || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
     } else if (effect == EFFECT_NONE && (is_final || MUTANT(RECOVERY_NOT_WRITTEN))) {
         complete(shard, queue);
@@ -293,7 +293,7 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
 static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, bool is_trusted) {
     struct value value;
     const enum effect effect = batch_apply(shard, queue, &value);
-    if (effect == EFFECT_NO_MEMORY) {
+    if (effect == EFFECT_RETRY) {
         queue_retry(shard, queue);
     } else if ((MUTANT(READ_UNCONFIRMED) && effect == EFFECT_NONE) ||
                (MUTANT(EXPIRY_SKIPPED_BY_LEASE) && effect == EFFECT_REWRITE &&

@@ -3,6 +3,7 @@
 #define SERVICES_REPLICA_REQUESTS_REQUESTS_H
 
 #include "services/replica/recovery/recovery.h"
+#include "services/replica/requests/clocks.h"
 #include "services/replica/requests/operation_kinds.h"
 #include "services/replica/requests/operation_terms.h"
 #include "services/replica/space/space.h"
@@ -353,7 +354,7 @@ enum effect {
     EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
     EFFECT_REWRITE,   /* its operations change nothing, but the key needs a new version */
     EFFECT_CHANGES,
-    EFFECT_NO_MEMORY
+    EFFECT_RETRY /* there is no memory, or the batch needs a time that is not known yet */
 };
 
 /* Returns a version for the key that is newer than all that this shard has assigned. */

@@ -54,9 +54,11 @@ static inline bool request_is_probe(const struct request *request) {
     return request->kind == REQUEST_BARRIER && (request->flags & REQUEST_PROBES) != 0;
 }
 
-/* Returns whether the time that a request takes says something about the link and its member. */
+/* Returns whether the time that a request takes says something about the link and its member.
+ * A barrier with flags serves no client. */
 static inline bool lag_times_request(const struct request *request) {
-    return request->envelope == NULL && !request_is_probe(request) &&
+    return request->envelope == NULL &&
+           !(request->kind == REQUEST_BARRIER && request->flags != 0) &&
            (request_serves_clients(request->kind) || request->kind == REQUEST_LEASE);
 }
 

@@ -36,6 +36,7 @@
  *                 lag.c               notices an owner that is much slower than the others
  *                 handover.c          lets a former primary finish its writes
  *                 lease.c             lets a primary read without a round
+ *                 clocks.c            compares the wall clock with those of other owners
  *                 operation_terms.c   conditions and expiry times of operations
  *                 queue.c             the operations on one key
  *                 waiting.c           keys that wait for memory or for a retry
@@ -107,6 +108,7 @@
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
 #include "services/replica/rules/votes.h"
+#include "services/replica/state/clock_state.h"
 #include "services/replica/state/mail_state.h"
 #include "services/replica/state/lag_state.h"
 #include "services/replica/state/leases.h"
@@ -313,6 +315,7 @@ struct henge_shard {
     struct scrub *scrub;
     struct tombstone_sweep *tombstone_sweep;
     struct expiry_sweep *expiry_sweep;
+    struct clocks clocks;
 
     bool is_stopping, is_closed;
     uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */

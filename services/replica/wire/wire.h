@@ -48,9 +48,10 @@ static inline bool request_is_known(uint32_t kind) {
 }
 
 enum request_flag {
-    REQUEST_RESTORES = 1 << 0,   /* COMPARE and COPY: see restore.c */
-    REQUEST_PROBES = 1 << 1,     /* BARRIER: see lag.c */
-    REQUEST_WANTS_FLOOR = 1 << 2 /* COPY: the answer's records are followed by a u64 floor */
+    REQUEST_RESTORES = 1 << 0,    /* COMPARE and COPY: see restore.c */
+    REQUEST_PROBES = 1 << 1,      /* BARRIER: see lag.c */
+    REQUEST_WANTS_FLOOR = 1 << 2, /* COPY: the answer's records are followed by a u64 floor */
+    REQUEST_WANTS_TIME = 1 << 3   /* BARRIER: see clocks.h */
 };
 
 static inline bool request_serves_clients(uint32_t kind) {

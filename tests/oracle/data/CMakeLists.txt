@@ -8,7 +8,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
 endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls inspect leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
-        rollbacks stage scans storage walk)
+        clocks rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -263,6 +263,8 @@ if(TARGET mutant_protocol)
         # Expiry is a replicated deletion, which a rewrite keeps pending and a sweep carries out.
         EXPIRY_NOT_REPLICATED:clock_returns EXPIRY_LOST_BY_REWRITE:missed_expiry
         EXPIRY_NOT_SWEPT=expiry
+        # One wrong clock neither ends nor begins a lifetime.
+        CLOCK_TRUSTED_AHEAD=wrong_clock CLOCK_TRUSTED_BEHIND=wrong_clock
         # It waits for an epoch, which waits for all members.
         EXPIRY_BEFORE_EPOCH=expiry EXPIRY_IGNORES_OLDER=old_engine
         # Each change has its own version, and a condition is checked against the current one.

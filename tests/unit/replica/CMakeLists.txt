@@ -6,7 +6,7 @@ henge_unit_test(test_replica
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
-        test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
+        test_clocks.c test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
         test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_walker.c
         test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
@@ -20,7 +20,8 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
-        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c test_rollbacks.c rules/test_continuity.c
+        test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
+        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     add_dependencies(sim_tests replica_mutants)
@@ -67,6 +68,21 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(READ_AWAITS_SLOW_OWNER rollbacks/a_read_gives_up)
     replica_finds(SURVEY_AWAITS_BROKEN_OWNER rollbacks/a_scan_does_not_wait)
     replica_finds(VERIFIED_DURING_READ continuity/earlier_reads_end_before_the_storage_is_verified)
+
+
+    replica_finds(CLOCK_TRUSTED_AHEAD clocks/a_clock_that_jumps_ahead)
+    replica_finds(CLOCK_TRUSTED_BEHIND clocks/a_clock_that_jumps_back)
+    replica_finds(CLOCK_NOT_AWAITED clocks/a_clock_that_jumps_ahead)
+    replica_finds(CLOCK_STEP_OUTVOTED clocks/all_clocks_may_step)
+    replica_finds(CLOCK_OUTVOTED_BY_ONE clocks/two_members_that_disagree)
+    replica_finds(CLOCK_DISPUTE_IGNORED clocks/two_members_that_disagree)
+    replica_finds(CLOCK_FORGETS_WITNESSES clocks/a_clock_is_outvoted_while)
+    replica_finds(PAGE_TRUSTS_CLOCK clocks/a_scan_relies)
+    replica_finds(CLOCK_TRUSTED_AT_START clock_judge/a_clock_is_unknown)
+    replica_finds(CLOCK_JUDGED_FROM_MEMORY clock_judge/a_step_is_not_judged)
+    replica_finds(CLOCK_OUTLIERS_COUNT clock_judge/three_witnesses_outvote)
+    replica_finds(CLOCK_LATE_ANSWER_COUNTS clock_judge/a_slow_answer)
+    replica_finds(CLOCK_AWAITS_OLD_RELEASE clock_judge/witnesses_of_earlier_releases)
 
     replica_finds(LISTED_ONLY_IF_STORED recovery_rules/a_primary_lists_a_write_that_only_the_others_store)
     replica_finds(COPY_OF_UNSYNCED recovery_rules/a_copy_reveals_only_synced_records)

@@ -129,7 +129,8 @@ static uint32_t miss_write_and_stop(void) {
 }
 
 static bool is_listed(uint32_t key) {
-    const struct henge_record record = {.hash = hash_of(key), .key = &key, .key_bytes = sizeof(key)};
+    const struct henge_record record = {
+        .hash = hash_of(key), .key = &key, .key_bytes = sizeof(key)};
     return unsettled_find(&damaged_shard()->unsettled, &record) != NULL;
 }
 

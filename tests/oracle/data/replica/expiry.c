@@ -6,6 +6,7 @@
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/only.h"
+#include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
@@ -13,7 +14,7 @@
 #include "tests/oracle/data/tally.h"
 #include <string.h>
 
-enum { TIMERS_MAX = 1 << 14, JUMP_MS_MAX = 8000, LATEST_START_MS = 20000 };
+enum { TIMERS_MAX = 1 << 14, LATEST_START_MS = 20000 };
 #define UNKNOWN_MS UINT64_MAX /* some expiry time */
 #define TTL_CLEARS UINT64_MAX
 
@@ -25,9 +26,9 @@ struct latest {
 
 static uint64_t start_ms = NEVER; /* of the writes with an expiry time */
 static bool has_terms, has_old_engine, is_directed;
-static uint32_t jump_permille;
 static uint64_t directed_ttl_ms; /* of every put, once a scenario has begun */
 static uint64_t expiry_of[VALUES_MAX];
+static uint64_t earliest_of[VALUES_MAX]; /* bounds on those that a lifetime has set */
 static bool is_stored[VALUES_MAX];
 static uint32_t timers[TIMERS_MAX], timers_count; /* stored values whose time no clock has passed */
 static struct latest latest[KEYS_MAX];
@@ -45,12 +46,15 @@ static bool is_expired(uint64_t expires_ms, uint64_t now_ms) {
 void expiry_choose(const struct directed *directed, bool is_eligible) {
     is_directed = directed != NULL && directed_find(expiry_scenarios, directed->name) != NULL;
     has_old_engine = only_selects("old_engine", false);
-    has_terms =
-        is_directed || has_old_engine || (is_eligible && only_selects("expiry", roll(2) == 0));
+    has_terms = is_directed || has_old_engine ||
+                (is_eligible &&
+                 (only_selects("wrong_clock", false) || only_selects("expiry", roll(2) == 0)));
     if (has_terms) {
         tally("shapes", "expiry and versions");
         start_ms = roll(3) == 0 && !only_is_set() ? world.now_ms + roll(LATEST_START_MS) : 0;
-        jump_permille = is_directed ? 0 : only_is_set() ? 200 : 5U << roll(5);
+        if (!is_directed) {
+            clocks_choose();
+        }
         memory_init(&memory, NULL);
         value_of_version = map_of(&memory, HENGE_MEMORY_CORE);
     }
@@ -64,29 +68,19 @@ bool expiry_is_allowed(uint32_t member) {
 
 /* Storages and clocks change before the members run, so this looks a tick ahead. */
 static void fire_timers(void) {
-    int64_t ahead_ms = INT64_MIN;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        const int64_t own_ms = world.members[i].clock_ahead_ms;
-        ahead_ms = own_ms > ahead_ms ? own_ms : ahead_ms;
-    }
+    const uint64_t latest_ms = clocks_latest_ms() + TICK_MS;
     for (uint32_t i = timers_count; i-- > 0;) {
         const uint32_t value = timers[i];
-        if (world_wall_ms() + (uint64_t)ahead_ms + TICK_MS > expiry_of[value]) {
+        if (latest_ms > expiry_of[value]) {
             operations_allow_expiry(value);
             timers[i] = timers[--timers_count];
         }
     }
 }
 
-/* A clock that a fault has turned back stays there. */
 void expiry_tick(void) {
+    clocks_tick();
     fire_timers();
-    if (has_terms && world.takes_writes && roll(1000) < jump_permille) {
-        struct member *member = &world.members[roll(world.stores_used)];
-        member->clock_ahead_ms =
-            member->clock_ahead_ms < 0 ? member->clock_ahead_ms : (int64_t)roll(JUMP_MS_MAX);
-        fire_timers();
-    }
 }
 
 /* A value has one expiry time, on all copies and in all results. */
@@ -96,6 +90,9 @@ static void observe(uint32_t value, uint64_t expires_ms) {
     } else if (expiry_of[value] != expires_ms) {
         fail(FAILURE_HISTORY, "value %u of key %u has a wrong expiry time", value,
              values_writer(value)->key);
+    }
+    if (expires_ms != 0 && expires_ms < earliest_of[value]) {
+        fail(FAILURE_HISTORY, "the lifetime of value %u began on a clock that is behind", value);
     }
 }
 
@@ -123,16 +120,26 @@ const struct henge_terms *expiry_terms(struct client_operation *operation) {
         make_conditional(operation);
     }
     const bool expires = is_directed || (world.now_ms >= start_ms && roll(3) == 0);
-    const uint64_t ttl_ms = is_directed ? directed_ttl_ms : expires ? 1 + roll(50U << roll(7)) : 0;
+    /* Only a lifetime that exceeds the tolerance for a wrong clock can end too early. */
+    const uint32_t unit_ms = clocks_have_outlier() ? 400 : 50;
+    const uint64_t ttl_ms = is_directed ? directed_ttl_ms
+                            : expires   ? 1 + roll(unit_ms << roll(7))
+                                        : 0;
     if (action == ACTION_PUT) {
         const uint32_t value = values_make(operation, operation->seen);
         require(value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
         operation->terms.ttl_ms = ttl_ms;
         expiry_of[value] = expires ? UNKNOWN_MS : 0;
+        earliest_of[value] = clocks_earliest_ms() + ttl_ms;
     } else {
         operation->ttl_ms = !expires && roll(2) == 0 ? TTL_CLEARS : ttl_ms;
     }
     return &operation->terms;
+}
+
+static bool sets_lifetime(const struct client_operation *operation) {
+    return operation->terms.ttl_ms != 0 ||
+           (operation->ttl_ms != 0 && operation->ttl_ms != TTL_CLEARS);
 }
 
 void expiry_update(const struct client_operation *operation, struct henge_update *update,
@@ -152,6 +159,8 @@ void expiry_update(const struct client_operation *operation, struct henge_update
     if (operation->ttl_ms != 0) {
         henge_update_expire(update, expiry_of[value]);
     }
+    /* henge may yet reject or repeat the update, so this is checked once the value is stored. */
+    earliest_of[value] = sets_lifetime(operation) ? clocks_earliest_ms() + operation->ttl_ms : 0;
 }
 
 bool expiry_excuses(const struct client_operation *operation, enum henge_status status) {
@@ -266,7 +275,14 @@ bool expiry_is_reclaimed(void) {
 
 /* --- Directed scenarios --- */
 
-/* The primary's clock passes the expiry time just for one read. With --leases, it has a lease. */
+static void step_clocks(int64_t ms) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        world.members[i].clock_ahead_ms += ms;
+    }
+    fire_timers();
+}
+
+/* The clocks pass the expiry time just for one read. With --leases, the primary has a lease. */
 static void clock_returns(void) {
     directed_ttl_ms = 20000;
     stage_execute(stage.first, ACTION_PUT, 0);
@@ -274,12 +290,11 @@ static void clock_returns(void) {
         stage_execute(stage.first, ACTION_GET, 0);
         world_run(100);
     }
-    stage.first->clock_ahead_ms += (int64_t)directed_ttl_ms;
-    fire_timers();
+    step_clocks((int64_t)directed_ttl_ms);
     const struct client_operation *read = stage_submit(stage.first, ACTION_GET, 0);
     AWAIT(read->ended != 0);
     PRECONDITION(read->outcome == HENGE_DONE && read->seen == 0);
-    stage.first->clock_ahead_ms -= (int64_t)directed_ttl_ms;
+    step_clocks(-(int64_t)directed_ttl_ms);
     const struct client_operation *again = stage_submit(stage.first, ACTION_GET, 0);
     AWAIT(again->ended != 0);
     if (again->outcome == HENGE_DONE && again->seen != 0) {
@@ -292,12 +307,11 @@ static void expired_in_page(void) {
     directed_ttl_ms = 20000;
     stage_execute(stage.first, ACTION_PUT, 0);
     world_run(1000); /* in which it is settled */
-    stage.first->clock_ahead_ms += (int64_t)directed_ttl_ms;
-    fire_timers();
+    step_clocks((int64_t)directed_ttl_ms);
     const struct client_operation *page = scans_read_group(stage.first, STAGE_KEY);
     AWAIT(!scans_are_waiting());
     PRECONDITION(page->outcome == HENGE_DONE);
-    stage.first->clock_ahead_ms -= (int64_t)directed_ttl_ms;
+    step_clocks(-(int64_t)directed_ttl_ms);
     const struct client_operation *read = stage_submit(stage.first, ACTION_GET, 0);
     AWAIT(read->ended != 0);
     if (page->seen != 0 || (read->outcome == HENGE_DONE && read->seen != 0)) {

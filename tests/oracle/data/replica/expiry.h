@@ -2,8 +2,8 @@
  * that disagree and jump.
  *
  * In the history, the expiry of a value is a deletion in doubt that finds only that value. It
- * begins when the first clock passes the value's expiry time. So a key that expires before any
- * clock allows it, or that returns after it was absent, is not linearizable. */
+ * begins when clocks.h first allows it. So a key that expires earlier, or that returns after it was
+ * absent, is not linearizable. */
 #ifndef TESTS_ORACLE_DATA_REPLICA_EXPIRY_H
 #define TESTS_ORACLE_DATA_REPLICA_EXPIRY_H
 

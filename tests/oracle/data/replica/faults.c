@@ -4,6 +4,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
@@ -114,6 +115,9 @@ static void restart_somehow(struct member *member) {
 
 /* The clock is reset while the host is down, by a minute to a year. */
 static void turn_clock_back(struct member *member) {
+    if (!clocks_may_change(member)) {
+        return;
+    }
     member->clock_ahead_ms -= INT64_C(60000) << roll(20);
     tally("faults", "restart with a clock that is behind");
     trace(member, "FAULT restart with its clock at %" PRId64 " s", member->clock_ahead_ms / 1000);

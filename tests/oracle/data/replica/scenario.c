@@ -9,9 +9,9 @@
  *
  * - each key's history is linearizable, each outcome is true, and every value that a client has
  *   seen is on the disks of a quorum;
- * - in the seeds that use expiry, where wall clocks jump by seconds, no key expires before some
- *   clock allows it or returns afterwards, unread keys are reclaimed, versions increase, and
- *   conditional writes find the value that they expect;
+ * - in the seeds that use expiry, where one wall clock is far off or all jump by seconds, no key
+ *   expires before clocks.h allows it or returns afterwards, unread keys are reclaimed, versions
+ *   increase, and conditional writes find the value that they expect;
  * - every record that some owner lacks is listed or in the gap, and not below a stored floor, as
  *   the rules of recovery require;
  * - the cluster recovers once the faults stop, all lists drain and all gaps close without a repair,
@@ -60,6 +60,7 @@
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/faults.h"
@@ -149,8 +150,8 @@ static void choose_settings(void) {
     if (has_leases) {
         leases_enable(directed != NULL);
     }
-    for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0; i < STORES_MAX && is_skewed;
-         i++) {
+    for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0 && !clocks_have_outlier();
+         i < STORES_MAX && is_skewed; i++) {
         world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
     }
     for (uint32_t i = 0, percent = older_is_loaded() ? 25U << roll(3) : 0;
@@ -409,6 +410,7 @@ static void restart_outdated_members(void) {
 }
 
 static void check_quiescence(void) {
+    clocks_correct();
     restart_outdated_members();
     world.takes_writes = false;
     (void)await(is_idle, PATIENCE_MS);
@@ -417,7 +419,8 @@ static void check_quiescence(void) {
     }
     recovery_check_done();
     if (!expiry_is_reclaimed()) {
-        if (!await(expiry_is_reclaimed, PATIENCE_MS) && failures == 0) {
+        /* A wrong clock can delay the sweep by a minute. */
+        if (!await(expiry_is_reclaimed, 2 * PATIENCE_MS) && failures == 0) {
             fail(FAILURE_SURPLUS, "an expired key that nobody reads is never deleted");
         }
         recovery_check_done();

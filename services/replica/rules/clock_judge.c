@@ -1,0 +1,126 @@
+/* clock_judge.c - see clock_judge.h. */
+#include "services/replica/rules/clock_judge.h"
+#include "base/assert.h"
+#include "base/mutant.h"
+#include <stddef.h>
+
+/* Later times are cut off here, so that no difference overflows. */
+#define WALL_MS_MAX (UINT64_C(1) << 60)
+
+static int64_t minus_monotonic_ms(uint64_t wall_ms, uint64_t monotonic_ns) {
+    return (int64_t)time_earlier(wall_ms, WALL_MS_MAX) - (int64_t)(monotonic_ns / NS_PER_MS);
+}
+
+static void insert_sorted(int64_t *values, uint32_t count, int64_t value) {
+    for (; count > 0 && values[count - 1] > value; count--) {
+        values[count] = values[count - 1];
+    }
+    values[count] = value;
+}
+
+static void update_range(struct clock_judge *judge) {
+    int64_t lows[CLOCK_WITNESSES] = {0};
+    int64_t highs[CLOCK_WITNESSES] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < judge->witnesses_count; i++) {
+        const struct clock_witness *witness = &judge->witnesses[i];
+        if (witness->state == WITNESS_HAS_TIME) {
+            insert_sorted(lows, count, witness->range.low_ms);
+            insert_sorted(highs, count, witness->range.high_ms);
+            count++;
+        }
+    }
+    judge->times_count = count;
+    if (count > 0) {
+        const uint32_t outliers = MUTANT(CLOCK_OUTLIERS_COUNT) ? 0 : (count - 1) / 2;
+        judge->range = (struct clock_range){lows[outliers], highs[count - 1 - outliers]};
+    }
+}
+
+static struct clock_witness *find_witness(struct clock_judge *judge, uint32_t id) {
+    for (uint32_t i = 0; i < judge->witnesses_count; i++) {
+        if (judge->witnesses[i].id == id) {
+            return &judge->witnesses[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has_any_answer(const struct clock_judge *judge) {
+    bool has_any = judge->witnesses_count == 0;
+    for (uint32_t i = 0; i < judge->witnesses_count; i++) {
+        has_any |= judge->witnesses[i].state != WITNESS_SILENT;
+    }
+    return has_any;
+}
+
+void clock_judge_begin_round(struct clock_judge *judge, const uint32_t *ids, uint32_t count,
+                             struct local_time now) {
+    struct clock_judge before = *judge;
+    ASSERT(count <= CLOCK_WITNESSES);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct clock_witness *known =
+            MUTANT(CLOCK_FORGETS_WITNESSES) ? NULL : find_witness(&before, ids[i]);
+        judge->witnesses[i] = known != NULL ? *known : (struct clock_witness){.id = ids[i]};
+    }
+    judge->witnesses_count = count;
+    judge->round_began = now;
+    judge->has_answer = count == 0;
+    judge->has_verdict &= has_any_answer(judge);
+    update_range(judge);
+}
+
+void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wall_ms,
+                             uint64_t now_ns) {
+    struct clock_witness *witness = find_witness(judge, id);
+    const uint64_t asked_ns = judge->round_began.monotonic_ns;
+    /* The bounds of a late answer are so wide that they would cover a wrong clock. */
+    if (witness == NULL || (wall_ms != 0 && now_ns > asked_ns + CLOCK_TRIP_MS_MAX * NS_PER_MS &&
+                            !MUTANT(CLOCK_LATE_ANSWER_COUNTS))) {
+        return;
+    }
+    witness->state = wall_ms != 0                       ? WITNESS_HAS_TIME
+                     : MUTANT(CLOCK_AWAITS_OLD_RELEASE) ? WITNESS_SILENT
+                                                        : WITNESS_ABSTAINS;
+    judge->has_answer |= witness->state != WITNESS_SILENT;
+    witness->range = (struct clock_range){minus_monotonic_ms(wall_ms, now_ns),
+                                          minus_monotonic_ms(wall_ms, asked_ns)};
+    update_range(judge);
+}
+
+bool clock_judge_end_round(struct clock_judge *judge) {
+    if (judge->has_answer || (MUTANT(CLOCK_JUDGED_FROM_MEMORY) && has_any_answer(judge))) {
+        judge->has_verdict = true;
+        judge->judged_ms =
+            minus_monotonic_ms(judge->round_began.wall_ms, judge->round_began.monotonic_ns);
+    }
+    return judge->has_answer;
+}
+
+struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now) {
+    const struct judged_time unknown = {now.wall_ms, now.wall_ms, 0, TIME_UNKNOWN};
+    if (judge->times_count == 0) {
+        return judge->has_verdict || MUTANT(CLOCK_TRUSTED_AT_START)
+                   ? (struct judged_time){now.wall_ms, now.wall_ms, 0, TIME_AGREED}
+                   : unknown;
+    }
+    const int64_t own_ms = minus_monotonic_ms(now.wall_ms, now.monotonic_ns);
+    const int64_t offset_ms = own_ms > judge->range.high_ms  ? own_ms - judge->range.high_ms
+                              : own_ms < judge->range.low_ms ? own_ms - judge->range.low_ms
+                                                             : 0;
+    if (clock_offset_is_tolerable(offset_ms) ||
+        (offset_ms > 0 ? MUTANT(CLOCK_TRUSTED_AHEAD) : MUTANT(CLOCK_TRUSTED_BEHIND))) {
+        return (struct judged_time){now.wall_ms, now.wall_ms, offset_ms, TIME_AGREED};
+    }
+    if (!judge->has_verdict ||
+        (!clock_offset_is_tolerable(own_ms - judge->judged_ms) && !MUTANT(CLOCK_STEP_OUTVOTED))) {
+        return unknown;
+    }
+    const uint64_t witnessed_ms = time_earlier(now.wall_ms, WALL_MS_MAX) - (uint64_t)offset_ms;
+    if (judge->times_count == 1 && !MUTANT(CLOCK_OUTVOTED_BY_ONE)) {
+        return (struct judged_time){time_earlier(now.wall_ms, witnessed_ms),
+                                    time_later(now.wall_ms, witnessed_ms), offset_ms,
+                                    TIME_DISPUTED};
+    }
+    return (struct judged_time){witnessed_ms, witnessed_ms, offset_ms, TIME_AGREED};
+}

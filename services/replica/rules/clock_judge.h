@@ -1,0 +1,88 @@
+/* clock_judge.h - decides which time sets and enforces expiry times, so that one wrong wall clock
+ * cannot make keys expire early. Only the shard's thread may call these functions.
+ *
+ * A few co-owners, the *witnesses*, are asked for their wall clocks in rounds. A witness has read
+ * its clock at some point during the round trip, so an answer bounds that clock from both sides
+ * (Cristian, "Probabilistic clock synchronization", 1989). The bounds are kept relative to the
+ * monotonic clock. So they reveal a step of the local wall clock immediately, and a witness still
+ * counts while it is down.
+ *
+ * The witnesses' *range* lies between the middle two of their clocks, or around the middle one.
+ *
+ * - The local clock is used if it is within CLOCK_TOLERANCE_MS of that range.
+ * - Otherwise two or more witnesses outvote it, and the nearest time in their range is used.
+ * - A single witness cannot show which clock is wrong, so the time is disputed. Lifetimes then
+ *   begin by the later clock, and end by the earlier one.
+ * - A clock that has stepped is judged only once some witness has answered again, since all may
+ *   have stepped together, or the monotonic clock may have stopped while the machine was suspended.
+ * - A clock that there is nothing to compare with is used: the member has no co-owners, or those
+ *   that answer run a release that sends no time.
+ *
+ * Invariant: if there is a witness and at most one clock is wrong, the true time is at most
+ * CLOCK_ERROR_MS before earliest_ms, or after latest_ms. */
+#ifndef SERVICES_REPLICA_RULES_CLOCK_JUDGE_H
+#define SERVICES_REPLICA_RULES_CLOCK_JUDGE_H
+
+#include "base/clock.h"
+#include <stdbool.h>
+
+enum { CLOCK_WITNESSES = 4, CLOCK_TOLERANCE_MS = 1000, CLOCK_TRIP_MS_MAX = 1500 };
+enum { CLOCK_ERROR_MS = CLOCK_TOLERANCE_MS + CLOCK_TRIP_MS_MAX };
+
+enum time_certainty {
+    TIME_UNKNOWN = 0, /* it is that of the local clock, and must decide nothing yet */
+    TIME_DISPUTED,
+    TIME_AGREED
+};
+
+struct judged_time {
+    uint64_t earliest_ms, latest_ms; /* equal unless the time is disputed */
+    int64_t offset_ms; /* by which the local clock is ahead of the range; 0 if that is unknown */
+    enum time_certainty certainty;
+};
+
+/* The local clocks at one instant. */
+struct local_time {
+    uint64_t wall_ms, monotonic_ns;
+};
+
+/* Bounds on a wall clock minus the local monotonic clock. */
+struct clock_range {
+    int64_t low_ms, high_ms;
+};
+
+struct clock_witness {
+    uint32_t id;
+    enum { WITNESS_SILENT = 0, WITNESS_ABSTAINS, WITNESS_HAS_TIME } state;
+    struct clock_range range;
+};
+
+/* Starts out as all zeros. */
+struct clock_judge {
+    struct clock_witness witnesses[CLOCK_WITNESSES];
+    uint32_t witnesses_count;
+    uint32_t times_count; /* of the witnesses that have sent one, which make up `range` */
+    struct clock_range range;
+    struct local_time round_began;
+    bool has_answer;   /* in this round */
+    bool has_verdict;  /* a round has ended with an answer from one of them, or there was none */
+    int64_t judged_ms; /* the local wall clock minus the monotonic one, when that round began */
+};
+
+/* Replaces the witnesses, of which there are at most CLOCK_WITNESSES. One that stays keeps its last
+ * answer. */
+void clock_judge_begin_round(struct clock_judge *judge, const uint32_t *ids, uint32_t count,
+                             struct local_time now);
+/* A witness has answered in this round. `wall_ms` is 0 if it has sent no time. */
+void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wall_ms,
+                             uint64_t now_ns);
+/* All witnesses have answered or timed out. Returns false if none has answered. */
+bool clock_judge_end_round(struct clock_judge *judge);
+
+struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now);
+
+static inline bool clock_offset_is_tolerable(int64_t offset_ms) {
+    return -CLOCK_TOLERANCE_MS <= offset_ms && offset_ms <= CLOCK_TOLERANCE_MS;
+}
+
+#endif
