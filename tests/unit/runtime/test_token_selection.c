@@ -1,4 +1,5 @@
-/* Members that choose their tokens: one after the other, several at once, again after a restart. */
+/* Members that choose their tokens when they join, and keep them after a restart. Join bursts depend
+ * on deadlines, so tests/sim/stories/test_placing.c runs them in simulated time. */
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -6,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { VNODES = 100, TOGETHER = 8 };
+enum { VNODES = 100 };
 
 static struct henge_config choosy(void) {
     struct henge_config config = nodes_config("a", 2);
@@ -55,26 +56,6 @@ static struct seen wait_active(struct henge_node *at, const char *name) {
     return (struct seen){0};
 }
 
-/* The greatest share of the ring over the mean, once `members` own it. */
-static double wait_peak(struct henge_node *at, size_t members) {
-    struct henge_reader *reader;
-    const struct henge_view *view;
-    double peak = 0;
-    cr_assert_eq(henge_reader_create(at, "peak", &reader), HENGE_OK);
-    for (int tries = 0; peak == 0 && tries < NODES_WAIT_MS / 10; tries++) {
-        henge_reader_begin(reader, &view);
-        const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
-        for (uint32_t slot = 0; henge_ring_members_count(ring) == members && slot < 64; slot++) {
-            const double share = henge_ring_ownership(ring, slot) * (double)members;
-            peak = share > peak ? share : peak;
-        }
-        henge_reader_end(reader);
-        nodes_sleep_ms(10);
-    }
-    henge_reader_destroy(reader);
-    return peak;
-}
-
 static bool are_equal(const struct seen *one, const struct seen *other) {
     return one->choices_bytes == other->choices_bytes &&
            memcmp(one->choices, other->choices, one->choices_bytes) == 0;
@@ -94,26 +75,6 @@ Test(token_selection, a_joiner_chooses_and_the_first_node_does_not, .timeout = 1
     struct henge_node *c = nodes_start(runtime, &plain, "c", a);
     cr_assert_eq(look(c, "c").ring_state, HENGE_RING_ACTIVE);
     cr_assert_eq(look(c, "c").choices_bytes, 0);
-    henge_runtime_destroy(runtime);
-}
-
-/* Each has joined before the one before it has chosen. They take turns, or the shares would be as
- * uneven as without choices: 15 % or so. */
-Test(token_selection, nodes_that_join_together_take_turns, .timeout = 120) {
-    struct henge_config config = choosy();
-    struct henge_runtime *runtime = nodes_runtime(&config);
-    struct henge_node *first = nodes_start(runtime, &config, "first", NULL);
-    char name[16];
-    for (int i = 0; i < TOGETHER; i++) {
-        snprintf(name, sizeof(name), "n%d", i);
-        nodes_start(runtime, &config, name, first);
-    }
-    for (int i = 0; i < TOGETHER; i++) {
-        snprintf(name, sizeof(name), "n%d", i);
-        const struct seen seen = wait_active(first, name);
-        cr_assert(has_chosen(&seen, VNODES), "%s", name);
-    }
-    cr_assert_lt(wait_peak(first, TOGETHER + 1), 1.03);
     henge_runtime_destroy(runtime);
 }
 
