@@ -72,10 +72,10 @@ static void form(uint32_t members) {
     REPLICAS_AWAIT(damaged_shard()->unsettled.count == 0 && damaged_shard()->gap.is_list_complete);
 }
 
-static uint32_t down_slot(void) {
+static uint16_t down_slot(void) {
     struct henge_member member;
     cr_assert_eq(henge_members_find(damaged_shard()->view, "m2", &member), HENGE_OK);
-    return member.slot;
+    return (uint16_t)member.slot;
 }
 
 static void stop_dead_member(void) {
