@@ -54,6 +54,8 @@ static void damaged_rebuild(void) {
     (void)managed_faults_destroy(stage.first, false);
     damage_key(stage.third, DAMAGE_VALUE);
     stage_await_successor();
+    stage_repair(stage.third);
+    AWAIT(process_stats(stage.third).damage_reports > 0);
     (void)operator_insist(HENGE_CHANGE_OUT, stage.first, NULL);
     RUN_UNTIL(is_rebuilt(), 4 * AWAIT_MS);
     if (!is_rebuilt() || copy_is_newer(stage.original, host_of(stage.outsider)->disk[STAGE_KEY])) {
