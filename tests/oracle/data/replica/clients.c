@@ -139,6 +139,15 @@ static void done(void *context, const struct henge_result *result) {
     }
 }
 
+bool clients_have_succeeded(void) {
+    FOR_EACH_IN_FLIGHT(operation) {
+        if (operation->must_succeed) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void clients_abandon(const struct member *member) {
     FOR_EACH_IN_FLIGHT(operation) {
         if (operation->member == member->index) {

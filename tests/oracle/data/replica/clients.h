@@ -29,6 +29,8 @@ bool clients_have_few(const struct member *member, uint32_t key);
 void clients_read_as_primary(struct member *member, uint32_t key);
 void clients_check_deadlines(void);
 uint32_t clients_in_flight(void);
+/* Whether every operation that has to succeed has ended. */
+bool clients_have_succeeded(void);
 /* The member's process has exited, which leaves its operations in doubt. */
 void clients_abandon(const struct member *member);
 /* The update function. */

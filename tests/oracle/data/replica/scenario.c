@@ -299,6 +299,7 @@ static bool does_planned_work(void) {
         (void)converges();
     }
     clients_expect_success = false;
+    (void)await(clients_have_succeeded, PATIENCE_MS); /* before the next fault */
     return failures == 0;
 }
 
