@@ -49,8 +49,9 @@ enum {
 struct options {
     uint32_t nodes, runtimes, changes, restart_s, churn_s, idle_s, limit_s, updates, crashes, busy;
     double churn_per_s, loss_percent;
-    bool has_processes; /* every node is a henged */
-    bool has_readers;   /* every node is read, so every node has a view and a ring */
+    bool has_seed_runtime; /* the first of the runtimes has only the first node */
+    bool has_processes;    /* every node is a henged */
+    bool has_readers;      /* every node is read, so every node has a view and a ring */
     bool has_phase[PHASES];
     bool is_json;
     const char *svg; /* NULL: no picture */
@@ -140,6 +141,9 @@ extern struct cluster {
 int options_parse(int count, char **arguments);
 
 /* state.c */
+uint32_t runtime_of(uint32_t slot);
+/* The number of runtimes that the nodes are spread over evenly. */
+uint32_t runtimes_shared(void);
 void node_name(uint32_t slot, char name[HENGE_NAME_BYTES]);
 /* Where the slot's next node listens: the former address, or any port. Returns `text`. */
 const char *node_bind(uint32_t slot, char text[HENGE_ADDRESS_TEXT_BYTES]);

@@ -108,7 +108,7 @@ bool descriptors_call(bool (*job)(uint32_t slot), uint32_t slot) {
     if (dispatchers_count == 0) {
         return job(slot);
     }
-    struct dispatcher *dispatcher = &dispatchers[slot % dispatchers_count];
+    struct dispatcher *dispatcher = &dispatchers[runtime_of(slot)];
     struct call call = {.job = job, .slot = slot};
     sem_init(&call.done, 0, 0);
     semaphore_wait(&dispatcher->vacant);
@@ -137,7 +137,7 @@ static bool dispatchers_start(uint32_t count) {
 }
 
 bool descriptors_open(void) {
-    const uint32_t runtimes = cluster.options.runtimes;
+    const uint32_t runtimes = runtimes_shared();
     const struct rlimit limit = {.rlim_cur = hard_limit(), .rlim_max = hard_limit()};
     const uint64_t needed = table_size(runtimes, runtimes);
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || needed > limit.rlim_max) {
@@ -148,5 +148,6 @@ bool descriptors_open(void) {
                 runtimes > 1 ? " per runtime" : "", (unsigned long long)limit.rlim_max);
         return false;
     }
-    return table_size(runtimes, 1) <= limit.rlim_max || dispatchers_start(runtimes);
+    return table_size(cluster.options.runtimes, 1) <= limit.rlim_max ||
+           dispatchers_start(cluster.options.runtimes);
 }

@@ -41,7 +41,9 @@ static bool runtime_open(uint32_t number) {
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = allocator_open(number)};
     struct henge_config config = cluster.options.config;
-    config.nodes_max = (cluster.slots + cluster.options.runtimes - 1) / cluster.options.runtimes;
+    config.nodes_max = number == 0 && cluster.options.has_seed_runtime
+                           ? 1
+                           : (cluster.slots + runtimes_shared() - 1) / runtimes_shared();
     if (config.readers_max < config.nodes_max) {
         config.readers_max = config.nodes_max;
     }
@@ -72,8 +74,8 @@ static bool runtime_stop(uint32_t number) {
 }
 
 static bool runtime_close(uint32_t number) {
-    for (uint32_t slot = number; slot < cluster.slots; slot += cluster.options.runtimes) {
-        if (cluster.nodes[slot].reader != NULL) {
+    for (uint32_t slot = number; slot < cluster.slots; slot++) {
+        if (runtime_of(slot) == number && cluster.nodes[slot].reader != NULL) {
             henge_reader_destroy(cluster.nodes[slot].reader);
         }
     }
@@ -101,8 +103,8 @@ static bool begin(uint32_t slot) {
     struct henge_reader *reader = NULL;
     node_name(slot, config.name);
     snprintf(config.bind, sizeof(config.bind), "%s", node_bind(slot, bind));
-    enum henge_status status = henge_node_create(runtimes[slot % cluster.options.runtimes], &config,
-                                                 &node, reason, sizeof(reason));
+    enum henge_status status =
+        henge_node_create(runtimes[runtime_of(slot)], &config, &node, reason, sizeof(reason));
     if (status != HENGE_OK) {
         return complain("node", slot, reason);
     }

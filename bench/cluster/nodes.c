@@ -169,7 +169,7 @@ struct totals totals_now(void) {
             continue;
         }
         totals_add(&totals, &stats);
-        bool *is_known = &is_counted[slot % cluster.options.runtimes];
+        bool *is_known = &is_counted[runtime_of(slot)];
         if (!*is_known) {
             totals.wakes += stats.wakes;
             for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
@@ -186,8 +186,8 @@ void totals_memory(double kib[HENGE_MEMORY_TAG_COUNT]) {
     const uint32_t runtimes = cluster.options.has_processes ? 0 : cluster.options.runtimes;
     for (uint32_t runtime = 0; runtime < runtimes; runtime++) {
         uint32_t slot = runtime; /* any of its nodes will do */
-        while (slot < cluster.slots && !node_stats(slot, &stats)) {
-            slot += runtimes;
+        while (slot < cluster.slots && !(runtime_of(slot) == runtime && node_stats(slot, &stats))) {
+            slot++;
         }
         for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT && slot < cluster.slots; tag++) {
             kib[tag] += (double)stats.memory_bytes[tag] / 1024;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DAY_S = 86400, FIRST_WORD = 256, SHARED_RUNTIME_MAX = 500 };
+enum { DAY_S = 86400, FIRST_WORD = 256, SHARED_RUNTIME_MAX = 500, SEED_NEIGHBORS_MAX = 2500 };
 
 /* A fixed key is enough, because the cluster is private to this run. */
 static const char key[] = "6b6579206f6620612062656e63682c2074686174206973206e6f207365637265";
@@ -26,7 +26,8 @@ static const char help[] =
     "  --threads N      threads per runtime, 1..3 (3)\n"
     "  --runtimes R     runtimes to spread the nodes over, 1..64 (1; with 500 nodes or more\n"
     "                   and no --threads, one single-threaded runtime per CPU; more if\n"
-    "                   their file descriptors would exceed the limit)\n"
+    "                   their file descriptors would exceed the limit, and one for the seed\n"
+    "                   if they have over 2500 nodes each)\n"
     "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
     "                   flood (all; a cluster that outgrows the default members_max omits\n"
     "                   restart, kill and flood, which need many more CPUs)\n"
@@ -236,7 +237,11 @@ static bool check(void) {
 }
 
 /* By default all nodes share one runtime, and a large cluster gets one per CPU. Those have one
- * thread each, because passing work between threads would lower their throughput. */
+ * thread each, because passing work between threads would lower their throughput.
+ *
+ * A saturated runtime serves its sockets in turn, a batch at a time. Among thousands of nodes, the
+ * seed's share is less than the joiners send it, and its backlog grows until it is declared dead.
+ * So it then gets a dedicated runtime, as it would have a machine. */
 static bool choose_runtimes(void) {
     struct options *options = &cluster.options;
     if (options->runtimes != 0) {
@@ -251,6 +256,9 @@ static bool choose_runtimes(void) {
     if (options->runtimes < (uint32_t)cpus) {
         options->runtimes = cpus < RUNTIMES_MAX ? (uint32_t)cpus : RUNTIMES_MAX;
     }
+    options->has_seed_runtime =
+        options->nodes > options->runtimes * SEED_NEIGHBORS_MAX && options->runtimes < RUNTIMES_MAX;
+    options->runtimes += options->has_seed_runtime;
     return take_setting("threads", "1");
 }
 

@@ -29,3 +29,12 @@ const char *node_bind(uint32_t slot, char text[HENGE_ADDRESS_TEXT_BYTES]) {
     snprintf(text, HENGE_ADDRESS_TEXT_BYTES, "127.0.1.%u:0", 1 + slot % ADDRESSES);
     return text;
 }
+
+uint32_t runtimes_shared(void) {
+    return cluster.options.runtimes - cluster.options.has_seed_runtime;
+}
+
+uint32_t runtime_of(uint32_t slot) {
+    const uint32_t first = cluster.options.has_seed_runtime;
+    return slot < first ? 0 : first + (slot - first) % runtimes_shared();
+}

@@ -92,9 +92,9 @@ uint64_t events_lost(void) {
 
 static bool hear_runtime(uint32_t runtime) {
     struct henge_event event;
-    for (uint32_t slot = runtime; slot < cluster.slots; slot += cluster.options.runtimes) {
+    for (uint32_t slot = runtime; slot < cluster.slots; slot++) {
         struct node *self = &cluster.nodes[slot];
-        if (pthread_mutex_trylock(&self->lock) != 0) {
+        if (runtime_of(slot) != runtime || pthread_mutex_trylock(&self->lock) != 0) {
             continue;
         }
         while (cluster.kind->event_next(slot, &event)) {
