@@ -9,8 +9,9 @@
  * it is, the less reliable the run. "All agree" means that every node considers exactly the running
  * nodes ALIVE and none SUSPECT, and that all have the same member and ring fingerprints.
  *
- * - bootstrap: all nodes but the seed start and join through it, 64 at a time. Timed from the first
- *   start until all see all, and until their rings, which lag by publish.window_ms, are equal
+ * - bootstrap: all nodes but the seed start and join through it, 64 at a time, or 512 if the seed
+ *   has its own runtime. Timed from the first start until all see all, and until their rings, which
+ *   lag by publish.window_ms, are equal
  * - memory: the growth of the process's resident memory, 15 seconds after the bootstrap, and the
  *   bytes that the runtimes have allocated
  * - idle: --idle seconds without any change. Wake-ups are system calls that wake a thread. The rows

@@ -4,7 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-enum { CREW = 64 /* concurrent calls */, CREW_STACK_BYTES = 256 * 1024 };
+/* The number of concurrent calls. In a huge cluster, each join takes seconds. */
+enum { CREW = 64, CREW_HUGE = 512, CREW_STACK_BYTES = 256 * 1024 };
 
 static struct crew {
     pthread_mutex_t lock; /* of all that follows */
@@ -49,12 +50,13 @@ bool crew_open(void) {
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, CREW_STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
+    const uint32_t count = cluster.options.has_seed_runtime ? CREW_HUGE : CREW;
     int error = 0;
-    for (int i = 0; i < CREW && error == 0; i++) {
+    for (uint32_t i = 0; i < count && error == 0; i++) {
         error = pthread_create(&thread, &attributes, crew_work, NULL);
     }
     pthread_attr_destroy(&attributes);
-    return error == 0 || complain("threads", CREW, strerror(error));
+    return error == 0 || complain("threads", count, strerror(error));
 }
 
 bool crew_is_done(void) {

@@ -41,9 +41,8 @@ static bool runtime_open(uint32_t number) {
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = allocator_open(number)};
     struct henge_config config = cluster.options.config;
-    config.nodes_max = number == 0 && cluster.options.has_seed_runtime
-                           ? 1
-                           : (cluster.slots + runtimes_shared() - 1) / runtimes_shared();
+    /* A runtime that has only the seed still needs as many streams. */
+    config.nodes_max = (cluster.slots + runtimes_shared() - 1) / runtimes_shared();
     if (config.readers_max < config.nodes_max) {
         config.readers_max = config.nodes_max;
     }

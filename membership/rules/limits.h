@@ -70,9 +70,10 @@ enum {
     JOINS_PER_S = 1000, /* beyond this, a seed redirects to members that may know less */
     JOINS_BURST = 4096,
     /* New members are gossiped up to this burst size and rate. Beyond that they form a join burst
-     * (lazy_push.h). */
+     * (lazy_push.h). The rate falls in proportion once the cluster exceeds JOIN_BURST_CLUSTER. */
     JOIN_BURST_MEMBERS = 32,
     JOIN_BURST_PER_S = 32,
+    JOIN_BURST_CLUSTER = 1000,
     /* After a reply in a burst, a joiner contacts only its seeds for this long. */
     JOIN_BURST_SEED_PERIODS = 4,
     /* Join burst timers are multiplied by this while the process is overloaded. */

@@ -32,10 +32,17 @@ uint64_t lazy_push_pause_ns(const struct node_state *state, uint32_t members) {
     return PAUSE_HOLDS * hold_ns(state, members);
 }
 
+/* Gossiping a member costs the cluster packets in proportion to its size. So in a large one, a
+ * lower rate of joins is already a burst. */
+static uint64_t drain_ns(uint32_t members) {
+    const uint64_t member_ns = NS_PER_S / JOIN_BURST_PER_S;
+    return time_later(member_ns, member_ns * members / JOIN_BURST_CLUSTER);
+}
+
 /* The bucket holds more than JOIN_BURST_MEMBERS, so that a gap in the burst, which a round of
  * offers can cause, does not restart gossip. */
 bool lazy_push_holds_back(struct lazy_push *push, struct node_state *state) {
-    const uint64_t now_ns = state->now_ns, member_ns = NS_PER_S / JOIN_BURST_PER_S;
+    const uint64_t now_ns = state->now_ns, member_ns = drain_ns(table_size(&state->table));
     const uint64_t burst_ns = JOIN_BURST_MEMBERS * member_ns;
     const uint64_t gap_ns = lazy_push_pause_ns(state, table_size(&state->table));
     const uint64_t drained_ns = (now_ns - push->arrived_ns) / node_state_scaled_ns(state, 1);

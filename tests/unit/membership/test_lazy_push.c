@@ -53,6 +53,27 @@ static bool drop_offers(struct cluster *cluster, uint32_t from, uint32_t to, uin
     return message[0] != MESSAGE_OFFER;
 }
 
+/* Returns whether the seed of a cluster of this size batches ten joins a second. */
+static bool is_trickle_batched(uint32_t members) {
+    struct cluster *cluster = old_members(1);
+    struct node_state state = cluster->nodes[0].membership->state;
+    struct lazy_push push;
+    bool is_held = false;
+    lazy_push_init(&push);
+    state.table.live_count = members - 1;
+    for (int i = 0; i < 100; i++) {
+        state.now_ns += NS_PER_S / 10;
+        is_held = lazy_push_holds_back(&push, &state);
+    }
+    cluster_destroy(cluster);
+    return is_held;
+}
+
+Test(lazy_push, a_lower_rate_of_joins_is_a_burst_in_a_large_cluster) {
+    cr_expect_not(is_trickle_batched(1000));
+    cr_expect(is_trickle_batched(10000));
+}
+
 /* The members that the seed still gossips come first, so that the rest can be counted alone. */
 static struct cluster *before_a_crowd(uint64_t seed) {
     struct cluster *cluster = old_members(seed);
