@@ -79,7 +79,7 @@ static void sample_recent(struct recent_count *recent, uint64_t count, uint64_t 
     }
 }
 
-/* The pass is O(members), so the pause after it grows with the cluster: 20 s at 5,000 members. */
+/* The pass is O(members), so the pause after it grows with the cluster: 80 s at 5,000 members. */
 static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     const struct membership *membership = node->gossip->membership;
@@ -98,7 +98,7 @@ static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
     }
     inputs->zone_load_percent = zone_balance_load_percent(&balance);
     inputs->is_zone_load_stale = false;
-    inputs->zone_load_due_ns = now_ns + 4 * NS_PER_MS * slots;
+    inputs->zone_load_due_ns = now_ns + 16 * NS_PER_MS * slots;
 }
 
 void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {

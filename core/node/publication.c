@@ -91,7 +91,10 @@ void publication_slow_down(struct publication *publication) {
 
 void publication_done(struct publication *publication, uint64_t now_ns, bool with_ring) {
     const uint64_t interval_ns = publication->members_interval_ns;
-    const bool is_storm = now_ns - publication->members_published_ns < 2 * interval_ns;
+    /* Among thousands of nodes, even one change a second is more than the thread can afford. */
+    const uint64_t storm_ns =
+        time_later(2 * interval_ns, publication->members_interval_max_ns - PUBLICATION_STORM_NS);
+    const bool is_storm = now_ns - publication->members_published_ns < storm_ns;
     const uint64_t longer_ns = time_earlier(2 * interval_ns, publication->members_interval_max_ns);
     publication->members_interval_ns = is_storm ? longer_ns : PUBLICATION_MEMBERS_NS;
     publication->members_dirty = false;

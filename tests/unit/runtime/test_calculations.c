@@ -84,6 +84,23 @@ Test(publication, while_members_keep_changing_views_become_rarer) {
     cr_assert_eq(publication_members_due(&publication), now_ns + 10 * MS);
 }
 
+Test(publication, a_trickle_of_changes_is_batched_if_views_are_expensive) {
+    for (uint64_t nodes = 1; nodes <= 5000; nodes *= 5000) {
+        struct publication publication;
+        publication_init(&publication, 250 * MS, 2000 * MS, true);
+        publication_shown(&publication, nodes * 5000);
+        uint64_t views = 0;
+        for (uint64_t second = 10; second < 110; second++) {
+            publication_members_changed(&publication);
+            if (publication_members_due(&publication) <= second * 1000 * MS) {
+                publication_done(&publication, second * 1000 * MS, false);
+                views++;
+            }
+        }
+        cr_assert(nodes == 1 ? views == 100 : views <= 30, "%lu", (unsigned long)views);
+    }
+}
+
 Test(publication, where_thousands_of_views_are_shown_they_become_rarer_still) {
     struct publication publication;
     publication_init(&publication, 250 * MS, 2000 * MS, true);
