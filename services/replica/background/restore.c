@@ -223,7 +223,10 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
     }
     const uint64_t floor = outage_floor(shard, &restore->route);
     restore->down = dispensable_owners(shard, &restore->route);
-    if (restore->down != 0 && outage_is_listed(shard, floor)) {
+    const uint32_t remaining =
+        restore->route.owners_count - 1 - (uint32_t)__builtin_popcount(restore->down);
+    if (restore->down != 0 && !overlap_majorities(&restore->route, remaining) &&
+        outage_is_listed(shard, floor)) {
         restore->shortfall = shortfall_create(shard, restore->piece, floor);
     }
     restore->failures = shard->commit.failures;

@@ -23,6 +23,7 @@
  * owners that are catching up, and a piece fails unless it has been compared with some owner. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
+#include "services/replica/network/relay.h"
 
 #define WORK_NS (60 * NS_PER_S)
 #define POSTPONE_NS NS_PER_S
@@ -277,12 +278,14 @@ static void compared(struct henge_shard *shard, void *owner, bool is_complete) {
     step_end(shard, is_complete && other != 0 ? (own + other - 1) / other : 0);
 }
 
-static bool may_compare_with(const struct henge_shard *shard, uint32_t slot) {
+static bool may_compare_with(struct henge_shard *shard, uint32_t slot) {
+    if (continuity_is_verified(&shard->continuity)) {
+        return roster_is_up(shard->view, slot);
+    }
+    /* Copies use no relay, so a failing link would hold up the rest of the verification. */
     const struct topology_member *owner = roster_at(shard->view, slot);
-    return roster_is_up(shard->view, slot) ||
-           (!continuity_is_verified(&shard->continuity) && owner != NULL &&
-            owner->status == TOPOLOGY_CATCHING_UP && !member_is_empty(owner) &&
-            henge_view_is_up(shard->view, slot));
+    return owner != NULL && owner->status != TOPOLOGY_DOWN && !member_is_empty(owner) &&
+           henge_view_is_up(shard->view, slot) && !link_is_failing(shard, slot);
 }
 
 static bool compare_next(struct henge_shard *shard) {

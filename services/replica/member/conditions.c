@@ -79,8 +79,9 @@ static void clock_skew_describe(const struct replica_health *health,
     CONDITION_CAUSE(out, "the wall clock on %s is %.1f s %s %s", health->config->name,
                     (double)llabs(health->time.offset_ms) / 1000,
                     health->time.offset_ms > 0 ? "ahead of" : "behind",
-                    is_disputed ? "the only other one that it can compare, so keys may expire late"
-                                : "those of the other owners, so it uses their time for expiry");
+                    is_disputed
+                        ? "another owner's, and no third one can decide, so keys may expire late"
+                        : "those of the other owners, so it uses their time for expiry");
     CONDITION_REMEDY(out, "synchronize the %s, for example with NTP; no restart is needed",
                      is_disputed ? "clocks of all members" : "clock");
 }

@@ -18,16 +18,34 @@ static void insert_sorted(int64_t *values, uint32_t count, int64_t value) {
     values[count] = value;
 }
 
+static void widen(struct clock_range *range, struct clock_range by) {
+    range->low_ms = by.low_ms < range->low_ms ? by.low_ms : range->low_ms;
+    range->high_ms = by.high_ms > range->high_ms ? by.high_ms : range->high_ms;
+}
+
+/* Returns how far the clock is ahead of the range, or 0 if that is empty. */
+static int64_t offset_from(struct clock_range range, int64_t clock_ms) {
+    return range.low_ms > range.high_ms ? 0
+           : clock_ms > range.high_ms   ? clock_ms - range.high_ms
+           : clock_ms < range.low_ms    ? clock_ms - range.low_ms
+                                        : 0;
+}
+
 static void update_range(struct clock_judge *judge) {
     int64_t lows[CLOCK_WITNESSES] = {0};
     int64_t highs[CLOCK_WITNESSES] = {0};
     uint32_t count = 0;
+    judge->recent = (struct clock_range){INT64_MAX, INT64_MIN};
     for (uint32_t i = 0; i < judge->witnesses_count; i++) {
         const struct clock_witness *witness = &judge->witnesses[i];
-        if (witness->state == WITNESS_HAS_TIME) {
-            insert_sorted(lows, count, witness->range.low_ms);
-            insert_sorted(highs, count, witness->range.high_ms);
-            count++;
+        if (witness->state != WITNESS_HAS_TIME) {
+            continue;
+        }
+        insert_sorted(lows, count, witness->range.low_ms);
+        insert_sorted(highs, count, witness->range.high_ms);
+        count++;
+        if (witness->round >= judge->answered_round || MUTANT(CLOCK_MEMORY_VOUCHES)) {
+            widen(&judge->recent, witness->range);
         }
     }
     judge->times_count = count;
@@ -64,6 +82,7 @@ void clock_judge_begin_round(struct clock_judge *judge, const uint32_t *ids, uin
         judge->witnesses[i] = known != NULL ? *known : (struct clock_witness){.id = ids[i]};
     }
     judge->witnesses_count = count;
+    judge->round++;
     judge->round_began = now;
     judge->has_answer = count == 0;
     judge->has_verdict &= has_any_answer(judge);
@@ -83,6 +102,7 @@ void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wa
                      : MUTANT(CLOCK_AWAITS_OLD_RELEASE) ? WITNESS_SILENT
                                                         : WITNESS_ABSTAINS;
     judge->has_answer |= witness->state != WITNESS_SILENT;
+    witness->round = judge->round;
     witness->range = (struct clock_range){minus_monotonic_ms(wall_ms, now_ns),
                                           minus_monotonic_ms(wall_ms, asked_ns)};
     update_range(judge);
@@ -91,36 +111,45 @@ void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wa
 bool clock_judge_end_round(struct clock_judge *judge) {
     if (judge->has_answer || (MUTANT(CLOCK_JUDGED_FROM_MEMORY) && has_any_answer(judge))) {
         judge->has_verdict = true;
+        judge->answered_round = judge->round;
         judge->judged_ms =
             minus_monotonic_ms(judge->round_began.wall_ms, judge->round_began.monotonic_ns);
+        update_range(judge);
     }
     return judge->has_answer;
+}
+
+/* The local clock is `offset_ms` ahead of one time, and `other_ms` ahead of another. */
+static struct judged_time time_between(struct local_time now, int64_t offset_ms, int64_t other_ms) {
+    const uint64_t own_ms = time_earlier(now.wall_ms, WALL_MS_MAX);
+    const uint64_t one = own_ms - (uint64_t)offset_ms, other = own_ms - (uint64_t)other_ms;
+    return (struct judged_time){time_earlier(one, other), time_later(one, other), other_ms,
+                                one == other ? TIME_AGREED : TIME_DISPUTED};
 }
 
 struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now) {
     const struct judged_time unknown = {now.wall_ms, now.wall_ms, 0, TIME_UNKNOWN};
     if (judge->times_count == 0) {
-        return judge->has_verdict || MUTANT(CLOCK_TRUSTED_AT_START)
-                   ? (struct judged_time){now.wall_ms, now.wall_ms, 0, TIME_AGREED}
-                   : unknown;
+        return judge->has_verdict || MUTANT(CLOCK_TRUSTED_AT_START) ? time_between(now, 0, 0)
+                                                                    : unknown;
     }
     const int64_t own_ms = minus_monotonic_ms(now.wall_ms, now.monotonic_ns);
-    const int64_t offset_ms = own_ms > judge->range.high_ms  ? own_ms - judge->range.high_ms
-                              : own_ms < judge->range.low_ms ? own_ms - judge->range.low_ms
-                                                             : 0;
-    if (clock_offset_is_tolerable(offset_ms) ||
-        (offset_ms > 0 ? MUTANT(CLOCK_TRUSTED_AHEAD) : MUTANT(CLOCK_TRUSTED_BEHIND))) {
+    const int64_t offset_ms = offset_from(judge->range, own_ms);
+    if (offset_ms > 0 ? MUTANT(CLOCK_TRUSTED_AHEAD) : MUTANT(CLOCK_TRUSTED_BEHIND)) {
+        return time_between(now, 0, 0);
+    }
+    const int64_t correction_ms = clock_offset_is_tolerable(offset_ms) ? 0 : offset_ms;
+    const int64_t recent_ms = offset_from(judge->recent, own_ms - correction_ms);
+    const bool is_supported = clock_offset_is_tolerable(recent_ms);
+    if (correction_ms == 0 && is_supported) {
         return (struct judged_time){now.wall_ms, now.wall_ms, offset_ms, TIME_AGREED};
     }
     if (!judge->has_verdict ||
         (!clock_offset_is_tolerable(own_ms - judge->judged_ms) && !MUTANT(CLOCK_STEP_OUTVOTED))) {
         return unknown;
     }
-    const uint64_t witnessed_ms = time_earlier(now.wall_ms, WALL_MS_MAX) - (uint64_t)offset_ms;
     if (judge->times_count == 1 && !MUTANT(CLOCK_OUTVOTED_BY_ONE)) {
-        return (struct judged_time){time_earlier(now.wall_ms, witnessed_ms),
-                                    time_later(now.wall_ms, witnessed_ms), offset_ms,
-                                    TIME_DISPUTED};
+        return time_between(now, 0, offset_ms);
     }
-    return (struct judged_time){witnessed_ms, witnessed_ms, offset_ms, TIME_AGREED};
+    return time_between(now, correction_ms, correction_ms + (is_supported ? 0 : recent_ms));
 }

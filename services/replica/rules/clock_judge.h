@@ -13,6 +13,7 @@
  * - Otherwise two or more witnesses outvote it, and the nearest time in their range is used.
  * - A single witness cannot show which clock is wrong, so the time is disputed. Lifetimes then
  *   begin by the later clock, and end by the earlier one.
+ * - So it is if only remembered answers support it. They drift and freeze with the local clocks.
  * - A clock that has stepped is judged only once some witness has answered again, since all may
  *   have stepped together, or the monotonic clock may have stopped while the machine was suspended.
  * - A clock that there is nothing to compare with is used: the member has no co-owners, or those
@@ -55,6 +56,7 @@ struct clock_witness {
     uint32_t id;
     enum { WITNESS_SILENT = 0, WITNESS_ABSTAINS, WITNESS_HAS_TIME } state;
     struct clock_range range;
+    uint64_t round; /* of its last answer */
 };
 
 /* Starts out as all zeros. */
@@ -63,6 +65,9 @@ struct clock_judge {
     uint32_t witnesses_count;
     uint32_t times_count; /* of the witnesses that have sent one, which make up `range` */
     struct clock_range range;
+    /* It spans the answers of the last round that had any, and of the one in progress. */
+    struct clock_range recent;
+    uint64_t round, answered_round; /* the latter is the last that has ended with an answer */
     struct local_time round_began;
     bool has_answer;   /* in this round */
     bool has_verdict;  /* a round has ended with an answer from one of them, or there was none */

@@ -149,13 +149,19 @@ Test(clocks, a_member_that_starts_with_a_wrong_clock_sweeps_nothing_and_is_repor
     REPLICAS_AWAIT(!has_skew(0, "") && !has_skew(1, "") && !has_skew(2, ""));
 }
 
-Test(clocks, a_clock_is_outvoted_while_another_member_is_down) {
+Test(clocks, no_key_expires_early_while_another_member_is_down) {
     form(3);
     replicas_close(&replicas.members[2]);
     replicas_run(4 * SETTLE_MS);
-    set_clock(1, WRONG_MS);
-    cr_assert_eq(surviving(), KEYS);
-    expect_true_lifetimes(1, HENGE_OP_PUT);
+    for (int64_t sign = 1; sign >= -1; sign -= 2) {
+        set_clock(1, sign * WRONG_MS);
+        cr_assert_eq(surviving(), KEYS);
+        replicas_run(SETTLE_MS);
+        cr_assert_eq(run_all(HENGE_OP_PUT, 0, HOUR_MS), KEYS);
+        set_clock(1, 0);
+        replicas_run(SETTLE_MS);
+        cr_assert_eq(surviving(), KEYS);
+    }
 }
 
 Test(clocks, two_members_that_disagree_end_no_lifetime_early) {

@@ -126,6 +126,16 @@ Test(clock_judge, a_step_is_judged_by_a_round_that_began_after_it) {
     cr_assert(is(TIME_AGREED, HOUR_MS));
 }
 
+/* As if this machine had been frozen for an hour, along with all of its clocks. */
+Test(clock_judge, a_remembered_answer_does_not_confirm_a_clock_against_a_recent_one) {
+    cr_assert(ROUND(0, 0));
+    cr_assert(ROUND(HOUR_MS, SILENT));
+    cr_assert(is(TIME_DISPUTED, 0));
+    cr_assert_geq(now().latest_ms, true_ms() + HOUR_MS);
+    cr_assert(ROUND(HOUR_MS, 0));
+    cr_assert(is(TIME_AGREED, 0));
+}
+
 /* As after a suspension, during which the monotonic clock has stopped. */
 Test(clock_judge, a_step_is_not_judged_by_remembered_answers_alone) {
     cr_assert(ROUND(0, 0));
