@@ -113,7 +113,8 @@ void checkpoint_step(struct henge_shard *shard) {
 
 /* --- Starting and stopping --- */
 
-/* The infinite floor of a graceful stop does not say when that was, but the saved epoch bounds it. */
+/* The infinite floor of a graceful stop does not say when that was, but the saved epoch bounds
+ * it. */
 static uint64_t finite_floor(const struct henge_shard *shard) {
     const struct henge_record_version saved = {VERSION_MANAGED | shard->storage.engine.state.epoch,
                                                0};

@@ -56,8 +56,9 @@ static uint64_t page_flags(const struct henge_shard *shard) {
     return !is_complete ? 0 : PAGE_IS_COMPLETE | (is_ready ? PAGE_IS_AUTHORITATIVE : 0);
 }
 
-/* A tombstone can be younger than tombstone_age_s if space was short. A floor that has only an epoch
- * has no age at all, and then an earlier process of this member may have collected one too. */
+/* A tombstone can be younger than tombstone_age_s if space was short. A floor that has only an
+ * epoch has no age at all, and then an earlier process of this member may have collected one
+ * too. */
 static bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
     bool has_collected = (uint32_t)floor == 0 && floor >> 32 < fence_start_epoch(shard);
     for (size_t i = 0; i < BUDGET_IDS; i++) {

@@ -47,7 +47,8 @@ bool findings_conclude(struct henge_shard *shard, struct findings *findings,
     if (!votes_suffice(votes) && !MUTANT(UNVERIFIED_VOTE_COUNTS)) {
         return false;
     }
-    /* If a verified quorum lacks the record, it is an orphan or its tombstone has been collected. */
+    /* If a verified quorum lacks the record, it is an orphan or its tombstone has been
+     * collected. */
     const struct henge_record unverified = record_in(&findings->newer);
     if ((!votes_are_verified(votes) || MUTANT(UNVERIFIED_RECORD_WINS)) &&
         is_newer(&unverified, &result->newer)) {

@@ -67,8 +67,8 @@ void rounds_init(struct henge_shard *shard);
 struct round *round_start(struct henge_shard *shard, const struct round_options *options);
 /* Frees a round whose `ended` has not been called. Its requests may still be executed. */
 void round_abandon(struct henge_shard *shard, struct round *round);
-/* Asks the owners that have failed a persistent round again, if it needs them. Also ends a READ that
- * is only waiting for owners which are no longer available. */
+/* Asks the owners that have failed a persistent round again, if it needs them. Also ends a READ
+ * that is only waiting for owners which are no longer available. */
 void round_repeat(struct henge_shard *shard, struct round *round);
 /* Returns whether round_repeat might ask some owner. */
 bool round_has_failures(const struct round *round);

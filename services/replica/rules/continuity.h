@@ -67,8 +67,9 @@ bool continuity_may_advance_serial(const struct continuity *continuity);
 
 /* Returns true, once, when all keys should be compared in the background. */
 bool continuity_take_comparison(struct continuity *continuity);
-/* No comparison is left to do. Calls to the storage are numbered: `last_call` is the latest that has
- * begun, and `oldest_call` the earliest in flight, or UINT64_MAX. Repeat it until it is verified. */
+/* No comparison is left to do. Calls to the storage are numbered: `last_call` is the latest that
+ * has begun, and `oldest_call` the earliest in flight, or UINT64_MAX. Repeat it until it is
+ * verified. */
 void continuity_note_compared(struct continuity *continuity, uint64_t last_call,
                               uint64_t oldest_call);
 

@@ -12,7 +12,8 @@
  * - While an owner is unverified, a tombstone is sent to all owners again before it is collected.
  *
  * The library does not wait for an owner that is down or unreachable, nor for the list of one that
- * has just crashed too. That leaves the first nine rules. The model rolls back one disk at a time, by any amount, and assumes that:
+ * has just crashed too. That leaves the first nine rules. The model rolls back one disk at a time,
+ * by any amount, and assumes that:
  *
  * - The other owners do not restart until it is verified.
  * - No tombstone has been collected since the snapshot. Only rule 9 guards against that.

@@ -1,5 +1,5 @@
-/* Members that choose their tokens when they join, and keep them after a restart. Join bursts depend
- * on deadlines, so tests/sim/stories/test_placing.c runs them in simulated time. */
+/* Members that choose their tokens when they join, and keep them after a restart. Join bursts
+ * depend on deadlines, so tests/sim/stories/test_placing.c runs them in simulated time. */
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
