@@ -137,8 +137,12 @@ static void update_act(struct update_call *call, enum update_action action, cons
     }
 }
 
+/* The function counts lifetimes from now_ms, so that stays. If it is disputed and exceeds the
+ * expiry time, the key appears to be in its last millisecond. */
 static struct henge_key_info update_info(struct update_call *call) {
-    return info_of(((struct update *)call)->batch);
+    struct henge_key_info info = info_of(((struct update *)call)->batch);
+    info.expires_ms = info.expires_ms != 0 ? time_later(info.expires_ms, info.now_ms) : 0;
+    return info;
 }
 
 static struct henge_record_version update_next_version(struct update_call *call) {
@@ -190,7 +194,9 @@ static enum henge_status apply_effect(struct update *update) {
     struct operation *operation = update->operation;
     const struct value *value = &batch->value;
     struct value *next = &update->next;
-    next->expires_ms = update->call.sets_expiry ? update->call.expires_ms : value->expires_ms;
+    const bool sets_expiry = update->call.sets_expiry &&
+                             update->call.expires_ms != update_info(&update->call).expires_ms;
+    next->expires_ms = sets_expiry ? update->call.expires_ms : value->expires_ms;
     if (update->effect == UPDATE_SETS) {
         next->bytes = operation->value.bytes;
         next->size = operation->value.size;

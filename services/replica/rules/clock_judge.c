@@ -135,7 +135,8 @@ struct judged_time clock_judge_time(const struct clock_judge *judge, struct loca
     }
     const int64_t own_ms = minus_monotonic_ms(now.wall_ms, now.monotonic_ns);
     const int64_t offset_ms = offset_from(judge->range, own_ms);
-    if (offset_ms > 0 ? MUTANT(CLOCK_TRUSTED_AHEAD) : MUTANT(CLOCK_TRUSTED_BEHIND)) {
+    if ((offset_ms > 0 && MUTANT(CLOCK_TRUSTED_AHEAD)) ||
+        (offset_ms < 0 && MUTANT(CLOCK_TRUSTED_BEHIND))) {
         return time_between(now, 0, 0);
     }
     const int64_t correction_ms = clock_offset_is_tolerable(offset_ms) ? 0 : offset_ms;

@@ -17,8 +17,10 @@ static struct { uint32_t done, existed; } counts;
 
 /* Like a server's commands, it reads the time whether or not it sets a lifetime. */
 static uint32_t update(void *context, struct henge_update *input) {
-    const uint64_t now_ms = henge_update_info(input).now_ms;
+    const struct henge_key_info info = henge_update_info(input);
+    const uint64_t now_ms = info.now_ms;
     (void)context;
+    cr_assert(info.expires_ms == 0 || info.expires_ms >= now_ms);
     henge_update_set(input, "u", 1);
     if (input->command != 0) {
         henge_update_expire(input, now_ms + input->command);
@@ -178,6 +180,17 @@ Test(clocks, two_members_that_disagree_end_no_lifetime_early) {
         cr_assert_eq(surviving(), KEYS);
     }
     expect_true_lifetimes(1, HENGE_OP_PUT);
+}
+
+Test(clocks, updates_do_not_keep_a_key_alive_while_the_time_is_disputed) {
+    form(2);
+    set_clock(1, WRONG_MS);
+    replicas_run(SETTLE_MS);
+    cr_assert_eq(run_all(HENGE_OP_UPDATE, 0, 0), KEYS);
+    cr_assert_eq(surviving(), KEYS);
+    replicas.wall_ahead_ms = HOUR_MS;
+    replicas_run(SETTLE_MS);
+    cr_assert_eq(surviving(), 0);
 }
 
 Test(clocks, a_single_member_follows_its_clock) {

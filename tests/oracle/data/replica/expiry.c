@@ -153,7 +153,9 @@ void expiry_update(const struct client_operation *operation, struct henge_update
         fail(FAILURE_API, "operation %u sees an expired value, or a wrong version", operation->id);
     }
     require(value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
-    expiry_of[value] = operation->ttl_ms == 0            ? info.expires_ms
+    /* A disputed time may hide the expiry time that the key keeps. */
+    const uint64_t kept_ms = info.expires_ms == info.now_ms ? UNKNOWN_MS : info.expires_ms;
+    expiry_of[value] = operation->ttl_ms == 0            ? kept_ms
                        : operation->ttl_ms == TTL_CLEARS ? 0
                                                          : info.now_ms + operation->ttl_ms;
     if (operation->ttl_ms != 0) {
