@@ -27,7 +27,7 @@
 
 #define WORK_NS (60 * NS_PER_S)
 #define POSTPONE_NS NS_PER_S
-/* The pause between retries. If one took longer than this, the pause is as long as the retry. */
+/* The pause between retries. If one took longer than this to succeed, the pause is as long. */
 #define RETRY_PAUSE_NS (5 * NS_PER_S)
 /* Periodic passes read values with at most one part in this many of stream_bytes_per_s. */
 enum { BUDGET_PARTS = 10 };
@@ -146,8 +146,8 @@ static void retry_advanced(struct henge_shard *shard, bool has_failed) {
         retry->now = NO_HASHES;
     }
     if (is_empty(retry->now)) {
-        retry->due_ns =
-            shard->now_ns + time_later(RETRY_PAUSE_NS, shard->now_ns - scrub->retry_began_ns);
+        const uint64_t taken_ns = has_failed ? 0 : shard->now_ns - scrub->retry_began_ns;
+        retry->due_ns = shard->now_ns + time_later(RETRY_PAUSE_NS, taken_ns);
     }
 }
 
