@@ -19,7 +19,7 @@ void clocks_receive(struct henge_shard *shard, uint64_t id);
 
 /* Unlike shard_steady_ns, this follows every correction. If it is unknown, a round begins soon. */
 struct judged_time shard_time(struct henge_shard *shard);
-/* The best estimate, which is only good for scheduling. */
+/* The best estimate, which must not decide that a key has expired. */
 static inline uint64_t shard_wall_ms(struct henge_shard *shard) {
     return shard_time(shard).earliest_ms;
 }

@@ -27,12 +27,6 @@ static struct candidate *add(struct candidates *candidates, const struct henge_r
     return candidate;
 }
 
-static bool may_have_expired(struct henge_shard *shard, uint64_t expires_ms) {
-    const struct judged_time time = shard_time(shard);
-    return is_expired(expires_ms, time.earliest_ms) ||
-           (time.certainty == TIME_UNKNOWN && !MUTANT(PAGE_TRUSTS_CLOCK));
-}
-
 /* A key has expired only once its deletion has committed, which a get brings about. */
 static void vouch(struct henge_shard *shard, struct candidate *candidate,
                   struct henge_record record, const struct listing *listing) {
@@ -41,7 +35,8 @@ static void vouch(struct henge_shard *shard, struct candidate *candidate,
     if (needs_value && !listing->has_values) {
         return;
     }
-    if (expires_ms != 0 && may_have_expired(shard, expires_ms) && !MUTANT(PAGE_RETURNS_EXPIRED)) {
+    if (expires_ms != 0 && is_expired(expires_ms, shard_wall_ms(shard)) &&
+        !MUTANT(PAGE_RETURNS_EXPIRED)) {
         candidate->state = MUTANT(PAGE_OMITS_EXPIRED) ? CANDIDATE_ABSENT : CANDIDATE_UNKNOWN;
         return;
     }

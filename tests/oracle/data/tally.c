@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-enum { TOTALS_MAX = 128 };
+enum { TOTALS_MAX = 512 };
 
 struct total {
     const char *group, *name;

@@ -60,7 +60,7 @@ static bool is_trickle_batched(uint32_t members) {
     struct lazy_push push;
     bool is_held = false;
     lazy_push_init(&push);
-    state.table.live_count = members - 1;
+    state.table.statuses[HENGE_ALIVE] = members;
     for (int i = 0; i < 100; i++) {
         state.now_ns += NS_PER_S / 10;
         is_held = lazy_push_holds_back(&push, &state);

@@ -219,10 +219,14 @@ static void page_done(void *context, const struct henge_page *page) {
     }
 }
 
-static size_t scanned(void) {
+/* Counts the keys from one hash until another, which is 0 for the end. */
+static size_t scanned(uint64_t hash, uint64_t until_hash) {
     size_t count = 0;
-    const struct henge_scan scan = {
-        .size_bytes = sizeof(scan), .done = page_done, .context = &count};
+    const struct henge_scan scan = {.size_bytes = sizeof(scan),
+                                    .hash = hash,
+                                    .until_hash = until_hash,
+                                    .done = page_done,
+                                    .context = &count};
     cr_assert_eq(henge_shard_scan(shard_of(0), &scan), HENGE_OK);
     in_flight++;
     REPLICAS_AWAIT(in_flight == 0);
@@ -230,12 +234,18 @@ static size_t scanned(void) {
 }
 
 Test(clocks, a_scan_relies_on_no_wrong_clock) {
+    uint32_t key = 0;
     form(3);
+    while (replicas_primary(&key, sizeof(key)) != 0) {
+        cr_assert_lt(++key, KEYS);
+    }
+    const uint64_t hash = henge_ring_hash(&key, sizeof(key));
     set_clock(1, WRONG_MS);
-    cr_assert_eq(scanned(), KEYS);
+    cr_assert_eq(scanned(0, 0), KEYS);
     set_clock(1, 0);
     replicas.wall_ahead_ms = WRONG_MS;
     replicas_run(SETTLE_MS);
-    set_clock(1, -WRONG_MS);
-    cr_assert_eq(scanned(), 0);
+    set_clock(0, -WRONG_MS);
+    cr_assert_eq(scanned(hash, hash + 1), 0);
+    cr_assert_eq(scanned(0, 0), 0);
 }

@@ -298,6 +298,8 @@ Test(rebuild, a_restart_forgets_what_the_list_covered) {
     const uint32_t key = miss_write_and_stop();
     damage(DAMAGED, key);
     replicas_close(&replicas.members[DAMAGED]);
+    /* As after a graceful stop with an empty list, which a rescan has refilled without that key. */
+    replicas.members[DAMAGED].tables[0].state.unused[WORD_FLOOR] = FLOOR_INFINITE;
     cr_assert_eq(replicas_open(&replicas.members[DAMAGED], 1), HENGE_OK);
     replicas_run(2 * WALKS_MS);
     expect_recovery_from_dead_member(key);
