@@ -34,9 +34,10 @@ henge_register_test(data_oracle_replica sim 600)
 add_test(NAME data_oracle_old_engine COMMAND data_oracle --replica --only old_engine --seeds 2)
 henge_register_test(data_oracle_old_engine sim 600)
 henge_seeds(seeds 8)
-add_test(NAME data_oracle_lost_writes
-    COMMAND data_oracle --replica --only lost_writes --seeds ${seeds})
-henge_register_test(data_oracle_lost_writes sim 600)
+foreach(fault lost_writes rebuild wrong_clock)
+    add_test(NAME data_oracle_${fault} COMMAND data_oracle --replica --only ${fault} --seeds ${seeds})
+    henge_register_test(data_oracle_${fault} sim 600)
+endforeach()
 henge_seeds(seeds 13)
 add_test(NAME data_oracle_firewalls
     COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})

@@ -124,7 +124,7 @@ static void choose_settings(void) {
     shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
-    has_damage |= !is_plain && !only_is_set() && roll(3) == 0;
+    has_damage |= !is_plain && (only_is_set() ? only_selects("rebuild", false) : roll(3) == 0);
     if (has_damage && world.parameters.replicas == 1) {
         trace(NULL, "3 replicas instead, because some will be damaged");
         world.parameters.replicas = 3;
@@ -206,7 +206,7 @@ static bool heals(void) {
 static void run_faults(const uint32_t kinds[2], uint32_t count) {
     static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
     if (has_damage) {
-        (roll(3) == 0 ? rebuilds_inject : damage_inject)();
+        (only_selects("rebuild", roll(3) == 0) ? rebuilds_inject : damage_inject)();
     }
     storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
     world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);
@@ -230,10 +230,11 @@ static void run_faults(const uint32_t kinds[2], uint32_t count) {
 static bool survives_faults(void) {
     const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
                               faults_choose_kinds(replica_faults)};
-    if ((kinds[0] | kinds[1]) == 0) {
+    const bool has_faults = (kinds[0] | kinds[1]) != 0;
+    if (!has_faults && !only_selects("rebuild", false)) {
         return true;
     }
-    run_faults(kinds, 1 + roll(12));
+    run_faults(kinds, has_faults ? 1 + roll(12) : 0);
     return converges() && heals();
 }
 
