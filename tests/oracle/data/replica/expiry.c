@@ -14,7 +14,7 @@
 #include "tests/oracle/data/tally.h"
 #include <string.h>
 
-enum { TIMERS_MAX = 1 << 14, LATEST_START_MS = 20000 };
+enum { TIMERS_MAX = 1 << 14, LATEST_START_MS = 20000, LONGEST_LIFETIME_MS = 40000 };
 #define UNKNOWN_MS UINT64_MAX /* some expiry time */
 #define TTL_CLEARS UINT64_MAX
 
@@ -265,10 +265,17 @@ void expiry_encode(struct copy copy, struct henge_record *record) {
     }
 }
 
+/* A lifetime that began while a wrong clock was disputed may be too long by weeks. */
+static bool is_due_soon(uint64_t expires_ms) {
+    return expires_ms != 0 &&
+           (!clocks_have_outlier() || expires_ms <= world_wall_ms() + LONGEST_LIFETIME_MS);
+}
+
 bool expiry_is_reclaimed(void) {
     for (uint32_t key = 0; has_terms && key < model.keys; key++) {
         const struct member *primary = model_primary(operator_informant(), key);
-        if (primary == NULL || !primary->is_open || storage_visible(primary, key).expires_ms != 0) {
+        if (primary == NULL || !primary->is_open ||
+            is_due_soon(storage_visible(primary, key).expires_ms)) {
             return false;
         }
     }
