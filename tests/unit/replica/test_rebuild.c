@@ -302,6 +302,7 @@ Test(rebuild, a_restart_forgets_what_the_list_covered) {
     replicas.members[DAMAGED].tables[0].state.unused[WORD_FLOOR] = FLOOR_INFINITE;
     cr_assert_eq(replicas_open(&replicas.members[DAMAGED], 1), HENGE_OK);
     replicas_run(2 * WALKS_MS);
+    cr_assert_eq(damaged_shard()->gap.lowest, 0);
     expect_recovery_from_dead_member(key);
 }
 
