@@ -57,10 +57,10 @@ static struct henge_key_info info_of(struct application *batch) {
                                    batch->value.expires_ms, now_ms_of(batch)};
 }
 
-/* A result never shows a key that has outlived its expiry time, even if the time is disputed. */
+/* A result has the time by which the key will expire, so that it shows how long that will take. */
 static struct henge_key_info result_info_of(struct application *batch) {
     struct henge_key_info info = info_of(batch);
-    info.now_ms = info.expires_ms != 0 ? time_earlier(info.now_ms, info.expires_ms) : info.now_ms;
+    info.now_ms = time_of(batch)->earliest_ms;
     return info;
 }
 

@@ -121,7 +121,7 @@ static struct henge_record_version stored_version(struct henge_shard *shard, str
         }
     }
     if (value->expires_ms != 0) {
-        const uint64_t now_ms = shard_wall_ms(shard);
+        const uint64_t now_ms = shard_time(shard).latest_ms;
         version.low |= lifetime_encode(time_later(value->expires_ms, now_ms) - now_ms);
     }
     return version;

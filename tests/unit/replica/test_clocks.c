@@ -182,6 +182,26 @@ Test(clocks, two_members_that_disagree_end_no_lifetime_early) {
     expect_true_lifetimes(1, HENGE_OP_PUT);
 }
 
+Test(clocks, a_result_shows_the_time_left_while_the_time_is_disputed) {
+    form(2);
+    set_clock(1, WRONG_MS);
+    replicas_run(SETTLE_MS);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        struct henge_key_info info = {0};
+        const struct henge_terms terms = {.size_bytes = sizeof(terms), .info_out = &info};
+        const struct henge_operation get = {.size_bytes = sizeof(get),
+                                            .kind = HENGE_OP_GET,
+                                            .key = &key,
+                                            .key_bytes = sizeof(key),
+                                            .done = done};
+        cr_assert_eq(henge_shard_submit_with(shard_of(0), &get, &terms), HENGE_OK);
+        in_flight++;
+        REPLICAS_AWAIT(in_flight == 0);
+        cr_assert(info.expires_ms > info.now_ms + HOUR_MS / 2 &&
+                  info.expires_ms < info.now_ms + HOUR_MS);
+    }
+}
+
 Test(clocks, updates_do_not_keep_a_key_alive_while_the_time_is_disputed) {
     form(2);
     set_clock(1, WRONG_MS);
