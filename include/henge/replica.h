@@ -75,8 +75,8 @@ struct henge_key_info {
     uint64_t expires_ms; /* the key is deleted once now_ms exceeds this; 0: never */
     /* The primary's wall clock, or the time of the co-owners that outvote it, in milliseconds since
      * 1970. Only operations that meet or set an expiry time wait for that comparison. If only two
-     * clocks are known and they disagree, a result has the earlier one. An update function gets the
-     * later one, and a key that has expired by that alone appears to have no time left. */
+     * clocks are known and they disagree, a read gets the earlier one and a write the later one.
+     * A key that has expired by that one alone appears to a write to have no time left. */
     uint64_t now_ms;
 };
 

@@ -57,10 +57,16 @@ static struct henge_key_info info_of(struct application *batch) {
                                    batch->value.expires_ms, now_ms_of(batch)};
 }
 
-/* A result has the time by which the key will expire, so that it shows how long that will take. */
-static struct henge_key_info result_info_of(struct application *batch) {
+/* While the time is disputed, a read shows how long the key will live if it stays so. A write shows
+ * only what is certain, since the holder of a lock relies on that. */
+static struct henge_key_info result_info_of(struct application *batch,
+                                            const struct operation *operation) {
     struct henge_key_info info = info_of(batch);
-    info.now_ms = time_of(batch)->earliest_ms;
+    if (!operation->changes) {
+        info.now_ms = time_of(batch)->earliest_ms;
+    } else if (info.expires_ms != 0) {
+        info.now_ms = time_earlier(info.now_ms, info.expires_ms);
+    }
     return info;
 }
 
@@ -318,7 +324,7 @@ static enum henge_status apply_one(struct application *batch, struct operation *
             meets_condition(batch, operation->terms) ? apply_kind(batch, operation) : HENGE_STALE;
     }
     if (operation->terms != NULL) {
-        operation->terms->info = result_info_of(batch);
+        operation->terms->info = result_info_of(batch, operation);
     }
     return status;
 }
