@@ -154,7 +154,7 @@ Test(clocks, a_member_that_starts_with_a_wrong_clock_sweeps_nothing_and_is_repor
 Test(clocks, no_key_expires_early_while_another_member_is_down) {
     form(3);
     replicas_close(&replicas.members[2]);
-    replicas_run(4 * SETTLE_MS);
+    replicas_run(UINT64_C(4) * SETTLE_MS);
     for (int64_t sign = 1; sign >= -1; sign -= 2) {
         set_clock(1, sign * WRONG_MS);
         cr_assert_eq(surviving(), KEYS);

@@ -301,7 +301,7 @@ Test(rebuild, a_restart_forgets_what_the_list_covered) {
     /* As after a graceful stop with an empty list, which a rescan has refilled without that key. */
     replicas.members[DAMAGED].tables[0].state.unused[WORD_FLOOR] = FLOOR_INFINITE;
     cr_assert_eq(replicas_open(&replicas.members[DAMAGED], 1), HENGE_OK);
-    replicas_run(2 * WALKS_MS);
+    replicas_run(UINT64_C(2) * WALKS_MS);
     cr_assert_eq(damaged_shard()->gap.lowest, 0);
     expect_recovery_from_dead_member(key);
 }
