@@ -47,6 +47,8 @@ function(henge_register_test name label timeout)
     endif()
     if(CMAKE_CROSSCOMPILING) # under an emulator
         math(EXPR timeout "5 * ${timeout}")
+    elseif(NOT HENGE_SANITIZE STREQUAL "")
+        math(EXPR timeout "2 * ${timeout}")
     endif()
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")

@@ -53,7 +53,8 @@ def commands(program, directory):
     script = Process("run").launch(
         [ROOT / "examples/kv/run", "--managed", 0, 0, 0], stdout=subprocess.PIPE, text=True,
         env=os.environ | {"KV_PROGRAM": program, "KV_DIRECTORY": directory,
-                          "HENGE_TOPOLOGY_STALL_MS": "60000"})  # for 32 MiB on a busy machine
+                          # For 32 MiB on a busy machine.
+                          "HENGE_TOPOLOGY_STALL_MS": "60000", "KV_TIMEOUT_MS": "120000"})
     clients = [Client(int(script.stdout.readline().split()[3])) for _ in range(3)]
     assert clients[0]("primary", "k") in ("kv-1", "kv-2", "kv-3")
     for number, (command, expected) in enumerate(COMMANDS):
