@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 #include <stddef.h>
 
-/* Later times are cut off here, so that no difference overflows. */
+/* Later times are clamped to this, so that no difference overflows. */
 #define WALL_MS_MAX (UINT64_C(1) << 60)
 
 static int64_t minus_monotonic_ms(uint64_t wall_ms, uint64_t monotonic_ns) {
