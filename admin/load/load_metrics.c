@@ -73,10 +73,10 @@ void load_metrics_print(struct henge_node *node, FILE *out) {
         uint64_t value;
         bool is_known;
     } rows[] = {
-        {"read_bytes_total", "counter", "Bytes of the values returned as the primary.",
+        {"read_bytes_total", "counter", "Bytes of the values returned by reads as the primary.",
          load.read_bytes, true},
         {"written_bytes_total", "counter",
-         "Bytes of the values and arguments received as the primary, except for failures.",
+         "Bytes of the arguments and replies of writes as the primary, except for failures.",
          load.written_bytes, true},
         {"keys", "gauge", "Keys of which this member stores a copy; absent while unknown.",
          load.keys, has_keys},

@@ -59,8 +59,8 @@ struct henge_load {
      * to a condition, so it is not a failure. */
     uint64_t submitted_failures[HENGE_LOAD_KINDS_MAX];
     uint64_t executed_failures[HENGE_LOAD_KINDS_MAX];
-    /* The values and arguments that it has returned and received as the primary, except for scans
-     * and failures. */
+    /* As the primary: the values that its reads have returned, and the arguments and replies of its
+     * writes. Scans and failures do not count. */
     uint64_t read_bytes, written_bytes;
     uint64_t syncs, sync_ns; /* as in struct henge_replica_stats */
 

@@ -182,7 +182,8 @@ static void measure(struct henge_shard *shard, const struct operation *operation
     uint32_t roles = operation->is_forwarded ? 0 : LOAD_SUBMITTED;
     if (is_executing(queue)) {
         roles |= LOAD_EXECUTED;
-        counter_add(&shard->load.read_bytes, result->value_bytes);
+        counter_add(traits.may_write ? &shard->load.written_bytes : &shard->load.read_bytes,
+                    result->value_bytes);
         counter_add(&shard->load.written_bytes, failed == 0 ? operation->argument_bytes : 0);
         hot_keys_note(shard, (struct key){queue->key, queue->key_bytes}, traits.may_write);
     }
