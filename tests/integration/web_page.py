@@ -122,6 +122,10 @@ def check_planning(browser):
     browser.run("document.getElementById('details').click()")
     until("the balance of each member", lambda: len(re.findall(r"\d\.\d\dx / 1\.00x\s+2", browser.text("members"))) == 3)
     browser.run("document.getElementById('details').click()")
+    until("a zone selector that shows its text", lambda: browser.run(
+        "const select = document.getElementById('stop-zone'), copy = select.cloneNode(true);"
+        "copy.style.cssText = 'position: absolute; max-width: none'; select.after(copy);"
+        "const fits = select.length > 1 && select.offsetWidth >= copy.offsetWidth; copy.remove(); return fits"))
     until("a zone that can stop", lambda: stop_result(browser, "", "zone-1").startswith("Safe: "))
     until("an unknown name", lambda: 'no member named "<b>"' in stop_result(browser, "kv-1 <b>"))
     until("members that cannot", lambda: "Not safe: 100% of the keys" in stop_result(browser, "kv-1, kv-2"))
@@ -141,7 +145,7 @@ def check_failure(browser, cluster):
     until("the next step", lambda: "restart kv-2" in browser.text("findings") + browser.text("topology-notes"))
     until("its death", lambda: "kv-2 was declared dead" in browser.text("events"))
     until("what cannot stop now", lambda: re.match(r"(?s)Not safe: .*kv-2 \(down\)", stop_result(browser, "kv-1")))
-    until("that it has no data", lambda: [row["name"] for row in browser.members() if row.get("operations") == "no data"] == ["kv-2"])
+    until("that it has no report", lambda: [row["name"] for row in browser.members() if row.get("operations") == "no report"] == ["kv-2"])
     browser.picture("storage-down")
     cluster.members[2].start()
     until("its return", lambda: "kv-2 caught up and took its primaries back" in browser.text("epochs"))
@@ -214,8 +218,8 @@ def check_many_members(browser):
     browser.picture("storage-many")
     browser.run("document.querySelector('th.disk button').click()")
     assert browser.members()[0]["name"] == many_members.FULL
-    browser.run("[...document.querySelectorAll('#flags button')].find(one => one.textContent === '11 no data').click()")
-    assert [row["operations"] for row in browser.members()] == ["no data"] * 11
+    browser.run("[...document.querySelectorAll('#flags button')].find(one => one.textContent === '11 no report').click()")
+    assert [row["operations"] for row in browser.members()] == ["no report"] * 11
     browser.type("search", "")
     browser.run("document.getElementById('more').click()")
     assert browser.run("return document.getElementById('members').rows.length") == 1000

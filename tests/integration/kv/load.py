@@ -70,7 +70,7 @@ def check(cluster):
     assert [(key["key"], key["key_bytes"]) for key in load["hot_keys"]] == [(SHOWN, len(hot))], load
     wait_for(lambda: has_hot_key(load := load_of(silent)) and load["keys"] == KEYS + 1
              and load["key_count"] == "counted", "the number of keys")
-    partial = rf"(?s)2 of 3 report.*~{KEYS + 1}\n.*\nkv-2 +UP[ -]+no data\n"
+    partial = rf"(?s)2 of 3 report.*~{KEYS + 1}\n.*\nkv-2 +UP[ -]+no report\n"
     until(lambda: not re.search(partial, text := private.henge("load").stdout) and f"in {text}")
 
     hidden = wait_for(lambda: has_hot_key(over_http(ports[0])), "the hidden key")

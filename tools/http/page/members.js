@@ -40,7 +40,7 @@ function statusOf(row) {
 }
 
 const flagText = flag => flag.replace('_', ' ');
-const flagsOf = row => (!row.load ? [] : row.load.has_data ? row.load.flags.map(flagText) : ['no data']);
+const flagsOf = row => (!row.load ? [] : row.load.has_data ? row.load.flags.map(flagText) : ['no report']);
 
 function notesOf(row, word) {
   const notes = (row.roster?.notes ?? '').split(', ').filter(note => note !== word)
@@ -138,8 +138,8 @@ function rowDraw(row, shown) {
     else if (column.bar && row.load?.has_data) barFill(cell, column.text(row), column.bar(row));
     else cell.textContent = column.text(row);
     if (column.name === 'operations' && row.load?.has_data === false) {
-      cell.append(element('span', 'no data', 'faint'));
-      cell.title = `No data: ${row.load.reason}.`;
+      cell.append(element('span', 'no report', 'faint'));
+      cell.title = `No report: ${row.load.reason}.`;
     }
     line.append(cell);
   }
