@@ -53,9 +53,21 @@ def check_metrics(port):
     assert not missing, missing
 
 
+def check_increments(cluster, ports):
+    """Their replies are not reads."""
+    def read_bytes():
+        pages = [fetch("127.0.0.1", port, "/metrics")[1] for port in ports]
+        return [re.search(r"\nhenge_replica_read_bytes_total.*", page)[0] for page in pages]
+
+    before = read_bytes()
+    assert cluster.members[0].ask.pipeline([("incr", "n"), ("del", "n")]) == [1, 1]
+    assert read_bytes() == before
+
+
 def check(cluster):
     private, _, silent = cluster.members
     ports = [member.read_http_port() for member in cluster.members]
+    check_increments(cluster, ports)
     private.ask.write({f"key{number}": "value" for number in range(KEYS)})
     hot = next(key for key in (HOT + b"%03d" % number for number in range(1000))
                if "kv-2" not in private.ask("primary", key))

@@ -81,7 +81,8 @@ def check_page(browser, port, hot_key, has_old):
         rows = browser.members()
         found = [(row["name"], row["flags"]) for row in rows if row["flags"]]
         return (found != [(SLOW, "slow"), (HOT, "hot"), (FULL, "nearly full")]
-                or rows[-1]["operations"].startswith("no report") != has_old) and (rows or "no rows")
+                or rows[-1]["operations"].startswith("no report") != has_old
+                ) and (rows or "no rows")
     browser.open(f"http://127.0.0.1:{port}/")
     browser.resize(1280, 900)
     until(problem, 60, 1)
