@@ -84,8 +84,8 @@ void credentials_describe(struct buffer *text) {
             buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,
             "# Security\r\nauth_failures:%" PRIu64 "\r\ntls_handshake_failures:%" PRIu64
             "\r\ntls_certificate_expiry:%" PRId64 "\r\ncredentials_reload_failed:%d\r\n",
-            status.failed_logins, status.failed_handshakes,
-            status.validity[TLS_OWN_CERTIFICATE].not_after_s, status.has_reload_failed);
+            status.failed_logins, status.failed_handshakes, tls_files_expiry_s(status.validity),
+            status.has_reload_failed);
     }
 }
 

@@ -34,6 +34,16 @@ static struct validity validity_of(const X509 *certificate) {
                              unix_time(X509_get0_notAfter(certificate))};
 }
 
+int64_t tls_files_expiry_s(const struct validity validity[TLS_CERTIFICATE_COUNT]) {
+    int64_t earliest_s = validity[TLS_OWN_CERTIFICATE].not_after_s;
+    for (size_t i = TLS_ISSUER; i <= TLS_LATER_ISSUER; i++) {
+        if (validity[i].not_after_s != 0 && validity[i].not_after_s < earliest_s) {
+            earliest_s = validity[i].not_after_s;
+        }
+    }
+    return earliest_s;
+}
+
 static bool use_intermediates(const struct loader *loader, BIO *pem) {
     X509 *certificate;
     for (size_t i = 0; (certificate = PEM_read_bio_X509(pem, NULL, NULL, no_passphrase)); i++) {
@@ -41,8 +51,10 @@ static bool use_intermediates(const struct loader *loader, BIO *pem) {
             X509_free(certificate);
             return false;
         }
-        if (i == 0) {
-            loader->validity[TLS_ISSUER] = validity_of(certificate);
+        const struct validity validity = validity_of(certificate);
+        struct validity *kept = &loader->validity[i == 0 ? TLS_ISSUER : TLS_LATER_ISSUER];
+        if (i <= 1 || validity.not_after_s < kept->not_after_s) {
+            *kept = validity;
         }
     }
     const unsigned long error = ERR_peek_last_error();
@@ -91,6 +103,9 @@ static bool use_client_cas(const struct loader *loader, BIO *pem) {
         }
     }
     sk_X509_INFO_pop_free(blocks, X509_INFO_free);
+    /* An intermediate CA is trusted by itself. Adding its root would admit all of the root's
+     * CAs. */
+    is_ok &= X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN) == 1;
     SSL_CTX_set_verify(loader->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     return is_ok && has_certificate;
 }

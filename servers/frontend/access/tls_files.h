@@ -10,11 +10,12 @@ struct tls_files {
     const char *cert_file, *key_file, *client_ca_file;
 };
 
-/* The certificates that must be valid for a handshake to succeed. */
+/* The certificates on which a handshake depends. */
 enum tls_certificate {
     TLS_OWN_CERTIFICATE,
-    /* The first intermediate. Later ones may be cross-signed, and then clients do not need them. */
-    TLS_ISSUER,
+    TLS_ISSUER, /* the first intermediate */
+    /* The later one that expires first. It may be cross-signed, and then clients do not need it. */
+    TLS_LATER_ISSUER,
     TLS_CLIENT_CA, /* all of them together, because any one may be in use */
     TLS_CERTIFICATE_COUNT
 };
@@ -23,6 +24,9 @@ enum tls_certificate {
 struct validity {
     int64_t not_before_s, not_after_s;
 };
+
+/* The earliest expiry time in cert_file, or 0 without one. */
+int64_t tls_files_expiry_s(const struct validity validity[TLS_CERTIFICATE_COUNT]);
 
 struct ssl_ctx_st;
 

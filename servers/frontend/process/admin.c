@@ -37,8 +37,8 @@ static void add_credential_metrics(struct henge_admin_metrics *out) {
                             "Failed TLS handshakes with clients.", NULL,
                             (double)status.failed_handshakes);
         henge_admin_gauge(out, "kv_tls_certificate_expiry_timestamp_seconds",
-                          "When the certificate of the client ports expires.", NULL,
-                          (double)status.validity[TLS_OWN_CERTIFICATE].not_after_s);
+                          "The earliest expiry in the certificate chain of the client ports.", NULL,
+                          (double)tls_files_expiry_s(status.validity));
     }
 }
 

@@ -43,6 +43,7 @@ struct inputs {
 static const char *const certificate_names[TLS_CERTIFICATE_COUNT] = {
     [TLS_OWN_CERTIFICATE] = "the certificate in tls_cert_file",
     [TLS_ISSUER] = "the intermediate certificate in tls_cert_file",
+    [TLS_LATER_ISSUER] = "a further intermediate certificate in tls_cert_file",
     [TLS_CLIENT_CA] = "the CA certificate in tls_client_ca_file"};
 
 static const char *date_of(int64_t unix_s, char text[DATE_BYTES]) {
@@ -59,6 +60,9 @@ static void check_certificate_invalid(const struct inputs *inputs, struct report
     char date[DATE_BYTES];
     for (size_t i = 0; i < TLS_CERTIFICATE_COUNT; i++) {
         const struct validity *validity = &inputs->credentials.validity[i];
+        if (i == TLS_LATER_ISSUER) {
+            continue;
+        }
         if (validity->not_after_s != 0 && inputs->wall_s > validity->not_after_s) {
             CAUSE(out, "clients cannot connect, because %s expired at %s", certificate_names[i],
                   date_of(validity->not_after_s, date));

@@ -178,6 +178,22 @@ def certificates(program, directory):
         assert reply_to(member, "auth", "anything").startswith("-ERR AUTH called without")
 
 
+def intermediate_ca(program, directory):
+    """It admits its own clients, but not those of its root."""
+    cluster = ProtectedCluster(program, directory, 1, TOPOLOGY_STORE="", TOPOLOGY_INIT_MEMBERS=0)
+    member, root, issuing = cluster.members[0], cluster.certificates, Certificates(directory, "sub")
+    root.openssl("req", "-x509", "-days", "2", "-subj", "/CN=sub CA", "-key", issuing.ca_key,
+                 "-CA", root.ca, "-CAkey", root.ca_key, "-out", issuing.ca)
+    issuing.issue(issuing.cert, "extendedKeyUsage=clientAuth")
+    cluster.variables["KV_TLS_CLIENT_CA_FILE"] = issuing.ca
+    member.tls.load_cert_chain(issuing.cert, issuing.key)
+    with cluster:
+        assert member.ask("ping") == "PONG"
+        stranger = ssl.create_default_context(cafile=root.ca)
+        stranger.load_cert_chain(root.cert, root.key)
+        assert reply_to(member, "ping", tls=stranger) is None
+
+
 def addresses(program, directory):
     """One member is behind NAT, one listens on another address, and one has a password."""
     cluster = KvCluster(program, directory, variables={"KV_CLUSTER_PORT": "0"})
@@ -214,5 +230,6 @@ def addresses(program, directory):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as path:
-        {each.__name__: each for each in (protected, certificates, addresses)}[sys.argv[2]](
+        scenarios = (protected, certificates, intermediate_ca, addresses)
+        {each.__name__: each for each in scenarios}[sys.argv[2]](
             sys.argv[1], path)

@@ -104,6 +104,11 @@ def credentials(program, directory):
         await_conditions(member, certificate_expiring="", credentials_not_applied="not valid yet")
         replace(cert, valid + "\ufeff" + expired)  # OpenSSL alone would skip the second one
         await_conditions(member, certificate_invalid="intermediate certificate .* expired")
+        replace(cert, valid + valid + issuer.issue(-89 * DAY, DAY) + valid)
+        await_conditions(member, certificate_expiring="a further intermediate")
+        with urlopen(f"http://127.0.0.1:{port}/metrics", None, PATIENCE_S) as page:
+            expiry = re.search(r"\n\S*kv_tls_certificate_expiry\S* (\S+)", page.read().decode())
+        assert time.time() < float(expiry[1]) <= time.time() + DAY, expiry
         replace(cert, valid)
         replace(client_ca, issuer.issue(DAY, 90 * DAY))
         await_conditions(member, certificate_invalid="tls_client_ca_file is not valid until")
