@@ -17,7 +17,7 @@ add_library(server_frontend OBJECT
     connections/watch.c
     process/admin.c process/descriptors.c process/drain.c process/health.c process/info.c
     process/loop.c process/pinning.c process/ports.c process/process.c process/service.c
-    process/settings_load.c process/settings_table.c
+    process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
     support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c)

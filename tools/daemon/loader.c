@@ -42,6 +42,7 @@ int program_setting_find(const struct program *program, const char *key) {
 static void value_keep(struct loader *loader, size_t index, const char *origin, const char *text) {
     struct program_value *value = &loader->values[index];
     snprintf(value->origin, sizeof(value->origin), "%s", origin);
+    value->is_from_file = false;
     if (snprintf(value->text, sizeof(value->text), "%s", text) >= (int)sizeof(value->text)) {
         loader_complain(loader, origin, "the value is too long");
     }
@@ -134,6 +135,7 @@ static enum henge_status file_take(void *context, const char *key, const char *v
         char origin[ORIGIN_BYTES];
         snprintf(origin, sizeof(origin), "%.400s: %s", loader->options->file, key);
         value_keep(loader, (size_t)index, origin, value);
+        loader->values[index].is_from_file = true;
         return HENGE_OK;
     }
     if (own != NULL && !admin_option_is_own(own) &&

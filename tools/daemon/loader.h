@@ -14,6 +14,7 @@
 struct program_value {
     char text[2 * HENGE_PATH_BYTES]; /* "": not given */
     char origin[ORIGIN_BYTES];       /* "kv.conf: port", "KV_PORT" or "--port" */
+    bool is_from_file;
 };
 
 struct loader {

@@ -10,6 +10,7 @@
 #include "servers/frontend/process/ports.h"
 #include "servers/frontend/process/service.h"
 #include "servers/frontend/process/settings_load.h"
+#include "servers/frontend/process/standalone.h"
 #include "servers/frontend/support/allocator.h"
 #include "servers/frontend/support/clock.h"
 #include "servers/frontend/support/log.h"
@@ -147,6 +148,9 @@ static void supervise(struct process *process, uint64_t now) {
     if (worker->is_serving && !process->admin.is_serving) {
         ports_announce(&process->ports);
         admin_note_serving(&process->admin);
+        if (process->settings.is_standalone) {
+            standalone_announce(&process->settings, process->ports.plain);
+        }
     }
     service_watch(&process->service, worker->is_serving, now);
     health_watch(process->member.node, worker->loop.limits.clients_max, now);
@@ -214,6 +218,7 @@ static enum henge_status run_worker_0(struct process *process) {
 static bool configure(struct process *process, char *reason) {
     struct server_settings *settings = &process->settings;
     if (!pinning_configure(&process->pinning, settings, reason) ||
+        (settings->is_standalone && !standalone_prepare(settings, reason)) ||
         !process->backend->check(settings, reason)) {
         return false;
     }

@@ -30,6 +30,7 @@ struct server_settings {
     const char *control, *http, *remote; /* for struct henge_admin_options */
     size_t members;                      /* the second argument, for kv's gossip mode */
     int ready_fd;                        /* -1: none */
+    bool is_standalone;                  /* see standalone.h */
     bool validates;                      /* check the settings, and call settings_validate */
 };
 

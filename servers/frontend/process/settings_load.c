@@ -5,6 +5,7 @@
 #include "admin/support/listen.h"
 #include "servers/frontend/support/log.h"
 #include "servers/frontend/process/settings_table.h"
+#include "servers/frontend/process/standalone.h"
 #include "tools/daemon/lint.h"
 #include "tools/daemon/loader.h"
 #include "tools/daemon/startup.h"
@@ -12,9 +13,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define SHORT_HELP                                                                                 \
     "Runs one member of a replicated key-value store that speaks the Redis protocol.\v"            \
+    "Without settings, it runs alone on 127.0.0.1:6379, and keeps its data in a subdirectory of "  \
+    "the current one, or in --data-dir.\n\n"                                                       \
     "These are the most common options. Use --help-all for the rest, and for environment "         \
     "variables, signals and exit codes."
 #define FULL_HELP                                                                                  \
@@ -74,15 +78,67 @@ static bool number_parse(const char *text, uint64_t min, uint64_t max, uint64_t 
     return *end == '\0' && *number_out >= min && *number_out <= max;
 }
 
-static bool choice_parse(const char *text, const char *words, uint64_t *index_out) {
+static bool is_duration(const struct setting_row *row) {
+    const size_t size = strlen(row->key);
+    return size > 3 &&
+           (strcmp(row->key + size - 3, "_ms") == 0 || strstr(row->key, "_ms_") != NULL);
+}
+
+/* Returns the word that henged would take this one for, in a setting that is yes or no. */
+static const char *yes_or_no(const char *text) {
+    static const char *const words[][2] = {
+        {"no", "yes"}, {"false", "true"}, {"off", "on"}, {"n", "y"}, {"0", "1"}};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        for (size_t value = 0; value < 2; value++) {
+            if (strcasecmp(text, words[i][value]) == 0) {
+                return words[0][value];
+            }
+        }
+    }
+    return text;
+}
+
+/* Returns the choice among `words`, which have the form "a | b", or NULL. */
+static const char *choice_find(const char *text, const char *words, uint64_t *index_out) {
+    text = strcmp(words, "yes | no") == 0 ? yes_or_no(text) : text;
     for (*index_out = 0; *words != '\0'; ++*index_out) {
         const size_t bytes = strcspn(words, " ");
-        if (strlen(text) == bytes && strncmp(text, words, bytes) == 0) {
-            return true;
+        if (strlen(text) == bytes && strncasecmp(text, words, bytes) == 0) {
+            return words;
         }
         words += bytes + strspn(words + bytes, " |");
     }
-    return false;
+    return NULL;
+}
+
+/* As with key_file, a relative path in a config file may also be relative to that file. */
+static void path_resolve(struct program_value *value) {
+    char sibling[sizeof(value->text)];
+    const char *slash = options.file != NULL ? strrchr(options.file, '/') : NULL;
+    if (slash == NULL || !value->is_from_file || value->text[0] == '\0' || value->text[0] == '/' ||
+        access(value->text, F_OK) == 0) {
+        return;
+    }
+    const int size = snprintf(sibling, sizeof(sibling), "%.*s/%s", (int)(slash - options.file),
+                              options.file, value->text);
+    if (size < (int)sizeof(sibling) && access(sibling, F_OK) == 0) {
+        memcpy(value->text, sibling, sizeof(sibling));
+    }
+}
+
+/* Rewrites the other spellings that henged accepts as the canonical one. */
+static void value_normalize(const struct setting_row *row, struct program_value *value) {
+    uint64_t number;
+    const char *word = row->form != NULL && strchr(row->form, '|') != NULL
+                           ? choice_find(value->text, row->form, &number)
+                           : NULL;
+    if (word != NULL) {
+        snprintf(value->text, sizeof(value->text), "%.*s", (int)strcspn(word, " "), word);
+    } else if (row->type == SETTING_PATH) {
+        path_resolve(value);
+    } else if (is_duration(row) && henge_duration_parse(value->text, &number) == HENGE_OK) {
+        snprintf(value->text, sizeof(value->text), "%" PRIu64, number);
+    }
 }
 
 /* Leaves the effective value in `value`, for --print-config. */
@@ -100,21 +156,35 @@ static void value_parse(const struct setting_row *row, struct program_value *val
     if (text[0] == '\0' && fallback != NULL) {
         snprintf(value->text, sizeof(value->text), "%.*s", (int)strcspn(fallback, " "), fallback);
     }
-    if (row->type == SETTING_TEXT) {
+    value_normalize(row, value);
+    if (row->type == SETTING_TEXT || row->type == SETTING_PATH) {
         memcpy(field, (const void *)&text, sizeof(text));
         return;
     }
-    if (row->type == SETTING_CHOICE && !choice_parse(text, row->form, &number)) {
+    if (row->type == SETTING_CHOICE && choice_find(text, row->form, &number) == NULL) {
         snprintf(reason, sizeof(reason), "%s must be one of %s", value->origin, row->form);
     } else if (row->type == SETTING_NUMBER && text[0] != '\0' &&
                !number_parse(text, row->min, row->max, &number)) {
-        snprintf(reason, sizeof(reason), "%s must be a number from %" PRIu64 " to %" PRIu64,
-                 value->origin, row->min, row->max);
+        snprintf(reason, sizeof(reason), "%s must be a number from %" PRIu64 " to %" PRIu64 "%s",
+                 value->origin, row->min, row->max,
+                 is_duration(row) ? " ms, or a duration such as 5s" : "");
     }
     if (reason[0] != '\0') {
         loader_complain(&loader, "", reason);
     }
     memcpy(field, &number, sizeof(number));
+}
+
+/* --validate and --print-config describe a member of a cluster. */
+static bool is_standalone(void) {
+    const struct daemon_flags *flags = &loader.flags;
+    bool is_allowed = options.file == NULL && flags->arguments[1] == NULL && !options.validate &&
+                      !options.print_config && loader.preset == NULL &&
+                      standalone_allows_environment();
+    for (size_t i = 0; i < flags->count; i++) {
+        is_allowed &= standalone_allows_flag(flags->flags[i].key);
+    }
+    return is_allowed;
 }
 
 static void arguments_parse(struct server_settings *settings) {
@@ -124,6 +194,8 @@ static void arguments_parse(struct server_settings *settings) {
     if (port != NULL) {
         snprintf(value->text, sizeof(value->text), "%s", port[0] != '\0' ? port : "0");
         snprintf(value->origin, sizeof(value->origin), "PORT");
+    } else if (value->text[0] == '\0' && settings->is_standalone) {
+        snprintf(value->text, sizeof(value->text), STANDALONE_PORT);
     } else if (value->text[0] == '\0' && (options.validate || !options.print_config)) {
         loader_complain(&loader, "usage",
                         "the client port is missing; give PORT or --config FILE, or see --help");
@@ -190,7 +262,12 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     server_log_open(HENGE_LOG_WARN, options.log_as_json);
     lint_environment(&program);
     lint_values(&options);
+    const bool runs_alone = is_standalone();
+    if (runs_alone && options.config.data_dir[0] == '\0') {
+        snprintf(options.config.data_dir, sizeof(options.config.data_dir), "%s-data", program.name);
+    }
     *settings_out = (struct server_settings){.shards = 1,
+                                             .is_standalone = runs_alone,
                                              .pin = "no",
                                              .config = options.config,
                                              .ready_fd = options.ready_fd,

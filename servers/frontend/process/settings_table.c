@@ -11,11 +11,12 @@ enum { MOST = 1000000000 };
     FIELD(field), .type = SETTING_NUMBER, .min = (least), .max = (most)
 #define CHOICE(field, words) FIELD(field), .type = SETTING_CHOICE, .form = (words)
 #define TEXT(field, what) FIELD(field), .type = SETTING_TEXT, .form = (what)
+#define PATH(field) FIELD(field), .type = SETTING_PATH, .form = "path"
 
 const struct setting_row setting_rows[] = {
     {NUMBER(port, 0, UINT16_MAX),
-     .description = "Port for clients, which the first argument overrides. It is required, and 0 "
-                    "picks a free one."},
+     .description =
+         "Port for clients, which the first argument overrides. 0 picks a free one. A member of a cluster requires it, and a standalone server defaults to 6379."},
     {NUMBER(cluster_port, 0, UINT16_MAX),
      .description = "Second client port, on which Redis Cluster clients are redirected to a key's "
                     "primary. It decides where keys are stored, so set it on all members from "
@@ -33,18 +34,18 @@ const struct setting_row setting_rows[] = {
      .description = "Port that is announced in place of port, if NAT maps it to another."},
     {NUMBER(announce_cluster_port, 1, UINT16_MAX),
      .description = "Port that is announced in place of cluster_port, if NAT maps it to another."},
-    {TEXT(password_file, "path"),
+    {PATH(password_file),
      .description = "Requires clients to authenticate with AUTH or HELLO. Each line is PASSWORD, "
                     "for the user named default, or USER:PASSWORD, which is also the form for a "
                     "password with a colon. Lines that start with # are comments. A user can have "
                     "several passwords, and all users have full access. Changes take effect "
                     "within about a second, for later logins."},
-    {TEXT(tls_cert_file, "path"),
+    {PATH(tls_cert_file),
      .description = "PEM certificate, followed by any intermediates. With it, the client ports "
                     "accept only TLS 1.2 or later. Changes to the TLS files take effect within "
                     "about a second, for new connections."},
-    {TEXT(tls_key_file, "path"), .description = "Unencrypted PEM private key of tls_cert_file."},
-    {TEXT(tls_client_ca_file, "path"),
+    {PATH(tls_key_file), .description = "Unencrypted PEM private key of tls_cert_file."},
+    {PATH(tls_client_ca_file),
      .description = "Requires clients to present a certificate from one of the CAs in this PEM "
                     "file, in addition to any password."},
     {CHOICE(mode, "auto | managed"), .only = SERVER_KV,

@@ -7,7 +7,7 @@
 
 struct setting_row {
     const char *key; /* its variable is KV_KEY, and its flag --key */
-    enum { SETTING_NUMBER, SETTING_CHOICE, SETTING_TEXT } type;
+    enum { SETTING_NUMBER, SETTING_CHOICE, SETTING_TEXT, SETTING_PATH } type;
     size_t offset;    /* in struct server_settings */
     const char *form; /* the words of a choice, as "a | b", or a description of a text */
     uint64_t min, max;

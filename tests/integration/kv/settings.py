@@ -55,7 +55,7 @@ def mistakes():
           "--config=c.conf", "0")
     fails(2, "c.conf: stream_mb must be a number", "--config=c.conf", "0")
     fails(2, "did you mean '--sigterm'", "--sigtrem=stop", "0")
-    for arguments in ([], ["65536"], ["0", "0"], ["0", "3", "3"], ["x"]):
+    for arguments in (["--insecure"], ["65536"], ["0", "0"], ["0", "3", "3"], ["x"]):
         assert run(*arguments).returncode == 2, arguments
     fails(2, "KV_SIGTERM must be", "0", KV_SIGTERM="never")
     fails(1, "HENGE_WEIGHT", "0", HENGE_WEIGHT="heavy")
