@@ -1,7 +1,9 @@
 # The Redis front end that kv and rocks share. frontend.h gives an overview.
 pkg_check_modules(FRONTEND_TLS IMPORTED_TARGET GLOBAL openssl>=3)
-if(NOT FRONTEND_TLS_FOUND)
-    message(STATUS "Not building servers/kv and servers/rocks, which need OpenSSL 3 (libssl-dev)")
+pkg_search_module(FRONTEND_LUA IMPORTED_TARGET GLOBAL lua5.1 lua-5.1 lua51)
+if(NOT FRONTEND_TLS_FOUND OR NOT FRONTEND_LUA_FOUND)
+    message(STATUS "Not building servers/kv and servers/rocks, which need OpenSSL 3 (libssl-dev) "
+        "and Lua 5.1 (liblua5.1-0-dev)")
     return()
 endif()
 
@@ -12,7 +14,8 @@ set_target_properties(server_text PROPERTIES LINKER_LANGUAGE C)
 add_library(server_frontend OBJECT
     access/credentials.c access/passwords.c access/secret_file.c access/tls.c access/tls_files.c
     commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/replicated.c
-    commands/scans.c commands/session.c commands/updates.c
+    commands/scans.c commands/script_store.c commands/scripts.c commands/session.c
+    commands/statistics.c commands/sweeps.c commands/task.c commands/transactions.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
     connections/watch.c
     process/admin.c process/descriptors.c process/drain.c process/health.c process/info.c
@@ -20,7 +23,11 @@ add_library(server_frontend OBJECT
     process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
-    support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c)
+    scripting/budget.c scripting/conversion.c scripting/library.c scripting/matcher.c
+    scripting/patterns.c scripting/sandbox.c scripting/script.c
+    support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c
+    updates/block.c updates/changes.c updates/draft.c updates/key_commands.c updates/plans.c
+    updates/strings.c updates/updates.c)
 # libhenge-admin does not export the parts that the servers share with henge/server.h.
 foreach(part cpus directory ring_state)
     target_sources(server_frontend PRIVATE ${PROJECT_SOURCE_DIR}/admin/replica_server/${part}.c)
@@ -28,7 +35,7 @@ endforeach()
 target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the servers'.
 target_link_libraries(server_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
-    server_text PkgConfig::FRONTEND_TLS Threads::Threads)
+    server_text PkgConfig::FRONTEND_TLS PkgConfig::FRONTEND_LUA m Threads::Threads)
 
 # Installs example_ENGINE as henge-ENGINE. It is linked again, because CMake cannot rename a target
 # that it installs. Call it once the server has all its libraries.

@@ -10,7 +10,9 @@
  *     protocol/     parses commands, and orders the replies
  *     access/       passwords and TLS
  *     routing/      Redis Cluster's slots and redirections
- *     commands/     the meaning of each command
+ *     scripting/    runs Lua in a sandbox
+ *     updates/      what each command does to a key, and the part of that which runs on its primary
+ *     commands/     dispatches a client's commands, and starts their operations
  *     connections/  listeners and client sockets
  *     process/      settings, workers, signals and shutdown; start with process.h
  *
@@ -22,6 +24,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/queue.h>
 #include <sys/types.h>
 
@@ -38,8 +41,14 @@ static inline char *buffer_bytes(const struct buffer *buffer) {
 static inline size_t buffer_size(const struct buffer *buffer) {
     return buffer->end - buffer->begin;
 }
+void buffer_make_space(struct buffer *buffer, size_t more); /* the slow path of buffer_reserve */
 /* Returns space for `more` bytes. After writing, commit them with `buffer->end += written`. */
-char *buffer_reserve(struct buffer *buffer, size_t more);
+static inline char *buffer_reserve(struct buffer *buffer, size_t more) {
+    if (buffer->room - buffer->end < more) {
+        buffer_make_space(buffer, more);
+    }
+    return buffer->memory + buffer->end;
+}
 /* Sets the capacity, which must hold the contents. Returns false if there is no memory. */
 bool buffer_resize(struct buffer *buffer, size_t room);
 void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
@@ -76,13 +85,19 @@ enum {
     RESP_COMMAND_MAX = 2 * RESP_VALUE_MAX + 1024 * 1024,
     RESP_FRAME_MAX = 16, /* the bytes around a value */
     RESP_INLINE_MAX = 64 * 1024,
-    RESP_ARGUMENTS_MAX = 256 * 1024
+    RESP_ARGUMENTS_MAX = 256 * 1024,
+    RESP_INTEGER_BYTES = 20,
+    RESP_ERROR_BYTES = 256 /* of an error that shows a name */
 };
 
 struct slice {
     const char *bytes;
     size_t size;
 };
+
+static inline bool slices_are_equal(struct slice a, struct slice b) {
+    return a.size == b.size && (a.size == 0 || memcmp(a.bytes, b.bytes, a.size) == 0);
+}
 
 struct command {
     struct slice *arguments; /* RESP_ARGUMENTS_MAX, which point into the input buffer */
@@ -91,10 +106,18 @@ struct command {
     size_t missing; /* if it is incomplete: the bytes that its current argument lacks, or 0 */
 };
 
-/* Parses one command and returns its size in bytes, or 0 if it is incomplete. Returns -1 if it is
- * malformed or too large, after which the stream cannot be resynchronized. The caller provides
- * command_out->arguments. Quoted arguments of an inline command are decoded in place. */
+/* Parses one command and returns its size in bytes, or 0 if it is incomplete. The result is
+ * negative if it is malformed or too large, after which the stream cannot be resynchronized. The
+ * caller provides command_out->arguments. Quoted arguments of an inline command are decoded in
+ * place. */
 ssize_t resp_read(char *bytes, size_t size, struct command *command_out);
+ssize_t resp_read_array(struct slice text, struct command *command_out); /* not an inline one */
+const char *resp_read_error(ssize_t result); /* the reply after a negative result */
+size_t resp_command_size_max(const struct command *command);
+void resp_write_command(struct buffer *out, const struct command *command);
+/* Writes a status or an error whose text may contain line breaks. */
+void resp_write_line(struct buffer *out, const char *prefix, const char *text);
+void resp_write_integer(struct buffer *out, int64_t number);
 void resp_write_text(struct buffer *out, const char *text);           /* appends CRLF to `text` */
 void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or '*' for an array */
 void resp_write_value(struct buffer *out, const void *bytes, size_t size);
@@ -104,20 +127,28 @@ void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3); /* the hea
 /* Like Redis, accepts only the canonical decimal form of a 64-bit integer. */
 bool resp_parse_integer(struct slice text, int64_t *number_out);
 bool resp_is_word(struct slice argument, const char *word); /* in lower case; ignores case */
+struct slice resp_format_integer(int64_t number, char text[RESP_INTEGER_BYTES]);
+int resp_shown_size(struct slice name); /* how much of it an error can show, with "%.*s" */
+const char *resp_unsupported_option(struct slice name); /* valid until the thread's next call */
 
 /* --- The engine: operations on one key --- */
+/* The replica's value_bytes_max, which also limits an update's argument and its reply. */
+enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
+
 /* The kinds from SET_NX on are sent between members, as update commands. Only append to them. */
 enum operation_kind {
     GET = 0,
     EXISTS,
     GET_EXPIRY, /* EXISTS, and also the times */
     SCAN,       /* see scans.h */
+    LIST,       /* a page of keys; the value is a struct henge_scan without a callback */
     SET,
     DELETE,
     SET_NX,
     INCR,
     INCR_BY,
-    CHANGE
+    CHANGE,
+    BLOCK /* see block.h */
 };
 
 static inline bool is_read(enum operation_kind kind) {
@@ -136,13 +167,18 @@ struct result {
         NEEDS_TOPOLOGY,
         NEEDS_UPGRADE, /* a member does not support the operation; nothing was changed */
         TOO_LARGE,
+        REPLY_TOO_LARGE,
+        PATTERN_TOO_SLOW,
         NO_MEMORY,          /* GET: there was none for the value, of which only the size is set */
         NO_MEMORY_IN_DOUBT, /* likewise, for the value that a write has returned */
         STOPPING            /* this member is; nothing was changed */
     } outcome;
-    bool existed;       /* the key had a value before the operation; not set for SET */
-    bool is_applied;    /* SET_NX, CHANGE: its conditions held */
-    struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE; valid only during the callback */
+    bool existed;           /* the key had a value before the operation; not set for SET */
+    bool is_applied;        /* SET_NX, CHANGE: its conditions held */
+    union {                 /* valid only during the callback */
+        struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE, BLOCK */
+        const struct henge_page *page; /* LIST */
+    };
     uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
 };
 
@@ -174,7 +210,7 @@ struct engine {
                               struct slice value, struct time_limits limits);
     void (*cancel)(void *self, struct henge_ticket *ticket); /* `done` is called later */
     uint64_t (*count_keys)(void *self);
-    void (*describe)(void *self, struct buffer *text); /* appends sections of INFO */
+    void (*describe)(void *self, struct buffer *text); /* continues INFO, in the section Memory */
     /* Appends the name of the key's primary, or nothing if it has none. */
     void (*name_primary)(void *self, struct slice key, struct buffer *name);
     /* Appends the value of a setting, or nothing if there is no such setting. */
@@ -199,10 +235,14 @@ enum reply_kind {
     TTL_MS,
     EXPIRY_S,
     EXPIRY_MS,
-    PAGE /* the result's value, which is a whole reply */
+    PAGE,   /* the result's value, which is a whole reply */
+    ENCODED /* likewise, from a block */
 };
 
-enum { OUTPUT_MAX = 1024 * 1024 }; /* no command runs while this much is unsent */
+enum {
+    OUTPUT_MAX = 1024 * 1024,          /* no command runs while this much is unsent */
+    ARRAY_BYTES_MAX = 64 * 1024 * 1024 /* of the reply to MGET or KEYS */
+};
 
 /* A command has one part per key. If any of them fails, its reply is an error. */
 struct part {
@@ -249,6 +289,8 @@ struct replies {
 
 /* Returns the buffer for an immediate reply. Call replies_recount after the command. */
 struct buffer *replies_now(struct replies *replies);
+void replies_adopt(struct replies *replies, struct buffer *text); /* takes its memory */
+bool replies_are_complete(const struct replies *replies);
 void replies_reject(struct replies *replies); /* as overloaded; allocates nothing */
 /* Adds a reply that is complete once reply_part has been called for each key. */
 struct reply *replies_add(struct replies *replies, enum reply_kind kind, size_t keys,
@@ -259,6 +301,10 @@ void replies_recount(struct reply *reply);                          /* after its
 bool reply_reserve(struct reply *reply, size_t value_size);         /* false: there is no memory */
 void reply_element(struct part *part, const struct result *result); /* VALUES: before reply_part */
 void reply_part(struct reply *reply, const struct result *result);
+/* Appends the reply to a command whose last key has had this result. `sum` keys have existed. */
+void reply_write_result(enum reply_kind kind, const struct result *result, size_t sum,
+                        bool is_resp3, struct buffer *out);
+const char *reply_error(enum outcome outcome);
 void replies_flush(struct replies *replies); /* moves leading complete replies to `out` */
 void replies_free(struct replies *replies);  /* incomplete replies are freed by their last part */
 static inline size_t replies_bytes(const struct replies *replies) {
@@ -278,10 +324,12 @@ struct clients {
     LIST_HEAD(all_clients, client) all;
     size_t count;
     size_t last_id;
-    size_t rejected, evicted; /* commands; clients */
-    uint64_t now_ms;          /* when this turn began */
-    bool is_out_of_memory;    /* the system is, whatever the budget says */
-    struct ready_queue {      /* clients with work for clients_turn */
+    size_t rejected, evicted;               /* commands; clients */
+    _Atomic uint64_t commands, connections; /* so far; other threads read them for INFO */
+    bool pipelines_blocks;                  /* multi_across_keys = pipeline */
+    uint64_t now_ms;                        /* when this turn began */
+    bool is_out_of_memory;                  /* the system is, whatever the budget says */
+    struct ready_queue {                    /* clients with work for clients_turn */
         STAILQ_HEAD(ready_list, client) list;
         size_t count;
     } ready, ready_newcomers;
@@ -308,12 +356,26 @@ struct command_job {
     struct buffer saved_keys; /* while it waits */
 };
 
+/* See transactions.h. */
+struct transaction {
+    enum { NOT_IN_TRANSACTION = 0, QUEUING, REPLAYING } state;
+    struct buffer commands; /* in RESP */
+    size_t count;
+    size_t replayed; /* the size of the first command, if that has been started */
+    struct buffer key;
+    bool has_key, writes;
+    bool is_atomic;    /* it can run as one update */
+    const char *error; /* with which EXEC will fail, or NULL */
+};
+
 struct session {
     struct replies replies; /* must be first */
     struct clients *clients;
     size_t id;
     struct buffer name;
     struct command_job job;
+    struct task *task; /* see task.h; NULL: none */
+    struct transaction transaction;
     struct buffer argument;     /* the job's value, if that is not in the input */
     size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
     uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
@@ -325,12 +387,12 @@ struct session {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
         uint64_t deadline_ms;
     } wait;
-    bool needs_password;    /* it may only authenticate or quit */
-    bool is_pipelining;     /* it has sent a command without waiting for the previous reply */
-    bool is_late;           /* the input has waited for longer than delay_ms_max */
-    bool is_gone;           /* replies can no longer be sent */
-    bool is_in_transaction; /* after MULTI */
-    bool is_ending;         /* accept no more commands; close after the last reply */
+    bool needs_password;       /* it may only authenticate or quit */
+    bool is_pipelining;        /* it has sent a command without waiting for the previous reply */
+    bool is_late;              /* the input has waited for longer than delay_ms_max */
+    bool is_gone;              /* replies can no longer be sent */
+    bool wants_other_database; /* its last SELECT was refused */
+    bool is_ending;            /* accept no more commands; close after the last reply */
 };
 
 void session_reply(struct session *session, const char *text); /* a status or an error */
@@ -343,6 +405,9 @@ void session_hello(struct session *session, const struct command *command);
 void session_client(struct session *session, const struct command *command);
 void session_select(struct session *session, const struct command *command);
 void session_auth(struct session *session, const struct command *command);
+void session_close(struct session *session);
+/* Whether any session of the process has had wants_other_database since the last call. */
+bool sessions_want_other_database(void);
 
 /* --- operations.c: starts one client's operations, within its budget --- */
 void operations_open(struct session *session);
@@ -361,6 +426,15 @@ void operations_close(struct session *session);  /* those in flight continue */
 
 /* --- commands.c: the command table --- */
 void command_run(struct session *session, const struct command *command);
+/* Whether the last command has further steps, which must precede the client's next command. */
+static inline bool command_is_unfinished(const struct session *session) {
+    return session->task != NULL || session->transaction.state == REPLAYING;
+}
+bool command_continue(struct session *session); /* takes a step; returns false if it has to wait */
+void command_abandon(struct session *session);
+#define TOO_LARGE_ERROR "-ERR string exceeds maximum allowed size (16 MiB); nothing was changed"
+#define LONG_REPLY_ERROR                                                                           \
+    "-ERR the reply exceeds the limit of 16 MiB for a script or block; nothing was changed"
 #define NOT_AN_INTEGER_ERROR "-ERR value is not an integer or out of range"
 #define NO_PASSWORD_ERROR "-NOAUTH Authentication required."
 #define MISSING_ARGUMENT_ERROR "-ERR syntax error: the last option lacks its argument"

@@ -1,7 +1,7 @@
 /* managed.c - creates and polls the replica, which does all the work of a managed topology. */
 #include "servers/kv/kv.h"
 
-#include "servers/frontend/commands/updates.h"
+#include "servers/frontend/updates/updates.h"
 
 enum { FETCHES_MAX = 32 };
 

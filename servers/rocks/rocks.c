@@ -3,16 +3,16 @@
  * This file is the backend for process.h. rocks behaves like kv under a managed topology, and
  * `shards` is the number of worker threads.
  *
- * The limit on buffers, the client IDs and the client counters in INFO are per worker. The cluster
- * fields of INFO are refreshed every 50 ms. */
+ * The limit on buffers, the client IDs, and rejected_commands and evicted_clients in INFO are per
+ * worker. The cluster fields of INFO are refreshed every 50 ms. */
 #include "servers/rocks/rocks.h"
 
 #include "admin/replica_server/directory.h"
-#include "servers/frontend/commands/updates.h"
 #include "servers/frontend/connections/watch.h"
 #include "servers/frontend/process/process.h"
 #include "servers/frontend/routing/routing.h"
 #include "servers/frontend/support/log.h"
+#include "servers/frontend/updates/updates.h"
 #include "servers/rocks/storage.h"
 
 #include <errno.h>

@@ -232,10 +232,11 @@ Test(kv, keys_and_values_are_any_bytes_up_to_the_limit) {
 Test(kv, bad_input_has_an_error_and_ends_only_its_connection) {
     static const char *const inputs[][2] = {
         {"*x\r\n", "-ERR Protocol error"},
-        {"*99999999\r\n", "-ERR Protocol error"},
+        {"*99999999\r\n", "-ERR Protocol error: the command exceeds the limit of 262144 arguments"},
         {"*1\r\n:3\r\n", "-ERR Protocol error"},
         {"*2\r\n$3\r\nget\r\n$-5\r\n", "-ERR Protocol error"},
-        {"*2\r\n$3\r\nget\r\n$16777217\r\n", "-ERR Protocol error"}};
+        {"*2\r\n$3\r\nget\r\n$16777217\r\n",
+         "-ERR Protocol error: a key or value exceeds the limit of 16 MiB"}};
     for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) {
         FILE *link = dial(ports[0]);
         send_bytes(link, inputs[i][0], strlen(inputs[i][0]));
@@ -256,8 +257,8 @@ Test(kv, bad_input_has_an_error_and_ends_only_its_connection) {
         fclose(link);
     }
     FILE *link = dial(ports[0]);
-    cr_expect_str_eq(ask(link, "nonsense"), "-ERR unknown command");
-    cr_expect_str_eq(ask(link, "get"), "-ERR wrong number of arguments");
+    cr_expect_str_eq(ask(link, "nonsense"), "-ERR unknown command 'nonsense'");
+    cr_expect_str_eq(ask(link, "get"), "-ERR wrong number of arguments for 'get' command");
     cr_expect_str_eq(ask(link, "set a b c"), "-ERR syntax error: unsupported option 'c'");
     cr_expect_str_eq(ask(link, "ping"), "+PONG");
     fclose(link);

@@ -16,7 +16,7 @@ FROM $BASE
 COPY --from=build /out/ /usr/local/
 RUN apt-get update && \
     apt-get install -y --no-install-recommends liburing2 libsodium23 libjansson4 libmicrohttpd12 \
-        libcurl4 libgcrypt20 liblmdb0 libjemalloc2 libssl3 ca-certificates && \
+        libcurl4 libgcrypt20 liblmdb0 liblua5.1-0 libjemalloc2 libssl3 ca-certificates && \
     apt-get clean && rm -rf /var/lib/apt/lists && ldconfig && \
     useradd --uid 7946 --user-group --home-dir /var/lib/kv kv && \
     install -d -o kv -g kv /var/lib/kv /etc/kv

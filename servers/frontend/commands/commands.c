@@ -2,13 +2,15 @@
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/commands/keys.h"
 #include "servers/frontend/commands/scans.h"
+#include "servers/frontend/commands/scripts.h"
+#include "servers/frontend/commands/statistics.h"
+#include "servers/frontend/commands/sweeps.h"
+#include "servers/frontend/commands/task.h"
+#include "servers/frontend/commands/transactions.h"
 #include "servers/frontend/routing/routing.h"
 
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
-
-static const char wrong_arguments[] = "-ERR wrong number of arguments";
 
 /* --- Commands that describe this process --- */
 static void run_echo(struct session *session, const struct command *command) {
@@ -34,23 +36,14 @@ static void run_dbsize(struct session *session, const struct command *command) {
     resp_write_number(replies_now(&session->replies), ':', engine->count_keys(engine->self));
 }
 
-/* Clients wait for "loading:0" before they send commands. */
 static void run_info(struct session *session, const struct command *command) {
-    enum { SECTION_BYTES = 256 };
     const struct engine *engine = &session->clients->engine;
     struct buffer text = {0};
     (void)command;
-    text.end = (size_t)snprintf(
-        buffer_reserve(&text, SECTION_BYTES), SECTION_BYTES,
-        "# Server\r\nhenge_version:%.64s\r\nprocess_id:%d\r\nconnected_clients:%zu\r\nloading:0\r\n"
-        "rejected_commands:%zu\r\nevicted_clients:%zu\r\n",
-        engine->version, (int)getpid(), session->clients->count, session->clients->rejected,
-        session->clients->evicted);
-    if (session->clients->routing != NULL) {
-        routing_describe(&text);
-    }
-    credentials_describe(&text);
+    statistics_describe(session, &text);
     engine->describe(engine->self, &text);
+    routing_describe(session->clients->routing, &text);
+    credentials_describe(&text);
     resp_write_value(replies_now(&session->replies), buffer_bytes(&text), buffer_size(&text));
     buffer_free(&text);
 }
@@ -80,7 +73,7 @@ static void run_config(struct session *session, const struct command *command) {
     const struct slice name = command->arguments[2];
     const bool sets = resp_is_word(command->arguments[1], "set");
     if (sets != (command->count == 4)) {
-        session_reply(session, wrong_arguments);
+        session_reply(session, "-ERR wrong number of arguments for 'config' command");
     } else if (sets) {
         session_reply(session, engine->config_set(engine->self, name, command->arguments[3]));
     } else {
@@ -107,145 +100,97 @@ static void run_quit(struct session *session, const struct command *command) {
     session->is_ending = true;
 }
 
-/* --- Transactions --- */
-/* Keys have different primaries, so kv cannot execute a transaction atomically. Rejecting MULTI
- * would not be enough, because clients send the whole transaction before they read a reply. kv
- * therefore discards the commands that follow MULTI, and fails the EXEC. */
-static void run_multi(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(session,
-                  session->is_in_transaction ? "-ERR MULTI calls can not be nested" : "+OK");
-    session->is_in_transaction = true;
-}
-
-static void run_exec(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(
-        session,
-        !session->is_in_transaction
-            ? "-ERR EXEC without MULTI"
-            : "-EXECABORT kv does not support transactions; use a pipeline without MULTI (in redis-py, transaction=False); nothing was changed");
-    session->is_in_transaction = false;
-}
-
-static void run_discard(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(session, session->is_in_transaction ? "+OK" : "-ERR DISCARD without MULTI");
-    session->is_in_transaction = false;
-}
-
-static void run_watch(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(session, "-ERR kv does not support transactions");
-}
-
-/* --- Scripts --- */
-/* Most scripts that reach a store like this one come from a library that releases a lock. */
-static void run_script(struct session *session, const struct command *command) {
-    (void)command;
-    session_reply(
-        session,
-        "-ERR kv does not support Lua scripts; release a lock with DELIFEQ key token, and extend it with SET key token IFEQ token PX milliseconds");
-}
-
 /* --- Dispatch --- */
-enum { ANY = RESP_ARGUMENTS_MAX };
-enum { READS = 1, WRITES = 2, MANY_KEYS = 4, PAIRS = 8, RUNS_IN_TRANSACTION = 16, NO_AUTH = 32 };
+enum {
+    RUNS_IN_TRANSACTION = SIGNATURE_FLAGS_END, /* instead of being queued */
+    NO_AUTH = 2 * RUNS_IN_TRANSACTION,
+    SCRIPT = 2 * NO_AUTH
+};
 
 static void run_command(struct session *session, const struct command *command);
 
+/* The commands other than those of key_commands.h. */
 static const struct definition {
-    const char *name;
-    size_t least, most; /* argument count, including the name */
-    command_function *run;
-    unsigned flags; /* with READS or WRITES, the first argument is a key */
+    struct signature signature;
+    void (*run)(struct session *session, const struct command *command);
 } definitions[] = {
-    {"get", 2, 2, keys_get, READS},
-    {"set", 3, ANY, keys_set, WRITES},
-    {"setnx", 3, 3, keys_setnx, WRITES},
-    {"incr", 2, 2, keys_increment, WRITES},
-    {"incrby", 3, 3, keys_increment, WRITES},
-    {"decr", 2, 2, keys_decrement, WRITES},
-    {"decrby", 3, 3, keys_decrement, WRITES},
-    {"del", 2, ANY, keys_del, WRITES | MANY_KEYS},
-    {"exists", 2, ANY, keys_exists, READS | MANY_KEYS},
-    {"mget", 2, ANY, keys_mget, READS | MANY_KEYS},
-    {"mset", 3, ANY, keys_mset, WRITES | MANY_KEYS | PAIRS},
-    {"setex", 4, 4, keys_setex, WRITES},
-    {"psetex", 4, 4, keys_psetex, WRITES},
-    {"getex", 2, ANY, keys_getex, WRITES},
-    {"getdel", 2, 2, keys_getdel, WRITES},
-    {"delifeq", 3, 3, keys_delifeq, WRITES},
-    {"unlink", 2, ANY, keys_del, WRITES | MANY_KEYS},
-    {"append", 3, 3, keys_append, WRITES},
-    {"strlen", 2, 2, keys_strlen, READS},
-    {"type", 2, 2, keys_type, READS},
-    {"expire", 3, ANY, keys_expire, WRITES},
-    {"pexpire", 3, ANY, keys_pexpire, WRITES},
-    {"expireat", 3, ANY, keys_expireat, WRITES},
-    {"pexpireat", 3, ANY, keys_pexpireat, WRITES},
-    {"persist", 2, 2, keys_persist, WRITES},
-    {"ttl", 2, 2, keys_ttl, READS},
-    {"pttl", 2, 2, keys_pttl, READS},
-    {"expiretime", 2, 2, keys_expiretime, READS},
-    {"pexpiretime", 2, 2, keys_pexpiretime, READS},
-    {"scan", 2, ANY, scans_scan, 0},
-    {"export", 2, ANY, scans_export, 0},
-    {"ping", 1, 2, run_ping, 0},
-    {"echo", 2, 2, run_echo, 0},
-    {"dbsize", 1, 1, run_dbsize, 0},
-    {"info", 1, ANY, run_info, 0},
-    {"primary", 2, 2, run_primary, 0},
-    {"command", 1, ANY, run_command, 0},
-    {"config", 3, 4, run_config, 0},
-    {"hello", 1, ANY, session_hello, NO_AUTH},
-    {"client", 2, ANY, session_client, 0},
-    {"select", 2, 2, session_select, 0},
-    {"auth", 2, 3, session_auth, NO_AUTH},
-    {"watch", 2, ANY, run_watch, 0},
-    {"multi", 1, ANY, run_multi, RUNS_IN_TRANSACTION},
-    {"exec", 1, 1, run_exec, RUNS_IN_TRANSACTION},
-    {"discard", 1, 1, run_discard, RUNS_IN_TRANSACTION},
-    {"eval", 1, ANY, run_script, 0},
-    {"evalsha", 1, ANY, run_script, 0},
-    {"script", 1, ANY, run_script, 0},
-    {"quit", 1, 1, run_quit, RUNS_IN_TRANSACTION | NO_AUTH},
-    {"repair", 1, 1, run_repair, 0},
-    {"cluster", 2, ANY, layout_command, 0},
-    {"readonly", 1, 1, run_cluster_mode, 0},
-    {"readwrite", 1, 1, run_cluster_mode, 0},
-    {"asking", 1, 1, run_cluster_mode, 0},
+    {{"evalsha", 3, ANY, SCRIPT | RUNS_IN_TRANSACTION}, scripts_evalsha},
+    {{"eval", 3, ANY, SCRIPT | RUNS_IN_TRANSACTION}, scripts_eval},
+    {{"multi", 1, ANY, RUNS_IN_TRANSACTION}, transactions_multi},
+    {{"exec", 1, 1, RUNS_IN_TRANSACTION}, transactions_exec},
+    {{"discard", 1, 1, RUNS_IN_TRANSACTION}, transactions_discard},
+    {{"watch", 2, ANY, RUNS_IN_TRANSACTION}, transactions_watch},
+    {{"unwatch", 1, 1, 0}, transactions_unwatch},
+    {{"script", 2, ANY, 0}, scripts_script},
+    {{"keys", 2, 2, 0}, sweeps_keys},
+    {{"flushdb", 1, ANY, 0}, sweeps_flushdb},
+    {{"flushall", 1, ANY, 0}, sweeps_flushall},
+    {{"scan", 2, ANY, 0}, scans_scan},
+    {{"export", 2, ANY, 0}, scans_export},
+    {{"ping", 1, 2, 0}, run_ping},
+    {{"echo", 2, 2, 0}, run_echo},
+    {{"dbsize", 1, 1, 0}, run_dbsize},
+    {{"info", 1, ANY, 0}, run_info},
+    {{"primary", 2, 2, 0}, run_primary},
+    {{"command", 1, ANY, 0}, run_command},
+    {{"config", 3, 4, 0}, run_config},
+    {{"hello", 1, ANY, NO_AUTH}, session_hello},
+    {{"client", 2, ANY, 0}, session_client},
+    {{"select", 2, 2, 0}, session_select},
+    {{"auth", 2, 3, NO_AUTH}, session_auth},
+    {{"quit", 1, 1, RUNS_IN_TRANSACTION | NO_AUTH}, run_quit},
+    {{"repair", 1, 1, 0}, run_repair},
+    {{"cluster", 2, ANY, 0}, layout_command},
+    {{"readonly", 1, 1, 0}, run_cluster_mode},
+    {{"readwrite", 1, 1, 0}, run_cluster_mode},
+    {{"asking", 1, 1, 0}, run_cluster_mode},
 };
 
 enum { DEFINITIONS = sizeof(definitions) / sizeof(definitions[0]) };
 
-static const struct definition *find(struct slice name) {
+static const struct signature *find_other(struct slice name) {
     for (size_t i = 0; i < DEFINITIONS; i++) {
-        if (resp_is_word(name, definitions[i].name)) {
-            return &definitions[i];
+        if (signature_has_name(&definitions[i].signature, name)) {
+            return &definitions[i].signature;
         }
     }
     return NULL;
 }
 
-static size_t key_step(const struct definition *definition) {
-    return (definition->flags & PAIRS) != 0 ? 2 : 1;
+/* Returns the first member of a struct key_command if is_on_keys, or else of a struct
+ * definition. */
+static const struct signature *find(struct slice name) {
+    const struct key_command *on_keys = key_commands_find(name);
+    return on_keys != NULL ? &on_keys->signature : find_other(name);
+}
+
+static bool is_on_keys(const struct signature *signature) {
+    return (signature->flags & (READS | WRITES)) != 0;
+}
+
+static size_t commands_count(void) {
+    return key_commands_count() + DEFINITIONS;
+}
+
+static const struct signature *commands_at(size_t index) {
+    return index < key_commands_count() ? &key_commands_at(index)->signature
+                                        : &definitions[index - key_commands_count()].signature;
 }
 
 /* Writes the name, the arity, the flags, the first and last key, the step between keys, and four
  * lists that may be empty. */
-static void write_definition(struct buffer *out, const struct definition *definition) {
-    const bool has_key = (definition->flags & (READS | WRITES)) != 0;
-    const char *flags = !has_key                           ? "*0"
-                        : (definition->flags & READS) != 0 ? "*1\r\n+readonly"
-                                                           : "*1\r\n+write";
+static void write_definition(struct buffer *out, const struct signature *signature) {
+    const bool has_key = is_on_keys(signature);
+    const char *flags = !has_key                          ? "*0"
+                        : (signature->flags & READS) != 0 ? "*1\r\n+readonly"
+                                                          : "*1\r\n+write";
     char text[128];
     snprintf(text, sizeof(text), ":%s%zu\r\n%s\r\n:%d\r\n:%d\r\n:%d\r\n*0\r\n*0\r\n*0\r\n*0",
-             definition->least == definition->most ? "" : "-", definition->least, flags, has_key,
-             (definition->flags & MANY_KEYS) != 0 ? -1 : has_key,
-             has_key ? (int)key_step(definition) : 0);
+             signature->least == signature->most ? "" : "-", signature->least, flags, has_key,
+             (signature->flags & MANY_KEYS) != 0 ? -1 : has_key,
+             has_key ? (int)signature_key_step(signature) : 0);
     resp_write_number(out, '*', 10);
-    resp_write_string(out, definition->name);
+    resp_write_string(out, signature->name);
     resp_write_text(out, text);
 }
 
@@ -255,31 +200,39 @@ static void run_command(struct session *session, const struct command *command) 
     const bool has_table = session->clients->routing != NULL;
     struct buffer *out = replies_now(&session->replies);
     if (has_table && (command->count == 1 || resp_is_word(subcommand, "info"))) {
-        const size_t count = command->count > 2 ? command->count - 2 : DEFINITIONS;
+        const size_t count = command->count > 2 ? command->count - 2 : commands_count();
         resp_write_number(out, '*', count);
         for (size_t i = 0; i < count; i++) {
-            const struct definition *definition =
-                command->count > 2 ? find(command->arguments[2 + i]) : &definitions[i];
-            if (definition != NULL) {
-                write_definition(out, definition);
+            const struct signature *signature =
+                command->count > 2 ? find(command->arguments[2 + i]) : commands_at(i);
+            if (signature != NULL) {
+                write_definition(out, signature);
             } else {
                 resp_write_null(out, session->replies.is_resp3);
             }
         }
     } else if (has_table && resp_is_word(subcommand, "count")) {
-        resp_write_number(out, ':', DEFINITIONS);
+        resp_write_number(out, ':', commands_count());
     } else {
         resp_write_text(out, resp_is_word(subcommand, "docs") && session->replies.is_resp3 ? "%0"
                                                                                            : "*0");
     }
 }
 
-static bool redirect(struct session *session, const struct definition *definition,
+/* The commands of a MULTI block are forwarded instead, because a client could not resend just
+ * one. */
+static bool redirect(struct session *session, const struct signature *signature,
                      const struct command *command) {
-    return session->replies.is_cluster_port && (definition->flags & (READS | WRITES)) != 0 &&
-           routing_redirect(session, &command->arguments[1],
-                            (definition->flags & MANY_KEYS) != 0 ? command->count - 1 : 1,
-                            key_step(definition));
+    if (!session->replies.is_cluster_port || session->transaction.state != NOT_IN_TRANSACTION) {
+        return false;
+    }
+    if ((signature->flags & SCRIPT) != 0) {
+        const struct slice *key = scripts_key(command);
+        return key != NULL && routing_redirect(session, key, 1, 1);
+    }
+    return is_on_keys(signature) && routing_redirect(session, &command->arguments[1],
+                                                     signature_keys_end(signature, command) - 1,
+                                                     signature_key_step(signature));
 }
 
 /* Any web page can make a browser send an HTTP request to this port, and the lines of its body
@@ -293,25 +246,56 @@ static bool is_http(const struct command *command) {
             (command->count >= 3 && last.size > 5 && memcmp(last.bytes, "HTTP/", 5) == 0));
 }
 
-void command_run(struct session *session, const struct command *command) {
-    const struct definition *definition = find(command->arguments[0]);
-    const bool is_valid = definition != NULL && command->count >= definition->least &&
-                          command->count <= definition->most &&
-                          ((definition->flags & PAIRS) == 0 || command->count % 2 == 1);
-    if (is_valid && session->needs_password && (definition->flags & NO_AUTH) == 0) {
-        session_reply(session, NO_PASSWORD_ERROR);
-    } else if (is_valid && session->is_in_transaction &&
-               (definition->flags & RUNS_IN_TRANSACTION) == 0) {
-        session_reply(session, "+QUEUED");
-    } else if (is_valid) {
-        if (!redirect(session, definition, command)) {
-            definition->run(session, command);
-        }
-    } else if (is_http(command)) {
+/* `signature` is NULL if the command is unknown. */
+static void reject(struct session *session, const struct signature *signature,
+                   const struct command *command) {
+    const struct slice name = command->arguments[0];
+    if (is_http(command)) {
         session_reply(session,
                       "-ERR Protocol error: this port speaks the Redis protocol, not HTTP");
         session->is_ending = true;
+    } else if (signature != NULL) {
+        signature_write_mismatch(signature, replies_now(&session->replies));
     } else {
-        session_reply(session, definition == NULL ? "-ERR unknown command" : wrong_arguments);
+        char error[RESP_ERROR_BYTES];
+        snprintf(error, sizeof(error), "-ERR unknown command '%.*s'", resp_shown_size(name),
+                 name.bytes);
+        session_reply(session, error);
     }
+    transactions_note_error(session);
+}
+
+void command_run(struct session *session, const struct command *command) {
+    const struct signature *signature = find(command->arguments[0]);
+    if (signature == NULL || !signature_accepts(signature, command)) {
+        reject(session, signature, command);
+    } else if (session->needs_password && (signature->flags & NO_AUTH) == 0) {
+        session_reply(session, NO_PASSWORD_ERROR);
+    } else if (session->transaction.state == QUEUING &&
+               (signature->flags & RUNS_IN_TRANSACTION) == 0) {
+        transactions_queue(session, signature, command);
+    } else if (redirect(session, signature, command)) {
+        return;
+    } else if (is_on_keys(signature)) {
+        keys_start(session, (const struct key_command *)signature, command);
+    } else {
+        ((const struct definition *)signature)->run(session, command);
+    }
+}
+
+bool command_continue(struct session *session) {
+    struct command command;
+    if (session->task != NULL) {
+        return task_continue(session);
+    }
+    if (transactions_next(session, &command)) {
+        session->is_pipelining = true;
+        command_run(session, &command);
+    }
+    return true;
+}
+
+void command_abandon(struct session *session) {
+    task_abandon(session);
+    transactions_reset(session);
 }

@@ -1,5 +1,14 @@
-/* glob.c - matches a key against a pattern, in time proportional to the product of their sizes. */
-#include "servers/frontend/commands/scans.h"
+/* glob.c - see glob.h. */
+#include "servers/frontend/commands/glob.h"
+
+#include "servers/frontend/commands/script_store.h"
+
+/* A step is about one byte of the pattern. A page normally has at most 1 MiB of keys. */
+enum { STEPS_MAX = 32 * 1000 * 1000 };
+
+bool glob_is_exhausted(const struct glob *glob) {
+    return glob->steps > STEPS_MAX;
+}
 
 /* Each of these consumes its part of the pattern, from *at. */
 static bool matches_class(struct slice pattern, size_t *at, unsigned char byte) {
@@ -29,30 +38,77 @@ static bool matches_byte(struct slice pattern, size_t *at, char byte) {
     return token == '?' || token == byte;
 }
 
-/* After a mismatch, only the latest star has to take another byte. */
-bool glob_matches(struct slice pattern, struct slice text) {
-    size_t at = 0, after_star = 0, star_end = 0;
-    if (text.size == 0 && pattern.size > 1) { /* as in Valkey, not even "**" matches it */
+static bool is_special(char token) {
+    return token == '*' || token == '?' || token == '[' || token == '\\';
+}
+
+/* The state of one match. After a mismatch, only the latest star has to take more of the text. */
+struct attempt {
+    struct slice text;
+    size_t at, in_text;
+    struct slice
+        literal;     /* that follows the latest star; its bytes are NULL before the first one */
+    size_t star_end; /* the earliest position at which that star may still end */
+};
+
+/* Consumes a star, and notes the ordinary bytes after it, as far as the text could match them. */
+static void take_star(struct glob *glob, struct attempt *attempt) {
+    const struct slice pattern = glob->pattern;
+    struct slice literal = {pattern.bytes + ++attempt->at, 0};
+    while (attempt->at + literal.size < pattern.size && !is_special(literal.bytes[literal.size]) &&
+           literal.size <= attempt->text.size - attempt->in_text) {
+        literal.size++;
+    }
+    glob->steps += literal.size;
+    attempt->literal = literal;
+    attempt->star_end = attempt->in_text;
+}
+
+/* Continues after the next occurrence of the literal. Returns false if there is none. */
+static bool extend_star(struct glob *glob, struct attempt *attempt) {
+    const struct slice text = attempt->text, literal = attempt->literal;
+    if (literal.bytes == NULL || attempt->star_end + literal.size > text.size) {
         return false;
     }
-    for (size_t i = 0; i < text.size;) {
-        if (at < pattern.size && pattern.bytes[at] == '*') {
-            after_star = ++at;
-            star_end = i;
-            if (at == pattern.size) {
-                return true;
-            }
-        } else if (at < pattern.size && matches_byte(pattern, &at, text.bytes[i])) {
-            i++;
-        } else if (after_star > 0) {
-            at = after_star;
-            i = ++star_end;
+    attempt->at = (size_t)(literal.bytes - glob->pattern.bytes) + literal.size;
+    if (attempt->at == glob->pattern.size) { /* it has to end the text */
+        attempt->star_end = text.size - literal.size;
+    }
+    const char *from = text.bytes + attempt->star_end;
+    const char *found = memmem(from, text.size - attempt->star_end, literal.bytes, literal.size);
+    if (found == NULL) {
+        return false;
+    }
+    glob->steps += literal.size + 4; /* what it has skipped is never searched again */
+    attempt->star_end = (size_t)(found - text.bytes) + 1;
+    attempt->in_text = (size_t)(found - text.bytes) + literal.size;
+    return true;
+}
+
+static bool take_byte(struct glob *glob, struct attempt *attempt) {
+    const size_t from = attempt->at;
+    const bool matches =
+        from < glob->pattern.size && attempt->in_text < attempt->text.size &&
+        matches_byte(glob->pattern, &attempt->at, attempt->text.bytes[attempt->in_text++]);
+    glob->steps += attempt->at - from;
+    return matches;
+}
+
+bool glob_selects(struct glob *glob, struct slice key) {
+    const struct slice pattern = glob->pattern;
+    struct attempt attempt = {.text = {key.size > 0 ? key.bytes : "", key.size}};
+    /* As in Valkey, not even "**" matches the empty key. */
+    bool may_match = !is_script_key(key) && (key.size > 0 || pattern.size <= 1);
+    while (may_match && !glob_is_exhausted(glob)) {
+        if (attempt.at == pattern.size && attempt.in_text == key.size) {
+            return true;
+        }
+        if (attempt.at < pattern.size && pattern.bytes[attempt.at] == '*') {
+            take_star(glob, &attempt);
+            may_match = extend_star(glob, &attempt);
         } else {
-            return false;
+            may_match = take_byte(glob, &attempt) || extend_star(glob, &attempt);
         }
     }
-    while (at < pattern.size && pattern.bytes[at] == '*') {
-        at++;
-    }
-    return at == pattern.size;
+    return false;
 }

@@ -1,16 +1,15 @@
-/* keys.h - the commands on keys. Each parses its arguments, whose number has been checked, and
- * replies with an error or starts its operations. They run on the session's thread. */
+/* keys.h - starts the operations of a command on keys, or of a block. The functions reply with an
+ * error if they cannot, and run on the session's thread. */
 #ifndef SERVERS_FRONTEND_COMMANDS_KEYS_H
 #define SERVERS_FRONTEND_COMMANDS_KEYS_H
 
-#include "servers/frontend/frontend.h"
+#include "servers/frontend/updates/key_commands.h"
 
-typedef void command_function(struct session *session, const struct command *command);
-
-command_function keys_get, keys_mget, keys_exists, keys_type, keys_strlen;
-command_function keys_set, keys_setnx, keys_setex, keys_psetex, keys_mset, keys_append;
-command_function keys_increment, keys_decrement;
-command_function keys_del, keys_delifeq, keys_getdel;
-command_function keys_expire, keys_pexpire, keys_expireat, keys_pexpireat, keys_persist, keys_getex;
-command_function keys_ttl, keys_pttl, keys_expiretime, keys_pexpiretime;
+void keys_start(struct session *session, const struct key_command *definition,
+                const struct command *command);
+/* These copy their arguments. `key` is NULL if there is none, and `flags` are those of block.h. */
+void keys_start_as_block(struct session *session, const struct slice *key, unsigned flags,
+                         const struct command *command);
+void keys_start_block(struct session *session, const struct slice *key, unsigned flags,
+                      struct slice commands);
 #endif

@@ -9,7 +9,7 @@
  * reads that follow it are repeated too, and no new command starts before they have. A GET is
  * *pinned* if its key is used by a later command that cannot be repeated, such as a write. Its
  * result then has to be kept, and may exceed the budget of its client. The same goes for the values
- * that MGET, SCAN and writes such as GETDEL return. */
+ * that MGET, SCAN, blocks and writes such as GETDEL return. */
 #include "servers/frontend/frontend.h"
 
 #include <henge/henge.h>
@@ -22,7 +22,6 @@ enum {
     SHEDDING_PENDING_MAX = 4096,
     PINNED_MAX = 8,  /* the GETs of unknown size that a command may pin on one key */
     FEW_KEYS = 1024, /* a command with more of them has to fit its client's share of the memory */
-    ARRAY_BYTES_MAX = HELD_BYTES_MAX,
     SMALL_RESULT_BYTES = WINDOW_BYTES / PENDING_MAX,
     FIRST_RESULT_BYTES = WINDOW_BYTES / 16 /* expected from a new client */
 };
@@ -137,7 +136,8 @@ static void element_completed(struct session *session, struct part *part,
     if (result->outcome == SUCCEEDED && reply->outcome == SUCCEEDED) {
         if (total > clamp(buffers_share(), REPLIES_MIN, ARRAY_BYTES_MAX) ||
             !reply_reserve(reply, result->value.size)) {
-            reply_part(reply, &(struct result){.outcome = NO_MEMORY});
+            reply_part(reply, &(struct result){.outcome = total > ARRAY_BYTES_MAX ? REPLY_TOO_LARGE
+                                                                                  : NO_MEMORY});
             return;
         }
         reply_element(part, result);
@@ -145,7 +145,7 @@ static void element_completed(struct session *session, struct part *part,
     reply_part(reply, result);
 }
 
-/* For a page, or a write that returns the old value. */
+/* For a page, a block, or a write that returns the old value. */
 static void keep_result(struct reply *reply, const struct result *result) {
     const size_t size = result->value.size;
     if ((size <= REPLIES_MIN || size <= buffers_unused()) && reply_reserve(reply, size)) {
@@ -173,7 +173,7 @@ static void part_completed(struct submission *submission, const struct result *r
         keep_result(reply, result);
     } else if (is_read(submission->kind) && reply->keys == 1) {
         read_completed(session, reply, result);
-    } else if (reply->kind == VALUE) {
+    } else if (reply->kind == VALUE || reply->kind == ENCODED) {
         expect_results_like(session, result->value.size);
         keep_result(reply, result);
     } else {
@@ -271,7 +271,7 @@ static bool has_unknown_results(const struct session *session, uint64_t key_hash
         if (reply->open > 0 && reply->keys == 1 && reply->parts[0].key_hash == key_hash) {
             const enum operation_kind operation = reply->parts[0].submission.kind;
             count += operation == GET && reply->kind == VALUE;
-            is_known = limit > 0 && !is_read(operation) && operation != CHANGE &&
+            is_known = limit > 0 && !is_read(operation) && operation < CHANGE &&
                        reply->charge <= SMALL_RESULT_BYTES;
         }
     }
@@ -300,11 +300,7 @@ static bool would_pin(const struct session *session) {
 
 /* A scan has to see the client's earlier writes. Waiting also limits it to one page at a time. */
 static bool would_overtake(const struct session *session) {
-    const struct reply *reply = session->job.operation == SCAN ? session->replies.first : NULL;
-    while (reply != NULL && reply->open == 0) {
-        reply = reply->next;
-    }
-    return reply != NULL;
+    return session->job.operation == SCAN && !replies_are_complete(&session->replies);
 }
 
 static void add_reply(struct session *session) {
@@ -348,7 +344,7 @@ static enum admission start_part(struct session *session) {
         add_reply(session);
     }
     /* A GET whose key is too long to be copied cannot be repeated, so it is charged the maximum. */
-    const size_t expected = job->kind != VALUE && job->kind != VALUES ? 0
+    const size_t expected = job->kind != VALUE && job->kind != VALUES && job->kind != ENCODED ? 0
                             : job->reply->key.bytes == NULL && job->count == 1
                                 ? RESP_VALUE_MAX
                                 : session->expected_bytes;

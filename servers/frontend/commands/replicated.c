@@ -2,7 +2,7 @@
 #include "servers/frontend/commands/replicated.h"
 
 #include "servers/frontend/commands/scans.h"
-#include "servers/frontend/commands/updates.h"
+#include "servers/frontend/updates/block.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,22 +13,11 @@ enum { DIGITS_BYTES = 24 };
 
 /* --- Results --- */
 static enum outcome outcome_of_update(enum operation_kind kind, const struct henge_result *result) {
-    switch (result->code) {
-    case CODE_OK: /* a primary that predates INCR_BY skips it, and reports this without a value */
+    /* A primary that predates INCR_BY skips it, and reports success without a value. */
+    if (result->code == CODE_OK) {
         return kind == INCR_BY && result->value == NULL ? NEEDS_UPGRADE : SUCCEEDED;
-    case CODE_SKIPPED:
-        return SUCCEEDED;
-    case CODE_NOT_AN_INTEGER:
-        return NOT_AN_INTEGER;
-    case CODE_WOULD_OVERFLOW:
-        return WOULD_OVERFLOW;
-    case CODE_TOO_LARGE:
-        return TOO_LARGE;
-    case CODE_NO_MEMORY:
-        return FULL;
-    default:
-        return NEEDS_UPGRADE;
     }
+    return change_outcome(result->code);
 }
 
 static enum outcome outcome_of_failure(enum henge_status status) {
@@ -114,7 +103,43 @@ static enum henge_status submit_change(struct henge_shard *shard,
     return henge_shard_submit_with(shard, operation, &terms);
 }
 
+/* --- Blocks --- */
+static void reading_block_completed(void *context, const struct henge_result *result) {
+    struct result own = result_of(BLOCK, result);
+    own.outcome = result->outcome == HENGE_IN_DOUBT ? UNAVAILABLE : own.outcome;
+    finish(context, &own);
+}
+
+/* A primary that accepts terms but lacks blocks returns CODE_UNKNOWN_COMMAND. */
+static enum henge_status submit_block(struct henge_shard *shard,
+                                      struct henge_operation *operation) {
+    const struct henge_terms terms = {.size_bytes = sizeof(terms)};
+    if (block_only_reads(operation->value)) {
+        operation->done = reading_block_completed;
+    }
+    return henge_shard_submit_with(shard, operation, &terms);
+}
+
 /* --- Scans --- */
+static enum outcome outcome_of_page(enum henge_status status) {
+    return status == HENGE_OK     ? SUCCEEDED
+           : status == HENGE_FULL ? NO_MEMORY
+                                  : outcome_of_failure(status);
+}
+
+static void listed(void *context, const struct henge_page *page) {
+    finish(context, &(struct result){.outcome = outcome_of_page(page->status), .page = page});
+}
+
+static enum henge_status list(struct henge_shard *shard, const struct henge_operation *operation) {
+    struct henge_scan scan;
+    memcpy(&scan, operation->value, sizeof(scan));
+    scan.timeout_ms = operation->timeout_ms;
+    scan.done = listed;
+    scan.context = operation->context;
+    return henge_shard_scan(shard, &scan);
+}
+
 struct page_read {
     struct henge_shard *shard;
     struct submission *submission;
@@ -146,6 +171,10 @@ static void page_read_completed(void *context, const struct henge_page *page) {
         case PAGE_NO_MEMORY:
             status = HENGE_FULL;
             break;
+        case PAGE_TOO_SLOW:
+            finish(read->submission, &(struct result){.outcome = PATTERN_TOO_SLOW});
+            page_read_free(read);
+            return;
         }
     }
     struct result result = {0};
@@ -153,7 +182,7 @@ static void page_read_completed(void *context, const struct henge_page *page) {
         result.value =
             (struct slice){buffer_bytes(&read->reply.text), buffer_size(&read->reply.text)};
     } else {
-        result.outcome = status == HENGE_FULL ? NO_MEMORY : outcome_of_failure(status);
+        result.outcome = outcome_of_page(status);
     }
     finish(read->submission, &result);
     page_read_free(read);
@@ -190,6 +219,10 @@ static enum henge_status submit(struct henge_shard *shard, enum operation_kind k
         return read_expiry(shard, operation);
     case SCAN:
         return read_page(shard, operation);
+    case LIST:
+        return list(shard, operation);
+    case BLOCK:
+        return submit_block(shard, operation);
     case CHANGE:
         return submit_change(shard, operation);
     default:

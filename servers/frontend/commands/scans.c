@@ -14,6 +14,7 @@
  * One scan of all slots completes the client's result, however long it takes. */
 #include "servers/frontend/commands/scans.h"
 
+#include "servers/frontend/commands/glob.h"
 #include "servers/frontend/routing/moves.h"
 #include "servers/frontend/routing/routing.h"
 
@@ -212,7 +213,7 @@ static void write_header(const struct page_request *request, uint64_t cursor, si
 }
 
 /* Returns false if there is no memory. */
-static bool add_entries(const struct page_request *request, struct slice pattern,
+static bool add_entries(const struct page_request *request, struct glob *glob,
                         const struct henge_entry *entries, size_t count, struct page_reply *reply) {
     struct buffer *out = &reply->text;
     const size_t used = out->end > 0 ? out->end : HEADER_MAX; /* the header depends on the body */
@@ -227,7 +228,7 @@ static bool add_entries(const struct page_request *request, struct slice pattern
     out->end = used;
     for (size_t i = 0; i < count && !request->wants_other; i++) {
         const struct henge_entry *entry = &entries[i];
-        if (glob_matches(pattern, (struct slice){entry->key, entry->key_bytes})) {
+        if (glob_selects(glob, (struct slice){entry->key, entry->key_bytes})) {
             reply->keys++;
             if (request->is_export) {
                 write_set(out, entry);
@@ -242,8 +243,12 @@ static bool add_entries(const struct page_request *request, struct slice pattern
 enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
                                   const struct henge_page *page, struct page_reply *reply) {
     const struct page_end end = end_of(request, page);
-    if (!add_entries(request, pattern, page->entries, end.count, reply)) {
+    struct glob glob = {.pattern = pattern};
+    if (!add_entries(request, &glob, page->entries, end.count, reply)) {
         return PAGE_NO_MEMORY;
+    }
+    if (glob_is_exhausted(&glob)) {
+        return PAGE_TOO_SLOW;
     }
     if (!end.is_rounded && request->scope != 0) {
         request->hash = end.hash;

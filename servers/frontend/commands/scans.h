@@ -33,12 +33,10 @@ struct page_reply {
 enum page_progress {
     PAGE_COMPLETE,
     PAGE_CONTINUES, /* no cursor can mark its end: add the page at the updated request->hash */
-    PAGE_NO_MEMORY
+    PAGE_NO_MEMORY,
+    PAGE_TOO_SLOW /* to match against the pattern */
 };
 
 enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
                                   const struct henge_page *page, struct page_reply *reply);
-
-/* --- glob.c: the patterns of MATCH, with *, ?, [a-z], [^a] and \ --- */
-bool glob_matches(struct slice pattern, struct slice text);
 #endif

@@ -2,8 +2,7 @@
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/access/passwords.h"
 
-#include <ctype.h>
-#include <stdio.h>
+#include <stdatomic.h>
 
 enum { NAME_BYTES_MAX = 1024, NEWCOMER_COMMANDS_MAX = 256 };
 
@@ -15,15 +14,7 @@ void session_reply(struct session *session, const char *text) {
 }
 
 void session_reject_option(struct session *session, struct slice name) {
-    enum { SHOWN_MAX = 32 };
-    char text[SHOWN_MAX + 64];
-    int shown = 0;
-    while (shown < SHOWN_MAX && (size_t)shown < name.size &&
-           isprint((unsigned char)name.bytes[shown])) {
-        shown++;
-    }
-    snprintf(text, sizeof(text), "-ERR syntax error: unsupported option '%.*s'", shown, name.bytes);
-    session_reply(session, text);
+    session_reply(session, resp_unsupported_option(name));
 }
 
 static bool set_name(struct session *session, struct slice name) {
@@ -63,7 +54,7 @@ static void write_properties(struct session *session) {
 
 const char *session_limit_newcomer(struct session *session, size_t complete, size_t expected) {
     if ((complete > 0 ? complete : expected) >= INPUT_MIN) {
-        return "-ERR Protocol error: unauthenticated bulk length";
+        return "-ERR Protocol error: unauthenticated bulk length; a command before AUTH must be shorter than 16 KiB";
     }
     session->newcomer_commands += complete > 0;
     return session->newcomer_commands > NEWCOMER_COMMANDS_MAX ? NO_PASSWORD_ERROR : NULL;
@@ -151,10 +142,34 @@ void session_client(struct session *session, const struct command *command) {
     }
 }
 
+/* Some clients ignore a refused SELECT, and then share database 0 without knowing it. */
+static atomic_size_t misplaced_sessions;
+static atomic_bool has_refused_select;
+
+static void set_wants_other_database(struct session *session, bool wants) {
+    if (wants) {
+        atomic_store_explicit(&has_refused_select, true, memory_order_relaxed);
+    }
+    atomic_fetch_add_explicit(&misplaced_sessions, (size_t)wants - session->wants_other_database,
+                              memory_order_relaxed);
+    session->wants_other_database = wants;
+}
+
+bool sessions_want_other_database(void) {
+    return atomic_exchange_explicit(&has_refused_select, false, memory_order_relaxed) ||
+           atomic_load_explicit(&misplaced_sessions, memory_order_relaxed) > 0;
+}
+
 void session_select(struct session *session, const struct command *command) {
     const bool exists = resp_is_word(command->arguments[1], "0");
+    set_wants_other_database(session, !exists);
     session_reply(session,
                   exists ? "+OK" : "-ERR DB index is out of range; kv has only database 0");
+}
+
+void session_close(struct session *session) {
+    set_wants_other_database(session, false);
+    buffer_free(&session->name);
 }
 
 /* AUTH [user] password */

@@ -7,9 +7,9 @@
  * receive a command above 512 KiB does not count.
  *
  * While any client waits for memory, kv disconnects stalled clients, heaviest first. A client has
- * stalled if, for 2 s, it has sent nothing in the middle of a command, or its TCP connection has
- * accepted no more of a reply. Time in which kv does not read from it does not count. INFO reports
- * buffer_bytes, rejected_commands and evicted_clients.
+ * stalled if, for 2 s, it has sent nothing in the middle of a command or a MULTI block, or its TCP
+ * connection has accepted no more of a reply. Time in which kv does not read from it does not
+ * count. INFO reports buffer_bytes, rejected_commands and evicted_clients.
  *
  * A client that exceeds the limits of a key, a value or a command (33 MiB and 262,144 arguments) is
  * disconnected. If a client closes both sides of its connection, the first reply resets it, which
@@ -20,7 +20,9 @@
 #include "servers/frontend/connections/client.h"
 
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/routing/routing.h"
+#include "servers/frontend/scripting/budget.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -80,6 +82,12 @@ static void lose_connection(struct client *client) {
 }
 
 /* --- Input --- */
+static void recount_last_reply(struct session *session) {
+    if (session->replies.first != NULL) {
+        replies_recount(session->replies.last);
+    }
+}
+
 /* Runs commands until the input is used up, which it returns, or the client has to wait. */
 static bool run_commands(struct client *client) {
     struct session *session = &client->session;
@@ -95,10 +103,17 @@ static bool run_commands(struct client *client) {
         if (session->is_ending || !operations_have_capacity(session)) {
             break;
         }
+        if (command_is_unfinished(session)) {
+            if (!command_continue(session)) {
+                break;
+            }
+            recount_last_reply(session);
+            continue;
+        }
         const ssize_t used = resp_read(buffer_bytes(in), buffer_size(in), &command);
         client->needs_input = used == 0;
         client->missing = command.missing;
-        const char *error = used < 0 ? "-ERR Protocol error" : NULL;
+        const char *error = used < 0 ? resp_read_error(used) : NULL;
         if (session->needs_password && used >= 0) {
             error =
                 session_limit_newcomer(session, (size_t)used, buffer_size(in) + command.missing);
@@ -113,11 +128,10 @@ static bool run_commands(struct client *client) {
         client->used = (size_t)used;
         session->is_pipelining |= client->used < buffer_size(in) || client->has_input;
         if (command.count > 0) {
+            statistics_count(&session->clients->commands);
             command_run(session, &command);
         }
-        if (session->replies.first != NULL) {
-            replies_recount(session->replies.last);
-        }
+        recount_last_reply(session);
     }
     return false;
 }
@@ -233,7 +247,8 @@ static void close_client(struct client *client) {
     newcomers_remove(clients->newcomers, &client->newcomer);
     client->is_ready = true; /* failing its job must not schedule it again */
     operations_close(&client->session);
-    buffer_free(&client->session.name);
+    command_abandon(&client->session);
+    session_close(&client->session);
     buffer_free(&client->in);
     LIST_REMOVE(client, link);
     clients->count--;
@@ -295,7 +310,9 @@ static bool serve(struct client *client) {
     const bool is_pending = replies->count > 0, has_output = buffer_size(&replies->out) > 0;
     /* The client owes the rest of a command only if all that it has sent has been read. */
     const bool is_partial =
-        client->needs_input && buffer_size(&client->in) > 0 && !client->has_input && !was_blocked;
+        client->needs_input &&
+        (buffer_size(&client->in) > 0 || session->transaction.state == QUEUING) &&
+        !client->has_input && !was_blocked;
     trim_buffers(client);
     session->is_pipelining = client->has_input || buffer_size(&client->in) > 0
                                  ? session->is_pipelining || is_pending
@@ -375,7 +392,9 @@ static void evict_heaviest(struct clients *clients) {
     for (struct client *client = LIST_FIRST(&clients->all); client != NULL;
          client = LIST_NEXT(client, link)) {
         const struct replies *replies = &client->session.replies;
-        const size_t bytes = client->in.room + replies->out.room + replies->held;
+        const struct transaction *transaction = &client->session.transaction;
+        const size_t bytes = client->in.room + replies->out.room + replies->held +
+                             transaction->commands.room + transaction->key.room;
         if (bytes > most && has_stalled(client)) {
             heaviest = client;
             most = bytes;
@@ -430,6 +449,7 @@ static void serve_queue(struct ready_queue *queue, uint64_t start_ms, uint64_t l
 
 static void take_turns(struct clients *clients, uint64_t limit_ms) {
     clients->now_ms = monotonic_ms();
+    budget_begin_iteration();
     clients->is_out_of_memory = !buffers_restore_reserve();
     if (clients->routing != NULL) {
         routing_turn(clients->routing, clients->now_ms);
@@ -483,7 +503,8 @@ static void client_ready(struct watcher *watcher, uint32_t epoll_events) {
     struct client *client = (void *)((char *)watcher - offsetof(struct client, watcher));
     const bool has_hung_up = (epoll_events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
     struct session *session = &client->session;
-    const bool is_waiting = session->replies.count > 0 || operations_have_job(session);
+    const bool is_waiting =
+        session->replies.count > 0 || operations_have_job(session) || session->task != NULL;
     if (has_hung_up && !client->has_hung_up && is_waiting && has_given_up(client)) {
         session->is_ending = true;
         operations_cancel(session);
@@ -530,6 +551,7 @@ bool client_open(struct clients *clients, int fd, bool is_cluster_port) {
     operations_open(&client->session);
     LIST_INSERT_HEAD(&clients->all, client, link);
     clients->count++;
+    statistics_count(&clients->connections);
     atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
     return true;

@@ -1,5 +1,5 @@
 /* health.h - the health conditions of a server (henge/conditions.h), which tell the operator that
- * clients are being turned away, or are about to be.
+ * clients are being turned away, are about to be, or are misconfigured.
  *
  * None of them makes the member unready. An unauthenticated peer can fill the client table of a
  * server without a password, and members usually share a certificate, so all of them would become

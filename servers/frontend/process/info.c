@@ -13,7 +13,7 @@ void info_describe(const struct server_info *info, const struct henge_replica *r
     char section[2048];
     int size =
         snprintf(section, sizeof(section),
-                 "# Memory\r\nstore_bytes:%" PRIu64 "\r\nbuffer_bytes:%zu\r\n"
+                 "store_bytes:%" PRIu64 "\r\nbuffer_bytes:%zu\r\n"
                  "# Cluster\r\nname:%s\r\nmembers:%zu\r\nsettled:%d\r\n"
                  "# Topology\r\nepoch:%" PRIu64 "\r\ndown:%u\r\ncatching_up:%u\r\nempty:%u\r\n"
                  "store_health:%s\r\n",
@@ -22,7 +22,9 @@ void info_describe(const struct server_info *info, const struct henge_replica *r
                  henge_store_health_text(status->store));
     buffer_append(text, section, (size_t)size);
     replicated_describe(replica, text);
-    size = snprintf(section, sizeof(section), "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n", info->keys);
+    /* Monitoring tools need all three parts. The keys that have an expiry time are not counted. */
+    size = snprintf(section, sizeof(section),
+                    "# Keyspace\r\ndb0:keys=%" PRIu64 ",expires=-1,avg_ttl=0\r\n", info->keys);
     buffer_append(text, section, (size_t)size);
 }
 

@@ -14,7 +14,7 @@ struct server_info {
     uint64_t keys, store_bytes;
 };
 
-/* `replica` is NULL without a topology store. */
+/* Continues the section Memory. `replica` is NULL without a topology store. */
 void info_describe(const struct server_info *info, const struct henge_replica *replica,
                    struct buffer *text);
 void info_name_primary(struct henge_reader *reader, bool uses_slots, struct slice key,

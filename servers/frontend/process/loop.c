@@ -1,6 +1,8 @@
 /* loop.c - see loop.h. */
 #include "servers/frontend/process/loop.h"
 
+#include "servers/frontend/commands/statistics.h"
+
 enum { WAIT_MS = 1000 };
 
 static struct time_limits time_limits_of(const struct server_settings *settings) {
@@ -14,6 +16,8 @@ bool loop_open(struct loop *loop, const struct server_settings *settings,
     loop->reader = loop->routing.reader = worker->reader;
     clients_open(&loop->clients, loop->epoll, worker->engine, time_limits_of(settings));
     loop->clients.routing = settings_use_slots(settings) ? &loop->routing : NULL;
+    loop->clients.pipelines_blocks = settings->multi_across_keys == MULTI_PIPELINES;
+    statistics_add_worker(&loop->clients);
     return listeners_watch(&loop->listeners, loop->epoll);
 }
 

@@ -1,6 +1,7 @@
 /* process.c - see process.h. */
 #include "servers/frontend/process/process.h"
 
+#include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/process/admin.h"
 #include "servers/frontend/process/descriptors.h"
 #include "servers/frontend/process/drain.h"
@@ -11,6 +12,7 @@
 #include "servers/frontend/process/service.h"
 #include "servers/frontend/process/settings_load.h"
 #include "servers/frontend/process/standalone.h"
+#include "servers/frontend/scripting/script.h"
 #include "servers/frontend/support/allocator.h"
 #include "servers/frontend/support/clock.h"
 #include "servers/frontend/support/log.h"
@@ -289,6 +291,10 @@ static enum henge_status start(struct process *process, char *reason) {
         process->backend->open(process->self, &process->settings, &process->member, reason);
     if (status != HENGE_OK) {
         return status;
+    }
+    statistics_open(process->ports.plain);
+    if (process->settings.scripts == SCRIPTS_OFF) {
+        script_disable();
     }
     if (!start_workers(process, reason)) {
         return HENGE_SYSTEM;

@@ -10,6 +10,8 @@
 enum server_kind { SERVER_KV = 1, SERVER_ROCKS = 2 };
 enum { MODE_AUTO, MODE_MANAGED };
 enum { SIGTERM_DRAINS, SIGTERM_STOPS };
+enum { SCRIPTS_ON, SCRIPTS_OFF };
+enum { MULTI_REFUSES, MULTI_PIPELINES };
 
 /* The table in settings_table.c describes the fields. A number that has neither a value nor a
  * default is SETTING_UNSET, and such a text is "". A choice is the index of its word. */
@@ -19,6 +21,7 @@ struct server_settings {
     uint64_t announce_port, announce_cluster_port;
     const char *password_file, *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     uint64_t mode, sigterm, exit_code_on_conflict;
+    uint64_t scripts, multi_across_keys;
     uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
     uint64_t map_mb;                /* kv */
     uint64_t cache_mb, memtable_mb; /* rocks */

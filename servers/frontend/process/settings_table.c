@@ -60,6 +60,16 @@ const struct setting_row setting_rows[] = {
      .description = "Exit code after a conflict that a restart cannot resolve: another process "
                     "has this member's name, or its data does not belong to the cluster. Use it "
                     "to keep a supervisor from restarting the server."},
+    {CHOICE(scripts, "yes | no"),
+     .description =
+         "Whether this member accepts Lua scripts, and runs them as a primary. Set no on "
+         "all members if clients must not run code there. Most libraries for locks and "
+         "rate limits need scripts."},
+    {CHOICE(multi_across_keys, "refuse | pipeline"),
+     .description = "What EXEC does with a MULTI block that is not on one key. With pipeline, its "
+                    "commands run separately, so others can see a part of them, and a part can "
+                    "fail. Set it for caches that use MULTI only for batching. A block on one key "
+                    "is always atomic."},
     {NUMBER(timeout_ms, 1, MOST), .fallback = "20000",
      .description = "Deadline of a command. A lower value reports an outage sooner, but fails "
                     "commands that would have survived a failover."},

@@ -24,10 +24,14 @@ static const char *const errors[] = {
     [NOT_AN_INTEGER] = NOT_AN_INTEGER_ERROR,
     [WOULD_OVERFLOW] = "-ERR increment or decrement would overflow",
     [NEEDS_TOPOLOGY] =
-        "-ERR conditional writes, increments, expiry and scans need a managed topology (see `henge topology init`); nothing was changed",
+        "-ERR conditional writes, increments, expiry, scripts and scans need a managed topology (see `henge topology init`); nothing was changed",
     [NEEDS_UPGRADE] =
         "-ERR the primary of this key runs an older version of kv, or another member does; finish the upgrade to use this command; nothing was changed",
-    [TOO_LARGE] = "-ERR string exceeds maximum allowed size (16 MiB); nothing was changed",
+    [TOO_LARGE] = TOO_LARGE_ERROR,
+    [REPLY_TOO_LARGE] =
+        "-OOM the reply would exceed the limit of 64 MiB; request fewer keys, or use SCAN; nothing was changed",
+    [PATTERN_TOO_SLOW] =
+        "-ERR the pattern exceeded its limit of 32 million steps for one page of keys; simplify it, or lower COUNT; nothing was changed",
     [NO_MEMORY] = OUT_OF_MEMORY,
     [NO_MEMORY_IN_DOUBT] = "-OOM no memory for the reply; the change may have happened"};
 
@@ -94,6 +98,21 @@ struct buffer *replies_now(struct replies *replies) {
                : &replies_add(replies, VALUE, 0, (struct slice){0})->text;
 }
 
+void replies_adopt(struct replies *replies, struct buffer *text) {
+    struct reply *reply = replies_add(replies, VALUE, 0, (struct slice){0});
+    reply->text = *text;
+    *text = (struct buffer){0};
+    replies_recount(reply);
+}
+
+bool replies_are_complete(const struct replies *replies) {
+    const struct reply *reply = replies->first;
+    while (reply != NULL && reply->open == 0) {
+        reply = reply->next;
+    }
+    return reply == NULL;
+}
+
 void replies_reject(struct replies *replies) {
     (*(replies->first == NULL ? &replies->rejections : &replies->last->rejections))++;
 }
@@ -128,6 +147,10 @@ static void write_error(const struct reply *reply, struct buffer *text) {
     } else {
         resp_write_text(text, errors[reply->outcome]);
     }
+}
+
+const char *reply_error(enum outcome outcome) {
+    return errors[outcome];
 }
 
 static void write_value(const struct reply *reply, const struct result *result,
@@ -175,6 +198,7 @@ static void write_success(const struct reply *reply, const struct result *last,
         buffer_append(text, "\r\n", 2);
         break;
     case PAGE:
+    case ENCODED:
         buffer_append(text, last->value.bytes, last->value.size);
         break;
     case LENGTH:
@@ -189,6 +213,15 @@ static void write_success(const struct reply *reply, const struct result *last,
     case EXPIRY_MS:
         write_expiry(reply->kind, last, text);
         break;
+    }
+}
+
+void reply_write_result(enum reply_kind kind, const struct result *result, size_t sum,
+                        bool is_resp3, struct buffer *out) {
+    if (result->outcome == SUCCEEDED) {
+        write_success(&(struct reply){.kind = kind, .sum = sum, .is_resp3 = is_resp3}, result, out);
+    } else {
+        resp_write_text(out, errors[result->outcome]);
     }
 }
 

@@ -144,8 +144,12 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
     return redirects;
 }
 
-void routing_describe(struct buffer *text) {
+void routing_describe(const struct routing *routing, struct buffer *text) {
     enum { SECTION_BYTES = 128 };
+    if (routing == NULL) {
+        resp_write_text(text, "# Routing\r\ncluster_enabled:0");
+        return;
+    }
     text->end +=
         (size_t)snprintf(buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,
                          "# Routing\r\ncluster_enabled:1\r\ncluster_redirected:%" PRIuFAST64

@@ -33,7 +33,8 @@ void routing_turn(struct routing *routing, uint64_t now_ms);
 /* Replies with MOVED and returns true if the client should send a command on these keys
  * elsewhere. Of `count` arguments, every `step`th is a key. */
 bool routing_redirect(struct session *session, const struct slice *keys, size_t count, size_t step);
-void routing_describe(struct buffer *text); /* appends a section of INFO */
+/* Appends a section of INFO. `routing` is NULL without a cluster port. */
+void routing_describe(const struct routing *routing, struct buffer *text);
 
 /* --- layout.c: the CLUSTER command --- */
 /* Some clients compare this text. */

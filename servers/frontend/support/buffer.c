@@ -94,8 +94,7 @@ bool buffer_resize(struct buffer *buffer, size_t room) {
     return memory != NULL;
 }
 
-/* Kept out of line, so that buffer_reserve is cheap when there is space. */
-__attribute__((noinline)) static void make_space(struct buffer *buffer, size_t more) {
+void buffer_make_space(struct buffer *buffer, size_t more) {
     const size_t size = buffer_size(buffer);
     /* Compact only if more has been consumed than remains, which amortizes the copy. */
     if (buffer->begin > size) {
@@ -109,13 +108,6 @@ __attribute__((noinline)) static void make_space(struct buffer *buffer, size_t m
         total += room - buffer->room;
         buffer->room = room;
     }
-}
-
-char *buffer_reserve(struct buffer *buffer, size_t more) {
-    if (buffer->room - buffer->end < more) {
-        make_space(buffer, more);
-    }
-    return buffer->memory + buffer->end;
 }
 
 void buffer_append(struct buffer *buffer, const void *bytes, size_t size) {

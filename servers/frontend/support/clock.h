@@ -4,7 +4,8 @@
 
 #include <stdint.h>
 
-uint64_t now_ns(void);  /* on CLOCK_MONOTONIC */
-uint64_t wall_ns(void); /* since the Unix epoch */
+uint64_t now_ns(void);        /* on CLOCK_MONOTONIC */
+uint64_t wall_ns(void);       /* since the Unix epoch */
+uint64_t thread_cpu_ns(void); /* that the calling thread has used */
 
 #endif

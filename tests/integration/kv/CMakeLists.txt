@@ -89,7 +89,11 @@ foreach(scenario managed gossip moving_slots)
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_keys_${scenario})
 endforeach()
-foreach(scenario protected certificates addresses)
+foreach(scenario commands sandbox)
+    henge_integration_test(kv_scripts_${scenario} SCRIPT scripts.py
+        ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+endforeach()
+foreach(scenario protected certificates intermediate_ca addresses)
     henge_integration_test(kv_access_${scenario} SCRIPT access.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()

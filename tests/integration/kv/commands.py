@@ -44,7 +44,7 @@ def plain_commands(client):
            ("MGET a", ["333"]), ("MSET a 1 b", Error("wrong number")), ("STRLEN a", 3),
            ("STRLEN none", 0), ("TYPE a", "string"), ("TYPE none", "none"), ("GETEX a", "333"),
            ("UNLINK a b none", 2), ("SET a 1 IFNE 2", Error("unsupported option 'IFNE'")),
-           ("EVAL script 1 lock token", Error("DELIFEQ")), ("EVALSHA 0 0", Error("DELIFEQ")))
+           ("HSET a b c", Error("unknown command 'HSET'")), ("GET", Error("for 'get' command")))
     assert client.info()["role"] == "master"
 
 
@@ -82,7 +82,7 @@ def large_values(client):
     assert client("SET", "large", value, "NX", "PXAT", LATER) == "OK"
     assert "exceed" in client("APPEND", "large", "v")
     assert "exceed" in client("SET", "large", value, "IFEQ", value)
-    assert client("MGET", *["large"] * 5).startswith("-OOM")
+    assert client("MGET", *["large"] * 5).startswith("-OOM the reply would exceed the limit of 64")
     assert client("GETDEL", "large") == value
 
 
@@ -168,7 +168,8 @@ def gossip(program, directory):
         refusal = Error("need a managed topology")
         expect(client, ("SET k 1", "OK"), *((command, refusal) for command in (
             "SET k 2 EX 9", "SET k 2 XX", "GETDEL k", "DELIFEQ k 1", "APPEND k 2", "EXPIRE k 0",
-            "TTL k", "SCAN 0", "EXPORT 0")), ("GET k", "1"))
+            "TTL k", "SCAN 0", "EXPORT 0", "KEYS *", "FLUSHALL", "EVAL return 1 k",
+            "SETBIT k 0 1")), ("GET k", "1"))
 
 
 if __name__ == "__main__":

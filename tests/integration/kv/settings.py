@@ -13,6 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from harness.kv import KvCluster  # noqa: E402
 from harness.process import Process  # noqa: E402
+from harness.resp import Client  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 PROGRAM = os.path.abspath(sys.argv[1])
@@ -65,6 +66,46 @@ def mistakes():
           HENGE_TOPOLOGY_STORE="")
 
 
+def syntax():
+    """The server's own settings have the spellings of henged's."""
+    os.mkdir("etc")
+    Path("etc/password").write_text("secret\n")
+    Path("etc/d.conf").write_text(
+        "timeout_ms = 1m30s\nsigterm = Stop\nscripts = OFF\npassword_file = password\n")
+    lines = run("--config=etc/d.conf", "--print-config", KV_DELAY_MS_MAX="0.5s").stdout.splitlines()
+    assert {"timeout_ms = 90000", "sigterm = stop", "scripts = no", "delay_ms_max = 500",
+            "password_file = etc/password"} <= set(lines), lines
+    assert "password_file = password" in run("--config=etc/d.conf", "--print-config",
+                                             "--password-file=password").stdout
+    fails(2, "or a duration", "0", KV_TIMEOUT_MS="5 fortnights")
+    fails(2, "KV_STREAM_MB must be a number", "0", KV_STREAM_MB="5s")
+
+
+def standalone(directory):
+    """Without settings, it is one durable member. What belongs to a cluster never starts alone."""
+    for count in (1, 2):
+        with subprocess.Popen([PROGRAM, "0"], env=BASE, stdout=subprocess.PIPE,
+                              text=True) as server:
+            try:
+                line = next(line for line in server.stdout if line.startswith("Serving on"))
+                assert f"The data is in {os.path.realpath(directory)}/henge-" in line, line
+                with Client(int(line.split()[2].removeprefix("127.0.0.1:"))) as client:
+                    assert client("eval", "return redis.call('incr', KEYS[1])", 1, "n") == count
+                    assert client("expire", "n", 10**6) == 1
+            finally:
+                server.kill()
+    os.mkdir("member")
+    Path("member/kv-1.storage").touch()
+    fails(1, "a standalone server did not create", "0", "--data-dir=member")
+    fails(2, "missing.conf", "--config=missing.conf")
+    fails(2, "missing.conf", KV_CONFIG="missing.conf")
+    for variable in ("HENGE_DATA_DIR", "HENGE_NAME", "HENGE_JION", "KV_CLIENT_BIND"):
+        fails(2, "the client port is missing", **{variable: "x"})
+    for arguments in (["0", "3"], ["0", "--join=127.0.0.1:1"], ["0", "--sigterm=stop"]):
+        fails(1, "cannot start", *arguments)
+    assert os.listdir("member") == ["kv-1.storage"]
+
+
 def warnings(directory):
     """What released versions ignored does not prevent a start, and the file's settings apply."""
     ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR",
@@ -114,5 +155,7 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True)
     os.chdir(scratch)
     sources(scratch)
     mistakes()
+    syntax()
+    standalone(scratch)
     warnings(scratch)
     service(scratch)

@@ -26,6 +26,9 @@ henge_integration_test(rocks_access SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/acc
     ARGUMENTS $<TARGET_FILE:example_rocks> protected)
 henge_integration_test(rocks_last_replies SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/last_replies.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
+henge_integration_test(rocks_scripts SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/scripts.py
+    ARGUMENTS $<TARGET_FILE:example_rocks> commands)
+set_property(TEST rocks_scripts APPEND PROPERTY ENVIRONMENT KV_SHARDS=2)
 henge_waits(5 rocks_access)
 henge_waits(10 rocks_last_replies)
 henge_integration_test(rocks_shards SCRIPT shards.py ARGUMENTS $<TARGET_FILE:example_rocks>)

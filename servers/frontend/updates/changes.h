@@ -1,19 +1,9 @@
-/* updates.h - the commands that read and write a key in one step, on its primary.
- *
- * The update function has no state, and runs on any shard's thread. Its commands, arguments and
- * codes are sent between members, so their meanings must never change. */
-#ifndef SERVERS_FRONTEND_COMMANDS_UPDATES_H
-#define SERVERS_FRONTEND_COMMANDS_UPDATES_H
+/* changes.h - increments and conditional writes, which the primary applies to a draft. The codes
+ * and the encoding are sent between members, so their meanings must never change. Any thread. */
+#ifndef SERVERS_FRONTEND_UPDATES_CHANGES_H
+#define SERVERS_FRONTEND_UPDATES_CHANGES_H
 
-#include "servers/frontend/frontend.h"
-
-#include <henge/replica.h>
-
-/* The replica's value_bytes_max, which also limits an update's argument. */
-enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
-
-/* The update function of struct henge_replica_options. */
-uint32_t replicated_update(void *context, struct henge_update *update);
+#include "servers/frontend/updates/draft.h"
 
 enum update_code {
     CODE_OK = 0,
@@ -51,4 +41,11 @@ size_t change_size(const struct change *change);
 void change_encode(const struct change *change, struct buffer *out);
 /* Returns false if the change is malformed, or uses something that a later release has added. */
 bool change_decode(struct slice argument, struct change *change_out);
+
+/* These leave the draft as it was unless they return CODE_OK, and set *reply_out only if there is a
+ * reply. It is valid until the draft is changed again. */
+enum update_code change_apply(struct draft *draft, const struct change *change,
+                              struct slice *reply_out);
+enum update_code change_increment(struct draft *draft, int64_t amount, struct slice *reply_out);
+enum outcome change_outcome(uint32_t code);
 #endif

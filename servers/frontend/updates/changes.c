@@ -1,28 +1,37 @@
-/* updates.c - see updates.h. */
-#include "servers/frontend/commands/updates.h"
+/* changes.c - see changes.h. */
+#include "servers/frontend/updates/changes.h"
 
 #include <endian.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-enum { DIGITS_BYTES = 24 };
+enum outcome change_outcome(uint32_t code) {
+    switch (code) {
+    case CODE_OK:
+    case CODE_SKIPPED:
+        return SUCCEEDED;
+    case CODE_NOT_AN_INTEGER:
+        return NOT_AN_INTEGER;
+    case CODE_WOULD_OVERFLOW:
+        return WOULD_OVERFLOW;
+    case CODE_TOO_LARGE:
+        return TOO_LARGE;
+    case CODE_NO_MEMORY:
+        return FULL;
+    default:
+        return NEEDS_UPGRADE;
+    }
+}
 
-/* --- Increments --- */
-static enum update_code increment(struct henge_update *update, int64_t amount) {
-    char digits[DIGITS_BYTES];
+enum update_code change_increment(struct draft *draft, int64_t amount, struct slice *reply_out) {
     int64_t number = 0;
-    if (update->value != NULL &&
-        !resp_parse_integer((struct slice){update->value, update->value_bytes}, &number)) {
+    if (draft->value.bytes != NULL && !resp_parse_integer(draft->value, &number)) {
         return CODE_NOT_AN_INTEGER;
     }
     if (__builtin_add_overflow(number, amount, &number)) {
         return CODE_WOULD_OVERFLOW;
     }
-    const size_t size = (size_t)snprintf(digits, sizeof(digits), "%" PRId64, number);
-    henge_update_set(update, digits, size);
-    henge_update_reply(update, digits, size);
+    *reply_out = resp_format_integer(number, draft->digits);
+    draft_set(draft, *reply_out);
     return CODE_OK;
 }
 
@@ -86,13 +95,12 @@ static uint64_t deadline_of(const struct change *change, uint64_t now_ms) {
     return deadline_ms > 0 ? (uint64_t)deadline_ms : 1;
 }
 
-static unsigned true_conditions(const struct henge_update *update, struct slice expected,
-                                uint64_t old_ms, uint64_t new_ms) {
-    if (update->value == NULL) {
+static unsigned true_conditions(const struct draft *draft, struct slice expected, uint64_t new_ms) {
+    if (draft->value.bytes == NULL) {
         return IF_ABSENT;
     }
-    const bool is_equal = update->value_bytes == expected.size &&
-                          memcmp(update->value, expected.bytes, expected.size) == 0;
+    const bool is_equal = slices_are_equal(draft->value, expected);
+    const uint64_t old_ms = draft->expires_ms;
     const unsigned of_expiry = old_ms == 0        ? IF_PERSISTENT | IF_SHORTENING
                                : new_ms == old_ms ? IF_VOLATILE
                                : new_ms > old_ms  ? IF_VOLATILE | IF_EXTENDING
@@ -100,75 +108,43 @@ static unsigned true_conditions(const struct henge_update *update, struct slice 
     return IF_PRESENT | (is_equal ? IF_EQUAL : 0) | of_expiry;
 }
 
-static enum update_code append(struct henge_update *update, struct slice suffix) {
-    char digits[DIGITS_BYTES];
-    const size_t size = update->value_bytes + suffix.size;
+static enum update_code append(struct draft *draft, struct slice suffix, struct slice *reply_out) {
+    const size_t size = draft->value.size + suffix.size;
     if (size > RESP_VALUE_MAX) {
         return CODE_TOO_LARGE;
     }
-    char *joined = malloc(size + 1);
-    if (joined == NULL) {
+    char *bytes = draft_resize(draft, size);
+    if (bytes == NULL) {
         return CODE_NO_MEMORY;
     }
-    if (update->value != NULL) {
-        memcpy(joined, update->value, update->value_bytes);
-    }
-    memcpy(joined + update->value_bytes, suffix.bytes, suffix.size);
-    henge_update_set(update, joined, size);
-    free(joined);
-    henge_update_reply(update, digits, (size_t)snprintf(digits, sizeof(digits), "%zu", size));
+    memcpy(bytes + size - suffix.size, suffix.bytes, suffix.size);
+    *reply_out = resp_format_integer((int64_t)size, draft->digits);
     return CODE_OK;
 }
 
-static enum update_code apply_change(struct henge_update *update, const struct change *change) {
-    const struct henge_key_info info = henge_update_info(update);
-    const uint64_t deadline_ms = deadline_of(change, info.now_ms);
-    const unsigned holding =
-        true_conditions(update, change->expected, info.expires_ms, deadline_ms);
-    if (change->returns_value && update->value != NULL) {
-        henge_update_reply(update, update->value, update->value_bytes);
+enum update_code change_apply(struct draft *draft, const struct change *change,
+                              struct slice *reply_out) {
+    draft_read_times(draft);
+    const uint64_t deadline_ms = deadline_of(change, draft->now_ms);
+    if (change->returns_value && change->action != APPEND_VALUE) {
+        *reply_out = draft->value;
     }
-    if ((change->conditions & ~holding) != 0) {
+    if ((change->conditions & ~true_conditions(draft, change->expected, deadline_ms)) != 0) {
         return CODE_SKIPPED;
     }
     /* Whether an absolute time has passed is left to henge, which compares the members' clocks. */
     if (change->action == DELETE_VALUE || (change->expiry == EXPIRE_IN && change->time_ms <= 0)) {
-        henge_update_delete(update);
+        draft_delete(draft);
         return CODE_OK;
     }
     if (change->action == APPEND_VALUE) {
-        return append(update, change->value);
+        return append(draft, change->value, reply_out);
     }
     if (change->action == SET_VALUE) {
-        henge_update_set(update, change->value.bytes, change->value.size);
+        draft_set(draft, change->value);
     }
     if (change->expiry != KEEP_EXPIRY) {
-        henge_update_expire(update, deadline_ms);
+        draft_expire(draft, deadline_ms);
     }
     return CODE_OK;
-}
-
-/* The command is the operation's kind minus SET_NX. */
-uint32_t replicated_update(void *context, struct henge_update *update) {
-    const struct slice argument = {update->argument, update->argument_bytes};
-    struct change change;
-    int64_t amount;
-    (void)context;
-    switch (update->command) {
-    case 0: /* SET_NX */
-        if (update->value == NULL) {
-            henge_update_set(update, argument.bytes, argument.size);
-        }
-        return CODE_OK;
-    case INCR - SET_NX:
-        return increment(update, 1);
-    case INCR_BY - SET_NX:
-        return resp_parse_integer(argument, &amount) ? increment(update, amount)
-                                                     : CODE_NOT_AN_INTEGER;
-    case CHANGE - SET_NX:
-        return change_decode(argument, &change) ? apply_change(update, &change)
-                                                : CODE_UNKNOWN_COMMAND;
-    default:
-        return CODE_UNKNOWN_COMMAND;
-    }
 }

@@ -1,0 +1,161 @@
+/* transactions.c - see transactions.h. */
+#include "servers/frontend/commands/transactions.h"
+
+#include "servers/frontend/commands/keys.h"
+#include "servers/frontend/updates/block.h"
+
+enum { QUEUED_BYTES_MAX = 64 * 1024 * 1024 };
+
+#define ABORTED(why) "-EXECABORT " why "; nothing was changed"
+
+static const char not_atomic[] = ABORTED(
+    "a MULTI block is atomic only if all its commands are on one key; if you only need batching, "
+    "set multi_across_keys = pipeline (KV_MULTI_ACROSS_KEYS), or use a pipeline without MULTI "
+    "(in redis-py, transaction=False)");
+
+void transactions_reset(struct session *session) {
+    buffer_free(&session->transaction.commands);
+    buffer_free(&session->transaction.key);
+    session->transaction = (struct transaction){0};
+}
+
+static void fail(struct transaction *transaction, const char *error) {
+    transaction->error = transaction->error != NULL ? transaction->error : error;
+    buffer_free(&transaction->commands);
+}
+
+void transactions_note_error(struct session *session) {
+    if (session->transaction.state == QUEUING) {
+        fail(&session->transaction, ABORTED("Transaction discarded because of previous errors"));
+    }
+}
+
+/* --- Queuing --- */
+static void note_key(struct transaction *transaction, struct slice key) {
+    const struct slice first = {buffer_bytes(&transaction->key), buffer_size(&transaction->key)};
+    if (transaction->has_key) {
+        transaction->is_atomic &= slices_are_equal(key, first);
+    } else {
+        buffer_append(&transaction->key, key.bytes, key.size);
+        transaction->has_key = true;
+    }
+}
+
+static bool reserve(struct buffer *commands, size_t size) {
+    return size <= commands->room || ((size <= INPUT_MIN || size <= buffers_share()) &&
+                                      buffer_resize(commands, size + commands->room / 2));
+}
+
+static void append(struct session *session, const struct command *command) {
+    struct transaction *transaction = &session->transaction;
+    const size_t size = buffer_size(&transaction->commands) + resp_command_size_max(command);
+    if (!transaction->is_atomic && !session->clients->pipelines_blocks) {
+        fail(transaction, not_atomic);
+    } else if (size > QUEUED_BYTES_MAX) {
+        fail(transaction, ABORTED("the block exceeds the limit of 64 MiB"));
+    } else if (transaction->error == NULL && !reserve(&transaction->commands, size)) {
+        fail(transaction, ABORTED("there is no memory for the block"));
+    } else if (transaction->error == NULL) {
+        resp_write_command(&transaction->commands, command);
+        transaction->count++;
+    }
+    session_reply(session, "+QUEUED");
+}
+
+void transactions_queue(struct session *session, const struct signature *signature,
+                        const struct command *command) {
+    struct transaction *transaction = &session->transaction;
+    if ((signature->flags & (READS | WRITES)) == 0) {
+        transaction->is_atomic &= block_supports(command->arguments[0]);
+    } else {
+        transaction->writes |= (signature->flags & WRITES) != 0;
+        for (size_t i = 1; i < signature_keys_end(signature, command);
+             i += signature_key_step(signature)) {
+            note_key(transaction, command->arguments[i]);
+        }
+    }
+    append(session, command);
+}
+
+void transactions_queue_script(struct session *session, const struct slice *key,
+                               const struct command *command) {
+    session->transaction.writes = true;
+    if (key != NULL) {
+        note_key(&session->transaction, *key);
+    }
+    append(session, command);
+}
+
+/* --- Commands --- */
+void transactions_multi(struct session *session, const struct command *command) {
+    struct transaction *transaction = &session->transaction;
+    (void)command;
+    if (transaction->state == QUEUING) {
+        session_reply(session, "-ERR MULTI calls can not be nested");
+        transactions_note_error(session);
+    } else {
+        transaction->state = QUEUING;
+        transaction->is_atomic = true;
+        session_reply(session, "+OK");
+    }
+}
+
+void transactions_exec(struct session *session, const struct command *command) {
+    struct transaction *transaction = &session->transaction;
+    const struct buffer *commands = &transaction->commands;
+    const struct slice key = {buffer_bytes(&transaction->key), buffer_size(&transaction->key)};
+    (void)command;
+    if (transaction->state != QUEUING) {
+        session_reply(session, "-ERR EXEC without MULTI");
+        return;
+    }
+    if (transaction->error != NULL) {
+        session_reply(session, transaction->error);
+    } else if (transaction->is_atomic) {
+        keys_start_block(session, transaction->has_key ? &key : NULL,
+                         BLOCK_IS_ARRAY | (transaction->writes ? 0 : BLOCK_ONLY_READS),
+                         (struct slice){buffer_bytes(commands), buffer_size(commands)});
+    } else {
+        resp_write_number(replies_now(&session->replies), '*', transaction->count);
+        transaction->state = REPLAYING;
+        return;
+    }
+    transactions_reset(session);
+}
+
+bool transactions_next(struct session *session, struct command *command_out) {
+    struct transaction *transaction = &session->transaction;
+    struct buffer *commands = &transaction->commands;
+    buffer_take(commands, transaction->replayed);
+    if (buffer_size(commands) == 0) {
+        transactions_reset(session);
+        return false;
+    }
+    *command_out = (struct command){.arguments = session->clients->arguments};
+    transaction->replayed = (size_t)resp_read_array(
+        (struct slice){buffer_bytes(commands), buffer_size(commands)}, command_out);
+    return true;
+}
+
+void transactions_discard(struct session *session, const struct command *command) {
+    (void)command;
+    if (session->transaction.state == QUEUING) {
+        transactions_reset(session);
+        session_reply(session, "+OK");
+    } else {
+        session_reply(session, "-ERR DISCARD without MULTI");
+    }
+}
+
+/* A client that ignores the error must not have its block executed without the check. */
+void transactions_watch(struct session *session, const struct command *command) {
+    (void)command;
+    fail(&session->transaction, ABORTED("the WATCH before this block was refused"));
+    session_reply(session, "-ERR kv does not support WATCH; use a script, or SET with IFEQ");
+}
+
+void transactions_unwatch(struct session *session, const struct command *command) {
+    (void)command;
+    session->transaction.error = NULL; /* it is not QUEUING, so only a WATCH can have set that */
+    session_reply(session, "+OK");
+}

@@ -1,0 +1,218 @@
+#!/usr/bin/env python3
+"""scripts.py PROGRAM SCENARIO: scripts, MULTI, KEYS and the flushes, for kv and rocks.
+
+differential.py compares many more of their replies with Valkey's."""
+import hashlib
+import os
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from commands import LATER, VALUE_MAX, expect, scan  # noqa: E402
+from harness.kv import KvCluster  # noqa: E402
+from harness.resp import Error, encode  # noqa: E402
+from harness.runaway_scripts import RUNAWAY_SCRIPTS  # noqa: E402
+from harness.waiting import until  # noqa: E402
+
+WRITE = "redis.call('set', KEYS[1], 'changed', 'ex', 1000) "
+INCREMENT = """local count = (redis.call('get', KEYS[1]) or 0) + 1
+redis.call('set', KEYS[1], count) return count"""
+
+
+def sha_of(source):
+    return hashlib.sha1(source.encode()).hexdigest()
+
+
+def block(client, *commands):
+    *replies, last = client.pipeline([["multi"], *(each.split() if isinstance(each, str) else each
+                                                   for each in commands), ["exec"]])
+    assert set(replies[1:]) <= {"QUEUED"} or "EXECABORT" in last, replies
+    return last
+
+
+def refused(client, reply, cause):
+    assert isinstance(reply, Error) and cause in reply and reply.is_definite, (cause, reply)
+    expect(client, ("GET k", "kept"), ("TTL k", -1), ("EXISTS other", 0))
+
+
+def strings(client):
+    expect(client, ("DEL s", range(2)), ("GETRANGE s 0 -1", ""), ("SETRANGE s 2 ab", 4),
+           (f"PEXPIREAT s {LATER}", 1), ("SETBIT s 1 1", 0), ("GETBIT s 1", 1), ("GETBIT s 99", 0),
+           ("BITCOUNT s", 7), ("BITCOUNT s 1 17 BIT", 2), ("GETRANGE s -2 9", "ab"),
+           (f"SETRANGE s {VALUE_MAX} x", Error("16 MiB")), ("PEXPIRETIME s", LATER),
+           ("INCRBYFLOAT s 1", Error("float")), ("GETSET s 10.5", "@\0ab"), ("TTL s", -1),
+           ("INCRBYFLOAT s 0.1", "10.6"), ("INCRBYFLOAT s inf", Error("Infinity")))
+
+
+def one_key(client):
+    client("set", "k", "kept")
+    for source, cause in (("redis.pcall('set', KEYS[2], 1)", "only one key"),
+                          ("pcall(redis.call, 'del', KEYS[1], 'other')", "only one key"),
+                          ("redis.pcall('lpush', KEYS[1], 1)", "the command 'lpush'"),
+                          ("redis.call('eval', 'return', 0)", "the command 'eval'"),
+                          ("return cjson.encode(1)", "'cjson'"), ("return {double = 1}", "RESP3")):
+        refused(client, client("eval", WRITE + source, 2, "k", "other"), cause)
+    refused(client, client("eval", "redis.call('set', 'k', 1)", 0), "KEYS[1]")
+    for commands in (["SET k 1", "SET other 1"], ["MSET k 1 other 1"], ["SET k 1", "FLUSHALL"]):
+        refused(client, block(client, *commands), "multi_across_keys = pipeline")
+    refused(client, block(client, "SET k 1", "NONSENSE"), "previous errors")
+    refused(client, block(client, "SET k 1", ["eval", "redis.call('get', 'x')", 1, "k"]), "one key")
+    assert "WATCH" in client("watch", "k")
+    refused(client, block(client, "SET k 1"), "WATCH")
+
+    assert block(client) == [] and block(client, "PING") == ["PONG"]
+    replies = block(client, "INCR k", f"SET k 1 PXAT {LATER}", ["eval", INCREMENT, 1, "k"],
+                    "PEXPIREAT k 1", "INCRBY k 5", f"PEXPIREAT k {LATER}", ["evalsha", "0", 0])
+    assert "integer" in replies[0] and replies[1:6] == ["OK", 2, 1, 5, 1], replies
+    assert "NOSCRIPT" in replies[6]
+    expect(client, ("GET k", "5"), ("PEXPIRETIME k", LATER))
+    assert "oops" in client("eval", WRITE + "error('oops')", 1, "k")  # as in Valkey, it has written
+    expect(client, ("GETDEL k", "changed"))
+
+
+def contention(cluster):
+    """Each script and block reads and writes, so any interleaving would repeat a number."""
+    def count(member):
+        with member.client() as client:
+            for _ in range(20):
+                seen.extend(client.pipeline([("eval", INCREMENT, 1, "n")] * 5))
+                before, after = block(client, "INCRBY n 0", "INCR n")
+                seen.append(after if after == before + 1 else None)
+
+    seen = []
+    threads = [threading.Thread(target=count, args=(member,)) for member in cluster.members * 2]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert sorted(seen) == list(range(1, len(threads) * 120 + 1))
+
+
+def pipelined_blocks(client):
+    """Commands that take several steps keep their place in the order."""
+    replies = block(client, "MSET a 1 b 2", "FLUSHALL", ["eval", INCREMENT, 1, "a"], "KEYS *",
+                    "SET b x", "INCR b", "MGET a b")
+    assert replies[:5] == ["OK", "OK", 1, ["a"], "OK"] and replies[6] == ["1", "x"], replies
+    assert "integer" in replies[5]
+    assert block(client, *(f"SET key{number} 1" for number in range(3000))) == ["OK"] * 3000
+
+
+def sweeps(cluster):
+    first, second = (member.ask for member in cluster.members[:2])
+    sha = first("script", "load", "return 'kept by a flush'")
+    keys = sorted(["a", "b", *(f"key{number}" for number in range(3000))])
+    assert sorted(second("keys", "*")) == scan([second]) == keys
+    assert sorted(second("keys", "key1?")) == [f"key{number}" for number in range(10, 20)]
+    with cluster.members[0].client() as leaving:
+        leaving.socket.sendall(encode(["keys", "*"]) + encode(["multi"]) + encode(["del", "a"]))
+    expect(first, ("FLUSHDB NOW", Error("NOW")), ("SET c 1", "OK"), ("FLUSHDB ASYNC", "OK"),
+           ("SET d 1", "OK"), ("KEYS *", ["d"]))
+    assert second("evalsha", sha, 0) == "kept by a flush"
+    expect(first, (f"SCRIPT EXISTS {sha} 0 {'0' * 40}", [1, 0, 0]), ("SCRIPT FLUSH", "OK"),
+           (f"SCRIPT EXISTS {sha}", [0]), (f"EVALSHA {sha} 0", Error("NOSCRIPT")), ("GET d", "1"))
+    assert first("set", f"\0henge:script:{sha}", "return 'forged'") == "OK"
+    assert "NOSCRIPT" in first("evalsha", sha, 0)
+
+
+def failover(cluster):
+    """The member that loaded the script dies, and so does the key's primary."""
+    first, second, third = cluster.members
+    source = INCREMENT + " -- only the first member has seen this"
+    key = next(key for key in map(str, range(1000)) if first.ask("primary", key) == first.name)
+    assert "user_script:1" in first.ask("script", "load", "return (")
+    assert first.ask("script", "load", source) == sha_of(source)
+    assert first.ask("evalsha", sha_of(source).upper(), 1, key) == 1
+    until(lambda: not str(reply := second.direct("eval", "return 0", 1, key)).startswith("-MOVED")
+          and f"not redirected: {reply}")
+    first.kill()
+    cluster.await_down(1)
+    assert second.ask.pipeline([("evalsha", sha_of(source), 1, key), ("get", key)]) == [2, "2"]
+    assert block(third.direct, ["evalsha", sha_of(source), 1, key], f"GET {key}") == [3, "3"]
+
+
+def commands(program, directory):
+    cluster = KvCluster(program, directory, variables={"KV_CLUSTER_PORT": "0"})
+    cluster.members[2].variables["KV_MULTI_ACROSS_KEYS"] = "pipeline"
+    with cluster:
+        for member in cluster.members[:2]:
+            strings(member.ask)
+            one_key(member.ask)
+        contention(cluster)
+        pipelined_blocks(cluster.members[2].ask)
+        sweeps(cluster)
+        failover(cluster)
+
+
+def cpu_s(client):
+    info = client.info()
+    return float(info["used_cpu_user"]) + float(info["used_cpu_sys"])
+
+
+def within_cpu(client, seconds, commands):
+    before = cpu_s(client)
+    replies = client.pipeline(commands)
+    assert (spent := cpu_s(client) - before) < seconds, (spent, str(commands[0])[:100])
+    return replies
+
+
+def isolation(client):
+    for name in ("io", "os", "debug", "require", "dofile", "loadfile", "load", "loadstring",
+                 "getfenv", "setfenv", "coroutine", "newproxy", "collectgarbage", "print"):
+        refused(client, client("eval", f"{WRITE} return {name}", 1, "k"), f"'{name}'")
+    refused(client, client("eval", b"\x1bLuaQ", 0), "bytecode")
+    refused(client, client("eval", " " * (1 << 20), 0), "256 KiB")
+    for source in ("x = 1", "type = nil", "_G.x = 1", "rawset(_G, 'x', 1)", "string.x = 1",
+                   "rawset(string, 'x', 1)", "table.insert(math, 1)", "redis.call = nil",
+                   "getmetatable('').__index.x = 1", "setmetatable(redis, {})", "KEYS = 1",
+                   "unpack({1}, 0, 2^31 - 1)", "unpack({}, -2^31, 2^31 - 1)", "error()"):
+        assert isinstance(client("eval", source, 0), Error), source
+    assert client("eval", "ARGV.x = 1 setmetatable(KEYS, {}) math.randomseed(1)", 0) is None
+    assert client("eval", "return {string.dump or 0, ARGV.x or 0, getmetatable(KEYS) or 0, "
+                  "#(''):rep(2^31 - 1)}", 0) == [0] * 4
+    assert len(set(client.pipeline([("eval", "return math.random(1e9)", 0)] * 5))) > 1
+    assert client("eval", r"return {err = 'A\r\n+B'}", 0) == "-A  +B"
+
+
+def long_patterns(client):
+    key = "a" * 10**6
+    client("set", key, 1)
+    for pattern, found in (("*" + key[:10**5] + "b", []), ("*" + key[:10**5] + "b*", []),
+                           ("*" + key[:10**5], [key]), ("*a?" * 10**4 + "*", [key])):
+        assert within_cpu(client, 5, [("keys", pattern)]) == [found]
+    slow = "*" + "a?" * 10**5 + "b*"
+    for reply in within_cpu(client, 20, [("keys", slow), ("scan", 0, "match", slow)]):
+        assert "limit" in reply, reply
+
+
+def sandbox(program, directory):
+    cluster = KvCluster(program, directory, 1, TOPOLOGY_REPLICAS=1)
+    member = cluster.members[0]
+    with cluster:
+        client = member.ask
+        client("set", "k", "kept")
+        isolation(client)
+        for source in RUNAWAY_SCRIPTS.values():
+            refused(client, within_cpu(client, 1, [("eval", WRITE + source, 1, "k")])[0], "limit")
+        # One after another, these would take over 6 s.
+        replies = within_cpu(client, 3, [("eval", WRITE + "while true do end", 1, "k")] * 249
+                             + [("strlen", "k")])
+        refused(client, next(reply for reply in replies if "OVERLOADED" in reply), "long scripts")
+        long_patterns(client)
+
+        info = client.info()
+        assert info["db0"].startswith("keys=2,") and info["redis_mode"] == "standalone", info
+        assert info["tcp_port"] == member.port and info["used_memory"] > 1 << 20, info
+        assert client.info()["total_commands_processed"] == info["total_commands_processed"] + 1
+
+        member.kill()
+        member.start(KV_SCRIPTS="no")
+        for words in (["eval", WRITE, 1, "k"], ["evalsha", "0", 0], ["script", "load", "return"]):
+            refused(member.ask, member.ask(*words), "KV_SCRIPTS")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+        {each.__name__: each for each in (commands, sandbox)}[sys.argv[2]](
+            os.path.abspath(sys.argv[1]), scratch)
