@@ -26,6 +26,10 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
             ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
         henge_integration_test(compat_expiry SCRIPT expiry.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
         henge_integration_test(compat_zones SCRIPT zones.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
+        if(HENGE_LONG_TESTS)
+            henge_integration_test(compat_blocks SCRIPT blocks.py ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da
+                TIMEOUT 900)
+        endif()
         henge_waits(10 compat_zones compat_expiry compat_topology compat_partitions compat_kv_upgrade compat_replica_upgrade)
     endif()
 

@@ -31,6 +31,11 @@ if(TARGET example_kv_unfenced)
     henge_integration_test(nemesis SCRIPT run.py
         ARGUMENTS ${engines} ${hangs} --seconds 40 TIMEOUT 900)
     henge_waits(60 nemesis)
+    if(HENGE_LONG_TESTS)
+        henge_integration_test(nemesis_stock_libraries SCRIPT /usr/bin/python3 # which has the libraries
+            ARGUMENTS ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${engines} --stock-libraries TIMEOUT 900)
+        henge_waits(80 nemesis_stock_libraries)
+    endif()
     if(HENGE_SANITIZE STREQUAL "")
         # Stops at the first violation, which usually takes one or two episodes.
         henge_integration_test(nemesis_finds_missing_fencing SCRIPT run.py

@@ -5,7 +5,8 @@ history for linearizability and lost writes. The seed determines the faults, but
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 network namespaces are not available."""
 
 # With --locks, twenty clients contend for a lock with `SET NX PX` and DELIFEQ, and no two may hold
-# it at the same time within their expiry times.
+# it at the same time within their expiry times. --stock-libraries does that with redis-py's Lock
+# over TLS, and also checks a rate limiter. It needs python3-redis and python3-limits.
 #
 # --upgrade-from starts the cluster on an earlier release, whose programs are in the given
 # directory. Between the faults, it upgrades one member at a time, downgrades one, and upgrades that
@@ -22,6 +23,7 @@ import argparse
 import collections
 import contextlib
 import glob
+import importlib
 import json
 import os
 import random
@@ -70,6 +72,8 @@ def parse_arguments():
     parser.add_argument("--locks", action="store_true",
                         help="instead, let clients contend for a lock under kills, pauses and "
                              "partitions, and check that no two hold it concurrently")
+    parser.add_argument("--stock-libraries", action="store_true",
+                        help="like --locks, but with a stock lock and rate limiter, over TLS")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
@@ -79,6 +83,7 @@ def parse_arguments():
     parser.add_argument("--expect-violation", action="store_true",
                         help="stop at the first violation, and fail if there is none")
     options = parser.parse_args()
+    options.locks |= options.stock_libraries
     first_program = options.engines[0][0]
     options.tools = options.tools or os.path.join(os.path.dirname(first_program), "..", "tools")
     if options.upgrade_from and options.fault not in (None, *(f.__name__ for f in upgrade.FAULTS)):
@@ -158,6 +163,8 @@ def start_cluster(options):
         cluster.variables["HENGE_TOPOLOGY_LEASE_MS"] = str(options.leases)
     if options.partitions:
         cluster.variables["HENGE_TOPOLOGY_PLACEMENT"] = "partitions"
+    if options.stock_libraries:
+        importlib.import_module("stock_libraries").require_tls(cluster)
     if options.upgrade_from:
         upgrade.prepare(cluster, options)
     cluster.settle()
@@ -169,7 +176,9 @@ def start_cluster(options):
 
 def check_locks(options):
     cluster = start_cluster(options)
-    nemesis, lock = Nemesis(cluster, Workload(), options), locks.Locks(cluster, options.seed)
+    kind = (importlib.import_module("stock_libraries").StockClients if options.stock_libraries
+            else locks.Locks)
+    nemesis, lock = Nemesis(cluster, Workload(), options), kind(cluster, options.seed)
     with lock.clients():
         nemesis.inject(LOCK_FAULTS, options.seconds)
     reports = lock.violations()

@@ -93,6 +93,8 @@ foreach(scenario commands sandbox)
     henge_integration_test(kv_scripts_${scenario} SCRIPT scripts.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
+henge_integration_test(kv_libraries SCRIPT libraries.py
+    ARGUMENTS $<TARGET_FILE:example_kv> redis_py_lock redis_py_pipeline limits django_redis)
 foreach(scenario protected certificates intermediate_ca addresses)
     henge_integration_test(kv_access_${scenario} SCRIPT access.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})

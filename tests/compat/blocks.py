@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""blocks.py BUILD RELEASE: next to a kv that predates scripts, each newer command works, or fails
+clearly and changes nothing.
+
+Exit code 77: the repository has no history of the released version."""
+import collections
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.resp import Error  # noqa: E402
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+KEYS = [f"key{number}" for number in range(30)]
+SCRIPT = "return redis.call('incr', KEYS[1])"
+
+
+def cases(key, sha):
+    """The commands, the last one's reply, and the value afterwards, if that was 1 before."""
+    return [([("eval", SCRIPT, 1, key)], 2, "2"), ([("evalsha", sha, 1, key)], 2, "2"),
+            ([("multi",), ("incr", key), ("get", key), ("exec",)], [2, "2"], "2"),
+            ([("incrbyfloat", key, 0.5)], "1.5", "1.5"), ([("getset", key, 2)], "1", "2"),
+            ([("getrange", key, 0, 0)], "1", "1"), ([("setrange", key, 1, 2)], 2, "12"),
+            ([("getbit", key, 7)], 1, "1"), ([("setbit", key, 7, 0)], 1, "0"),
+            ([("bitcount", key)], 3, "1")]
+
+
+def main(old_program, new_program, directory):
+    cluster, outcomes = KvCluster(new_program, directory), collections.Counter()
+    first, old, third = cluster.members
+    old.program = old_program
+    with cluster:
+        sha = third.ask("script", "load", SCRIPT)
+        for key in KEYS:
+            is_old = first.ask("primary", key) == old.name
+            for commands, wanted, value in cases(key, sha):
+                reply = first.ask.pipeline([("set", key, 1), *commands])[-1]
+                if is_refused := isinstance(reply, Error):
+                    assert is_old and "upgrade" in reply and reply.is_definite, (commands, reply)
+                else:
+                    assert reply == wanted, (commands, reply)
+                assert old.ask("get", key) == ("1" if is_refused else value), commands
+                outcomes["refused" if is_refused else "executed"] += 1
+        assert len(outcomes) == 2, "one of the releases was the primary of no key"
+        assert sorted(first.ask("keys", "*")) == sorted(KEYS) and first.ask("flushall") == "OK"
+        assert old.ask("exists", *KEYS) == 0 and first.ask("script", "flush") == "OK"
+    print(dict(outcomes))
+
+
+if __name__ == "__main__":
+    BUILD = os.path.realpath(sys.argv[1])
+    built = subprocess.run([f"{HERE}/released", BUILD, sys.argv[2]],
+                           stdout=subprocess.PIPE, text=True)
+    if built.returncode != 0:
+        sys.exit(built.returncode)
+    with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
+        main(f"{built.stdout.strip()}/build/examples/example_kv", f"{BUILD}/examples/example_kv",
+             scratch)
