@@ -155,10 +155,10 @@ static void parse_item(struct compiler *compiler, struct item *item) {
         item->kind = FRONTIER;
         compiler->at += 3;
         parse_brackets(compiler, item);
-    } else if (isdigit(escaped)) {
+    } else if (escaped >= '0' && escaped <= '9') {
         *item = (struct item){.kind = REFERENCE, .capture = (uint8_t)(escaped - '1')};
         require(compiler,
-                item->capture < compiler->pattern->captures &&
+                escaped != '0' && item->capture < compiler->pattern->captures &&
                     (compiler->open >> item->capture & 1) == 0,
                 "invalid capture index");
         compiler->at += 2;
