@@ -324,12 +324,12 @@ struct clients {
     LIST_HEAD(all_clients, client) all;
     size_t count;
     size_t last_id;
-    size_t rejected, evicted;               /* commands; clients */
-    _Atomic uint64_t commands, connections; /* so far; other threads read them for INFO */
-    bool pipelines_blocks;                  /* multi_across_keys = pipeline */
-    uint64_t now_ms;                        /* when this turn began */
-    bool is_out_of_memory;                  /* the system is, whatever the budget says */
-    struct ready_queue {                    /* clients with work for clients_turn */
+    size_t rejected, evicted;  /* commands; clients */
+    _Atomic uint64_t commands; /* so far; other threads read it for INFO */
+    bool pipelines_blocks;     /* multi_across_keys = pipeline */
+    uint64_t now_ms;           /* when this turn began */
+    bool is_out_of_memory;     /* the system is, whatever the budget says */
+    struct ready_queue {       /* clients with work for clients_turn */
         STAILQ_HEAD(ready_list, client) list;
         size_t count;
     } ready, ready_newcomers;
@@ -450,7 +450,6 @@ void clients_turn(struct clients *clients);
 void clients_finish(struct clients *clients); /* a last turn, for all clients */
 /* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
 uint64_t clients_due_ns(const struct clients *clients);
-size_t clients_total(void); /* in the whole process; any thread */
 
 /* --- closing.c: the end of the process --- */
 enum { CLOSING_MS = 2000 };

@@ -19,6 +19,7 @@ static struct {
     uint64_t start_ns;
     const struct clients *workers[HENGE_SHARDS_MAX];
     size_t workers_count;
+    atomic_size_t connected, connections; /* at present; so far */
 } process;
 
 void statistics_open(uint16_t port) {
@@ -28,6 +29,19 @@ void statistics_open(uint16_t port) {
 
 void statistics_add_worker(const struct clients *clients) {
     process.workers[process.workers_count++] = clients;
+}
+
+void statistics_add_client(void) {
+    atomic_fetch_add_explicit(&process.connected, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&process.connections, 1, memory_order_relaxed);
+}
+
+void statistics_remove_client(void) {
+    atomic_fetch_sub_explicit(&process.connected, 1, memory_order_relaxed);
+}
+
+size_t clients_total(void) {
+    return atomic_load_explicit(&process.connected, memory_order_relaxed);
 }
 
 __attribute__((format(printf, 2, 3))) static void append(struct buffer *text, const char *format,
@@ -54,10 +68,10 @@ static void describe_server(const struct session *session, struct buffer *text) 
 
 /* No command blocks, in the sense of BLPOP, and no key is evicted. */
 static void describe_activity(const struct clients *clients, struct buffer *text) {
-    uint64_t commands = 0, connections = 0;
+    const uint64_t connections = atomic_load_explicit(&process.connections, memory_order_relaxed);
+    uint64_t commands = 0;
     for (size_t i = 0; i < process.workers_count; i++) {
         commands += atomic_load_explicit(&process.workers[i]->commands, memory_order_relaxed);
-        connections += atomic_load_explicit(&process.workers[i]->connections, memory_order_relaxed);
     }
     append(text,
            "# Clients\r\nconnected_clients:%zu\r\nblocked_clients:0\r\n"

@@ -10,11 +10,15 @@
 void statistics_open(uint16_t port);
 void statistics_add_worker(const struct clients *clients);
 
-/* For a counter in struct clients. Only its worker writes it, so that needs no locked
- * instruction. */
-static inline void statistics_count(_Atomic uint64_t *counter) {
-    atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1,
-                          memory_order_relaxed);
+/* The connections of the whole process. Any thread. */
+void statistics_add_client(void);
+void statistics_remove_client(void);
+size_t clients_total(void);
+
+/* Only the worker writes its counter, so that needs no locked instruction. */
+static inline void statistics_count_command(struct clients *clients) {
+    const uint64_t count = atomic_load_explicit(&clients->commands, memory_order_relaxed);
+    atomic_store_explicit(&clients->commands, count + 1, memory_order_relaxed);
 }
 
 /* Appends sections of INFO. The last one is Memory, to which the engine adds. Any worker. */

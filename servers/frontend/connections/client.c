@@ -28,7 +28,6 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
@@ -44,12 +43,6 @@ enum {
     TURN_MS = 4,     /* then the engine is polled, because an operation needs several polls */
     GAVE_UP_MS = 100 /* see has_given_up */
 };
-
-static atomic_size_t total; /* of all threads */
-
-size_t clients_total(void) {
-    return atomic_load_explicit(&total, memory_order_relaxed);
-}
 
 static size_t smaller(size_t a, size_t b) {
     return a < b ? a : b;
@@ -128,7 +121,7 @@ static bool run_commands(struct client *client) {
         client->used = (size_t)used;
         session->is_pipelining |= client->used < buffer_size(in) || client->has_input;
         if (command.count > 0) {
-            statistics_count(&session->clients->commands);
+            statistics_count_command(session->clients);
             command_run(session, &command);
         }
         recount_last_reply(session);
@@ -252,7 +245,7 @@ static void close_client(struct client *client) {
     buffer_free(&client->in);
     LIST_REMOVE(client, link);
     clients->count--;
-    atomic_fetch_sub_explicit(&total, 1, memory_order_relaxed);
+    statistics_remove_client();
     free(client);
 }
 
@@ -551,8 +544,7 @@ bool client_open(struct clients *clients, int fd, bool is_cluster_port) {
     operations_open(&client->session);
     LIST_INSERT_HEAD(&clients->all, client, link);
     clients->count++;
-    statistics_count(&clients->connections);
-    atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
+    statistics_add_client();
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
     return true;
 }

@@ -1,6 +1,7 @@
 /* listeners.c - see listeners.h. */
 #include "servers/frontend/connections/listeners.h"
 
+#include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/connections/client.h"
 
 #include <errno.h>

@@ -2,6 +2,7 @@
 #include "servers/frontend/process/health.h"
 
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/connections/listeners.h"
 #include "servers/frontend/connections/newcomers.h"
 #include "servers/frontend/support/log.h"
