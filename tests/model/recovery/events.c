@@ -209,6 +209,17 @@ static void verify(const struct target *target) {
     for_each_shard(target->members, compare_keys);
 }
 
+/* Gives a tombstone the time that rule 11 asks for. */
+static void collect_early(const struct target *target) {
+    collect(target);
+    deliver();
+    for_each_shard(target->members, raise_floor);
+    for_each_shard(target->members, storage_sync);
+    for_each_shard(target->members, send_reports);
+    deliver();
+    collect(target);
+}
+
 static void repair(const struct target *target) {
     const int source = pick_member(latest()->owners);
     pull(shard_for(pick_member(latest()->owners), target->key), target->key, source);
@@ -254,18 +265,19 @@ static const struct {
     char letter;
     int weight;
     void (*happen)(const struct target *target);
-} event_kinds[] = {{'g', 8, get},        {'a', 4, learn_epoch},    {'p', 3, put},
-                   {'u', 3, update},     {'d', 3, erase},          {'o', 8, write_to_some},
-                   {'T', 3, abandon},    {'P', 3, open_page},      {'n', 3, advance_page},
-                   {'s', 5, settle},     {'c', 4, collect},        {'E', 4, renew_leases},
-                   {'z', 5, stall},      {'e', 3, fail_storage},   {'D', 3, drop_write},
-                   {'x', 5, partition},  {'f', 6, fail_over},      {'h', 3, hand_over},
-                   {'j', 1, join},       {'F', 3, advance_fetch},  {'k', 2, kill_process},
-                   {'K', 2, fail_power}, {'q', 2, stop_process},   {'U', 1, change_release},
-                   {'w', 1, lose_disk},  {'b', 1, take_backup},    {'B', 3, restore},
-                   {'O', 3, roll_back},  {'V', 3, verify},         {'r', 8, repair},
-                   {'t', 5, report},     {'L', 8, transfer_lists}, {'S', 5, advance_rescan},
-                   {'l', 5, save_floor}, {'v', 3, overflow},       {'R', 4, recover}};
+} event_kinds[] = {{'g', 8, get},          {'a', 4, learn_epoch},    {'p', 3, put},
+                   {'u', 3, update},       {'d', 3, erase},          {'o', 8, write_to_some},
+                   {'T', 3, abandon},      {'P', 3, open_page},      {'n', 3, advance_page},
+                   {'s', 5, settle},       {'c', 4, collect},        {'E', 4, renew_leases},
+                   {'z', 5, stall},        {'e', 3, fail_storage},   {'D', 3, drop_write},
+                   {'x', 5, partition},    {'f', 6, fail_over},      {'h', 3, hand_over},
+                   {'j', 1, join},         {'F', 3, advance_fetch},  {'k', 2, kill_process},
+                   {'K', 2, fail_power},   {'q', 2, stop_process},   {'U', 1, change_release},
+                   {'w', 1, lose_disk},    {'b', 1, take_backup},    {'B', 3, restore},
+                   {'O', 3, roll_back},    {'V', 3, verify},         {'r', 8, repair},
+                   {'t', 5, report},       {'L', 8, transfer_lists}, {'S', 5, advance_rescan},
+                   {'l', 5, save_floor},   {'v', 3, overflow},       {'R', 4, recover},
+                   {'C', 4, collect_early}};
 
 enum { EVENT_KINDS = sizeof(event_kinds) / sizeof(event_kinds[0]) };
 
@@ -289,6 +301,7 @@ static void draw_swarm(const char *events) {
         total += is_on ? event_kinds[i].weight << pick(4) : 0;
         swarm.bounds[i] = total;
         world.has_rollbacks |= is_on && event_kinds[i].happen == roll_back;
+        world.collects_early |= is_on && event_kinds[i].happen == collect_early;
     }
     swarm.keys = 1 + pick(KEYS);
     swarm.promptness = 1 + pick(4);
@@ -318,6 +331,15 @@ static void cause_event(void) {
     }
 }
 
+static void refill_if_detected(void) {
+    if (world.is_restore_detected) {
+        replace_disk(pick_member(world.restored));
+        world.rolled_back &= ~world.restored;
+        world.restored = 0;
+        world.is_restore_detected = false;
+    }
+}
+
 /* Each step has its own random numbers, so that a counterexample survives skipping other steps. */
 static void take_step(void) {
     world.random = mix(swarm.seed * STEPS + (uint64_t)world.step + 1);
@@ -327,11 +349,7 @@ static void take_step(void) {
     deliver();
     world.network.reached = ~0U;
     world.step++;
-    if (world.is_restore_detected) {
-        replace_disk(pick_member(world.restored));
-        world.restored = 0;
-        world.is_restore_detected = false;
-    }
+    refill_if_detected();
 }
 
 static void take_step_sometimes(void) {
@@ -362,6 +380,7 @@ void run_random(uint64_t seed, const char *events, enum variant script,
 void run_script(enum variant script) {
     create_world(1, 0, 0);
     play_script(script, NULL);
+    refill_if_detected();
     check_histories();
     if (world.violation == NULL) {
         check_progress();

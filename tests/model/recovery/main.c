@@ -129,10 +129,11 @@ static void print_coverage(void) {
     printf("    trusted reads: %" PRIu64 " of older tokens, %" PRIu64 " of absent keys, %" PRIu64
            " in pages, %" PRIu64 " leased\n    %" PRIu64 " checks, %" PRIu64
            " collections, %" PRIu64 " catch-ups, %" PRIu64 " restored copies, %" PRIu64
-           " rollbacks, %" PRIu64 " checks of progress\n",
+           " rollbacks,\n    %" PRIu64 " of them past a collection, %" PRIu64
+           " checks of progress\n",
            coverage.old_reads, coverage.absent_reads, coverage.page_reads, coverage.leased_reads,
            coverage.checks, coverage.collections, coverage.catch_ups, coverage.restores,
-           coverage.rollbacks, coverage.progress_checks);
+           coverage.rollbacks, coverage.lost_collections, coverage.progress_checks);
 }
 
 static bool parse_options(int argc, char **argv, struct options *options) {

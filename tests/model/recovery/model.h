@@ -7,6 +7,7 @@
  *   owner.c     the requests that an owner serves, and copying
  *   restarts.c  crashes, stops, downgrades and restored copies
  *   rollbacks.c disks that were rolled back, and unverified storages
+ *   early.c     the early collection of tombstones
  *   events.c    random schedules
  *   scripts.c   fixed schedules
  *   safety.c    invariants and linearizability
@@ -149,10 +150,17 @@ struct link {
     int lease_end;                                   /* of the peer's promise */
 };
 
+/* The owners' serials when the primary first found this tombstone settled. */
+struct aging {
+    int version;
+    int serials[MEMBERS_MAX];
+};
+
 struct key_state {
     struct entry entry;
     struct operation queue, page, check;
     struct tally tallies[TALLIES];
+    struct aging aging;
     int writes;
     bool has_primary_list;
     int pull, pull_deadline;      /* the ID of the PULL in flight */
@@ -188,6 +196,7 @@ struct member {
     struct shard shards[KEYS];
     struct disk backup[KEYS];
     int collected[KEYS]; /* as in the histories, when the backup was taken */
+    int backup_epoch;
     bool has_backup;
 };
 
@@ -226,7 +235,7 @@ struct world {
     bool has_leases;
     unsigned restored; /* the member that runs on a restored copy, until that is detected */
     bool is_restore_detected;
-    bool has_rollbacks;
+    bool has_rollbacks, collects_early;
     unsigned rolled_back; /* the member whose disk was, until it is verified */
     unsigned ever_rolled_back;
     const char *violation;
@@ -239,7 +248,7 @@ struct world {
 /* How often the runs have reached the cases that the design exists for. */
 struct coverage {
     uint64_t old_reads, absent_reads, leased_reads, page_reads, checks, collections, catch_ups,
-        restores, rollbacks, progress_checks;
+        restores, rollbacks, lost_collections, progress_checks;
 };
 
 struct settings {
@@ -415,6 +424,14 @@ bool has_unverified_owner(const struct epoch *epoch, int key);
 void roll_back_disk(int member);
 bool has_writes_in_flight(const struct shard *source, int key);
 void compare_keys(struct shard *shard);
+
+/* --- early.c --- */
+
+/* Returns whether a settled tombstone may be collected now. */
+bool has_aged(struct shard *shard, int key, int version);
+/* Returns whether the member's disk may be rolled back to before a collection. */
+bool may_lose_collection(int member);
+bool awaits_detection(int member);
 
 /* --- events.c, scripts.c, progress.c --- */
 

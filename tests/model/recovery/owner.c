@@ -52,7 +52,7 @@ static bool has_queued_copy(const struct shard *shard, int key) {
 static void serve_pull(const struct message *request) {
     struct shard *shard = request->to;
     const struct epoch *view = view_of(shard);
-    if (ready_epoch(shard->member) < request->token ||
+    if (ready_epoch(shard->member) < request->token || awaits_detection(shard->member) ||
         !has(view->owners & ~view->empty, shard->member)) {
         return;
     }

@@ -162,6 +162,10 @@ static void collect(struct shard *shard, int key, struct operation *op) {
         view_of(shard)->empty != 0) {
         return;
     }
+    if (world.collects_early &&
+        !(is_settled(shard, key, version) && has_aged(shard, key, version))) {
+        return;
+    }
     const bool may_be_lost = has_unverified_owner(view_of(shard), key) &&
                              is_settled(shard, key, version) && !WEAKENED(FORGETS_ON_UNVERIFIED);
     if (may_be_lost || (member_of(shard)->is_legacy && is_committed_here(shard, key, version))) {
@@ -230,7 +234,7 @@ void begin(struct shard *shard, int key, enum kind kind) {
     struct operation *op = kind == PAGE ? &state->page : &state->queue;
     if (!is_primary(shard, key) || ready_epoch(shard->member) < view_of(shard)->token[key] ||
         op->phase != IDLE || (kind <= PAGE && history->calls_count == CALLS_MAX) ||
-        (kind == SETTLE && state->entry.newest == 0)) {
+        (kind == SETTLE && state->entry.newest == 0) || awaits_detection(shard->member)) {
         return;
     }
     *op = (struct operation){.kind = kind,
@@ -317,7 +321,10 @@ static void vote(struct shard *shard, struct operation *op, const struct message
     op->unverified |= answer->is_unverified ? bit(answer->from->member) : 0;
     if (op->request == READ || op->request == CHECK) {
         op->is_same &= answer->record.version == op->record.version;
-        op->record = answer->record.version > op->record.version ? answer->record : op->record;
+        if (answer->record.version > op->record.version &&
+            !awaits_detection(answer->from->member)) {
+            op->record = answer->record;
+        }
     }
     if (needs_all ? op->votes != all_owners(epoch) : !is_quorum(epoch, shard->member, op->votes)) {
         return;

@@ -183,6 +183,7 @@ void replace_disk(int m) {
 void back_up(int m) {
     struct member *member = &world.members[m];
     member->has_backup = true;
+    member->backup_epoch = world.last_epoch;
     for (int key = 0; key < KEYS; key++) {
         member->collected[key] = world.histories[key].collected;
     }

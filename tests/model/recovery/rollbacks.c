@@ -16,7 +16,7 @@
  * by any amount, and assumes that:
  *
  * - The other owners do not restart until it is verified.
- * - No tombstone has been collected since the snapshot. Only rule 9 guards against that.
+ * - No tombstone has been collected since the snapshot, unless rule 11 applies.
  * - The writes that were in flight at the crash have ended before the comparison begins.
  *
  * The rule would mask the weakened forms of others, so it applies only in runs with rollbacks. */
@@ -46,8 +46,13 @@ void roll_back_disk(int m) {
     struct member *member = &world.members[m];
     bool is_possible = member->has_backup && may_move_data() && settings.owners > 1 &&
                        has(latest()->owners, m) && world.has_rollbacks;
+    bool loses_collection = false;
     for (int key = 0; key < KEYS; key++) {
-        is_possible &= world.histories[key].collected == member->collected[key];
+        const int collected = world.histories[key].collected;
+        loses_collection |=
+            collected != member->collected[key] &&
+            member->backup[shard_for(m, key)->index].records[key].version < collected;
+        is_possible &= collected == member->collected[key] || may_lose_collection(m);
     }
     for (int other = 0; other < members_count(); other++) {
         is_possible &= !world.members[other].is_legacy;
@@ -61,7 +66,9 @@ void roll_back_disk(int m) {
     }
     world.rolled_back = bit(m);
     world.ever_rolled_back |= bit(m);
+    world.restored |= loses_collection ? bit(m) : 0;
     coverage.rollbacks++;
+    coverage.lost_collections += loses_collection;
     restart(m, KILLED, false);
 }
 

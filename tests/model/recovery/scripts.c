@@ -389,6 +389,26 @@ static void collect_lost_tombstone(void) {
     submit(A, GET, ALL);
 }
 
+/* The primary tries to collect before and after the serials have been advertised. */
+static void lose_collected_tombstone(void) {
+    back_up(A);
+    make_primary(B, ALL);
+    run_on(ALL, request_lists);
+    submit(B, DELETE, ALL);
+    submit(B, COLLECT, ALL);
+    if (world.histories[0].collected == 0) {
+        run_on(ALL, raise_floor);
+        run_on(ALL, storage_sync);
+        run_on(ALL, send_reports);
+        submit(B, COLLECT, ALL);
+    }
+    roll_back_disk(A);
+    run_on(ALL, adopt);
+    run_on(bit(A), request_lists);
+    copy_from(A, B);
+    submit(B, GET, ALL);
+}
+
 static void (*const scripts[VARIANTS_COUNT])(void) = {
     [COPY_OF_UNSYNCED] = copy_unsynced_fork,
     [READ_OF_UNSYNCED] = read_unsynced_fork,
@@ -412,7 +432,8 @@ static void (*const scripts[VARIANTS_COUNT])(void) = {
     [UNVERIFIED_LIST_COUNTS] = collect_lists_without_holder,
     [UNVERIFIED_SOURCE_COUNTS] = replace_holder,
     [COMPARED_WITH_ONE] = compare_without_holder,
-    [FORGETS_ON_UNVERIFIED] = collect_lost_tombstone};
+    [FORGETS_ON_UNVERIFIED] = collect_lost_tombstone,
+    [COLLECTS_UNWITNESSED] = lose_collected_tombstone};
 
 bool has_script(enum variant variant) {
     return scripts[variant] != NULL && settings.owners == 3;
@@ -421,6 +442,7 @@ bool has_script(enum variant variant) {
 void play_script(enum variant variant, void (*between_actions)(void)) {
     interleave = NULL;
     world.has_rollbacks |= variant >= UNVERIFIED_COPY_TRUSTED;
+    world.collects_early |= variant == COLLECTS_UNWITNESSED;
     make_primary(A, ALL);
     begin(shard_for(A, 1), 1, PUT);
     submit(A, PUT, ALL);

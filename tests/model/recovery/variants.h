@@ -74,7 +74,9 @@
     X(UNVERIFIED_LIST_COUNTS, "puoxfLSbOV")                                                        \
     X(UNVERIFIED_SOURCE_COUNTS, "poxjFbOV")                                                        \
     X(COMPARED_WITH_ONE, "poxfbOV")                                                                \
-    X(FORGETS_ON_UNVERIFIED, "pdcxfLbOV")
+    X(FORGETS_ON_UNVERIFIED, "pdcxfLbOV")                                                          \
+    /* Rule 11: early collection */                                                                \
+    X(COLLECTS_UNWITNESSED, "pdCrtLbOV")
 
 #define VARIANT_ENUMERATOR(name, events) name,
 enum variant { VARIANTS(VARIANT_ENUMERATOR) VARIANTS_COUNT };
