@@ -26,6 +26,7 @@ enum {
     READER_HOLD_MS = 2000,      /* lets readers catch up after the whole process was paused */
     /* A single failover also makes a repair and some operations fail. */
     REPAIR_HOLD_MS = 60000,
+    BACKLOG_HOLD_MS = 60000,
     OPERATIONS_HOLD_MS = 15000,
     SHUTDOWN_MS = 2 * ROUTINE_MS, /* every clean shutdown passes through `left` */
     CONVERGENCE_MS = 60000

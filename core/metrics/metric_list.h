@@ -255,7 +255,22 @@
       "Storages that are still being compared with the other owners after a crash.") \
     X(CLOCK_OFFSET, replica_clock_offset_ms, \
       replica_stats.clock_offset_ms, \
-      "How far the wall clock is ahead of or behind those of the co-owners.")
+      "How far the wall clock is ahead of or behind those of the co-owners.") \
+    X(GAUGE_NO_JSON, replica_keys_unsettled, \
+      replica_stats.keys_unsettled, "Keys whose last write some owner may lack.") \
+    X(GAUGE_NO_JSON, replica_drops_pending, \
+      replica_stats.drops_pending, "Ranges that have moved away, and that a shard has yet to drop.") \
+    X(GAUGE_NO_JSON, replica_scans_pending, \
+      replica_stats.scans_pending, "Parts of pages that the member is reading for clients' scans.") \
+    X(GARBAGE_LAG, replica_garbage_lag_ms, \
+      replica_stats.garbage_lag_ms, \
+      "How long some shard has been behind in reclaiming expired keys and tombstones.") \
+    X(GAUGE_NO_JSON, replica_shards_limiting_writes, \
+      replica_stats.shards_limiting_writes, \
+      "Shards that slow writes down, because their garbage is accumulating.") \
+    X(TOMBSTONE_WAIT, replica_tombstone_wait_ms, \
+      replica_stats.tombstone_wait_ms, \
+      "Age of the oldest tombstone that is due, but cannot be collected yet.")
 
 /* clang-format on */
 

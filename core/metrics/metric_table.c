@@ -20,6 +20,10 @@
     NAMED("henge_replica_sync_seconds_total", NULL, COUNTER), .format = METRIC_MS_AS_SECONDS
 #define CLOCK_OFFSET(field)                                                                        \
     NAMED("henge_replica_clock_offset_seconds", NULL, GAUGE), .format = METRIC_MS_AS_SECONDS
+#define GARBAGE_LAG(field)                                                                         \
+    NAMED("henge_replica_garbage_lag_seconds", NULL, GAUGE), .format = METRIC_MS_AS_SECONDS
+#define TOMBSTONE_WAIT(field)                                                                      \
+    NAMED("henge_replica_tombstone_wait_seconds", NULL, GAUGE), .format = METRIC_MS_AS_SECONDS
 #define STREAM_BUDGET(field) NAMED("henge_replica_stream_bytes_per_second", NULL, GAUGE)
 #define JSON_COUNTER(field) NAMED(NULL, #field, COUNTER)
 #define JSON_GAUGE(field) NAMED(NULL, #field, GAUGE)

@@ -69,6 +69,7 @@
     SERVICE(HANDOFF_STALLED, handoff_stalled, WARNING, BY_TRANSFERS) \
     SERVICE(FETCH_STALLED, fetch_stalled, WARNING, BY_REPLICA) \
     SERVICE(REPAIR_INCOMPLETE, repair_incomplete, WARNING, BY_REPLICA, .hold_ms = REPAIR_HOLD_MS) \
+    SERVICE(BACKLOG_GROWING, backlog_growing, WARNING, BY_REPLICA, .hold_ms = BACKLOG_HOLD_MS) \
     NODE(MEMBERS_FAILING, members_failing, WARNING) \
     NODE(MEMBERS_DEGRADED, members_degraded, WARNING) \
     NODE(MEMBERS_SLOW, members_slow, WARNING) \

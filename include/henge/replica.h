@@ -165,8 +165,10 @@ struct henge_replica_options {
      * each minute of work, so by default it takes at most 2% of the time. Lower it to find damage
      * sooner. Missed writes do not wait for a pass. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
-    /* The minimum age of a tombstone that is collected (3600). Any value is safe. While an owner
-     * is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
+    /* The minimum age of a tombstone that is collected. By default that is about 20 seconds in a
+     * healthy cluster, and otherwise an hour (docs/replication.md). Any value is safe. Raise it so
+     * that a disk which is rolled back by less than this can be repaired instead of refilled. While
+     * an owner is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */
@@ -471,6 +473,12 @@ struct henge_replica_stats {
     uint64_t rescans_pending;      /* at present: shards that have lost track of some such keys */
     uint64_t storages_unverified;  /* at present: those still being compared after a crash */
     uint64_t clock_offset_ms;      /* at present: from the co-owners' wall clocks, either way */
+    uint64_t drops_pending;        /* at present: ranges that have moved away, for each shard */
+    uint64_t scans_pending;        /* at present: parts of pages that it is reading as a primary */
+    /* At present: for how long some shard has always had expired keys or tombstones to reclaim. */
+    uint64_t garbage_lag_ms;
+    uint64_t shards_limiting_writes; /* at present: because that garbage is accumulating */
+    uint64_t tombstone_wait_ms; /* at present: the age of the oldest that cannot be collected yet */
 };
 typedef struct henge_replica_stats henge_replica_stats_t;
 

@@ -27,8 +27,8 @@ extern "C" {
 #endif
 
 enum henge_scan_kind {
-    /* In order of hash, and then of key. Pages count against the primary's stream_bytes_per_s, and
-     * slow down while they delay other requests. */
+    /* In order of hash, and then of key. A member returns up to its stream_bytes_per_s of keys and
+     * values, and slows down while that delays other requests. */
     HENGE_SCAN_ALL = 0,
     /* In key order, which is that of memcmp, with a prefix before the keys that extend it. The
      * primary's storage needs `scan_group`. */

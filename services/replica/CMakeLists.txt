@@ -2,10 +2,9 @@
 henge_room(replica
     SOURCES
         execute.c intake.c replica.c scan.c shard.c submit.c verify.c
-        background/copy.c background/digest.c background/expiry_sweep.c background/jobs.c
-        background/purge.c background/rescan.c background/restore.c background/scrub.c
-        background/settle.c background/shortfall.c background/source.c
-        background/tombstone_sweep.c
+        background/copy.c background/digest.c background/jobs.c background/purge.c
+        background/reclaim.c background/rescan.c background/restore.c background/scrub.c
+        background/settle.c background/shortfall.c background/source.c background/sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c
@@ -21,11 +20,12 @@ henge_room(replica
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c
         requests/primary.c requests/queue.c requests/round.c requests/serve.c requests/waiting.c
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
-        rules/clock_judge.c rules/pieces.c rules/throttle.c rules/unsettled.c
+        rules/clock_judge.c rules/garbage_index.c rules/pieces.c rules/shares.c rules/throttle.c
+        rules/unsettled.c
         scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
         space/space.c space/space_level.c space/space_meter.c space/volumes.c
         state/fence.c
-        storage/commit.c storage/engine.c storage/walker.c
-        tasks/tasks.c
+        storage/batch.c storage/commit.c storage/engine.c storage/garbage.c storage/walker.c
+        tasks/pacer.c tasks/tasks.c
         wire/legacy.c
     LINK simulation topology messenger runtime node io record ring base)

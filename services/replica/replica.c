@@ -185,11 +185,14 @@ enum henge_status henge_replica_create(struct henge_node *node,
                            CALLER_STRUCT_FIRST_BYTES(struct henge_topology_options, is_observer),
                            options.topology);
     }
+    const bool has_tombstone_age = options.tombstone_age_s != 0;
     enum henge_status status = options_complete(&options, reason);
+    if (status == HENGE_OK && (replica = replica_allocate(node, &options)) == NULL) {
+        status = HENGE_NO_MEMORY;
+    }
     if (status == HENGE_OK) {
-        replica = replica_allocate(node, &options);
-        status =
-            replica == NULL ? HENGE_NO_MEMORY : replica_open(replica, &options, &topology, reason);
+        replica->collects_early = !has_tombstone_age;
+        status = replica_open(replica, &options, &topology, reason);
     }
     if (status == HENGE_OK) {
         load_open(replica);

@@ -1,6 +1,7 @@
 /* services/replica/shard.c - a shard's creation and its poll. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
+#include "services/replica/background/reclaim.h"
 #include "services/replica/dispatch/forward.h"
 #include "services/replica/dispatch/parcel_handler.h"
 #include "services/replica/intake.h"
@@ -40,6 +41,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     parcels_init(shard);
     answers_init(shard);
     relay_init(shard);
+    garbage_index_init(&shard->garbage.index, &shard->blocks);
     storage_init(shard, storage);
     task_init(&shard->storage.write_probe, probe_writes);
     commit_init(shard);
@@ -64,13 +66,14 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     copies_init(shard);
     jobs_init(shard);
     settle_init(shard);
+    reclaims_init(shard);
     memory_init(&shard->handoff.submissions_memory, &shard->replica->memory.allocator);
 }
 
 /* Returns false if out of memory. */
 static bool drivers_create(struct henge_shard *shard) {
-    return rescan_create(shard) && scrub_create(shard) && tombstone_sweep_create(shard) &&
-           expiry_sweep_create(shard) && key_count_create(shard);
+    return rescan_create(shard) && scrub_create(shard) && sweep_create(shard) &&
+           key_count_create(shard);
 }
 
 enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
@@ -135,8 +138,9 @@ void shard_destroy(struct henge_shard *shard) {
     restore_free(shard);
     rescan_free(shard);
     scrub_free(shard);
-    tombstone_sweep_free(shard);
-    expiry_sweep_free(shard);
+    sweep_free(shard);
+    reclaims_free(shard);
+    garbage_index_free(&shard->garbage.index);
     key_count_free(shard);
     source_free(shard);
     parts_free(shard);
@@ -380,7 +384,7 @@ static bool has_work(const struct henge_shard *shard) {
 
 static void plan_next_poll(struct henge_shard *shard) {
     const uint32_t stall_ms = shard->replica->node->config.topology_stall_ms;
-    shard_wake_at(shard, tasks_due_ns(shard));
+    shard_wake_at(shard, tasks_end_poll(shard));
     shard_wake_at(shard, shard->peers.unsent_expiry_ns);
     if (shard->queues.count > 0 || commit_is_due(shard)) {
         shard_wake_at(shard, (shard->queues.tick + 1) * TICK_NS);
@@ -423,7 +427,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
         member_step(shard, !had_events);
     }
     if (space_step(shard)) {
-        tombstone_sweep_hurry(shard);
+        garbage_hasten(shard);
     }
     jobs_step(shard);
     scrub_step(shard);
@@ -433,7 +437,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     checkpoint_step(shard);
     rescan_step(shard);
     restore_step(shard);
-    expiry_sweep_step(shard);
+    sweep_step(shard);
     key_count_step(shard);
     handoff_step(shard);
     latency_flush(shard);

@@ -37,6 +37,7 @@ static void verify_queue(const struct queue *queue, struct census *census) {
     }
     ASSERT(has_batch_last);
     count_charge(census, queue->charge);
+    census->charged[BUDGET_WRITES] += queue->write_charge.bytes;
     census->queues++;
 }
 

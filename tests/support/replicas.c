@@ -483,6 +483,9 @@ static uint64_t poll_member(struct replica_member *member) {
          i++) {
         uint64_t next_ns;
         finish_due_calls(&member->tables[i]);
+        if (member->tables[i].get_ms != 0) { /* the shard times its gets by the runtime's clock */
+            (void)poll_runtime(replicas.runtime);
+        }
         member->status =
             henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(), &next_ns);
         replicas_require(member->status == HENGE_OK || member->may_end, "the replica runs");

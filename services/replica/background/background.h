@@ -12,21 +12,23 @@
 enum {
     PAGE_RECORDS = 1024, /* examined per local scan; bounds the delay of requests */
     PAGE_BYTES_MIN = 4 << 10,
-    PAGE_BYTES_MAX = 128 << 10
+    PAGE_BYTES_MAX = 512 << 10
 };
 
 #define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
 
-/* Returns the size of a page of values at the present rate. */
+/* Returns the size of a page of values at the present rate. A copy has one page in flight, so it
+ * reaches that rate even if each page takes a sixteenth of a second in a busy cluster. */
 static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_t bytes_max) {
-    const uint64_t bytes = time_earlier(pacer_rate(shard) / 16, page_scaled(shard, PAGE_BYTES_MAX));
+    const uint64_t bytes = time_earlier(pacer_rate(shard) / 16, PAGE_BYTES_MAX);
     return (uint32_t)time_earlier(time_later(bytes, PAGE_BYTES_MIN), bytes_max);
 }
 
 /* Returns the length of a scan that is charged to the budget. Tasks take turns by the page, so it
  * has to shrink with the pages of values, or it would take most of a small budget from them. */
 static inline uint32_t page_records_paced(const struct henge_shard *shard) {
-    return page_bytes_paced(shard, PAGE_BYTES_MAX) / (PAGE_BYTES_MAX / PAGE_RECORDS);
+    const uint32_t records = page_bytes_paced(shard, PAGE_BYTES_MAX) / (SCAN_COST_BYTES / 2);
+    return (uint32_t)time_earlier(records, page_scaled(shard, PAGE_RECORDS));
 }
 
 /* --- source.c --- */
@@ -49,6 +51,7 @@ struct copy_options {
     bool is_catch_up;      /* the listed keys suffice, where catch_up_covers */
     bool is_repair;        /* it fails if the rings change */
     bool is_restore;       /* it also takes what is left of the source's damaged ranges */
+    bool is_scrub;         /* no copy is known to be missing, so it has the lowest priority */
     _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
     void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
     void *owner;
@@ -153,18 +156,11 @@ void settle_init(struct henge_shard *shard);
 void settle_step(struct henge_shard *shard);
 void settle_free(struct henge_shard *shard);
 
-/* --- tombstone_sweep.c --- */
+/* --- sweep.c --- */
 
-bool tombstone_sweep_create(struct henge_shard *shard);
-/* Ends the pause between two sweeps. */
-void tombstone_sweep_hurry(struct henge_shard *shard);
-void tombstone_sweep_free(struct henge_shard *shard);
-
-/* --- expiry_sweep.c --- */
-
-bool expiry_sweep_create(struct henge_shard *shard);
-void expiry_sweep_step(struct henge_shard *shard);
-void expiry_sweep_free(struct henge_shard *shard);
+bool sweep_create(struct henge_shard *shard);
+void sweep_step(struct henge_shard *shard);
+void sweep_free(struct henge_shard *shard);
 
 /* --- orders.c; shard 0 only, like all that follows --- */
 

@@ -17,7 +17,8 @@
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
-enum { SEGMENT_RECORDS = 16, PAGE_BUCKETS = 4096, PULL_KEYS_BYTES_MIN = 256 };
+enum { SEGMENT_RECORDS = 16, STEP_BUCKETS = 4096, PULL_KEYS_BYTES_MIN = 256 };
+enum { FIRST_PAGE_BYTES = 16 << 10 };
 enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
 /* Pages shrink when answers take longer than this, so that requests do not queue behind them. */
 #define SLOW_ANSWER_NS (600 * NS_PER_MS)
@@ -57,6 +58,16 @@ struct copy {
 static void page_begin(struct henge_shard *shard, struct task *task);
 static void pull(struct henge_shard *shard, struct task *task);
 
+static struct pacer *receiving(struct henge_shard *shard) {
+    return pacer_of(shard, PACER_RECEIVING);
+}
+
+static enum task_class class_of(struct henge_shard *shard, const struct copy *copy) {
+    const uint64_t hash = time_later(copy->cursor.hash, copy->options.first);
+    const enum task_class class = pacer_classify(shard, hash, copy->options.is_restore);
+    return copy->options.is_scrub ? TASK_SCRUB : copy->options.is_repair ? TASK_RECOVERY : class;
+}
+
 static void page_end(struct henge_shard *shard, struct copy *copy) {
     task_cancel(&copy->task);
     storage_abandon(&copy->scan);
@@ -65,7 +76,7 @@ static void page_end(struct henge_shard *shard, struct copy *copy) {
     byte_buffer_free(&shard->blocks, &copy->until);
     byte_buffer_free(&shard->blocks, &copy->local);
     byte_buffer_free(&shard->blocks, &copy->lacking);
-    pacer_release(&shard->receiving, &copy->task);
+    pacer_release(receiving(shard), &copy->task);
     copy->pulled = 0;
 }
 
@@ -76,9 +87,9 @@ static void end(struct henge_shard *shard, struct copy *copy, bool is_complete) 
 
 static void schedule(struct henge_shard *shard, struct copy *copy, uint64_t estimate,
                      void (*run)(struct henge_shard *shard, struct task *task)) {
-    pacer_release(&shard->receiving, &copy->task);
+    pacer_release(receiving(shard), &copy->task);
     copy->task.run = run;
-    task_schedule_paced(shard, &copy->task, 0, &shard->receiving, estimate);
+    task_schedule_paced(shard, &copy->task, class_of(shard, copy), 0, receiving(shard), estimate);
 }
 
 static void next_page(struct henge_shard *shard, struct copy *copy) {
@@ -150,8 +161,7 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
     copy->has_damaged_source |= is_incomplete;
     copy->has_unverified_source |= answer->is_unverified && answer->status == ANSWER_DONE;
     copy->call = NULL;
-    pacer_settle(shard, &shard->receiving, &copy->task, bytes);
-    pacer_note_page(shard, copy->page.first, copy->options.is_restore);
+    pacer_settle(shard, receiving(shard), &copy->task, bytes);
     counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
     if (answer->status == ANSWER_DONE && copy->options.received_bytes != NULL) {
@@ -232,12 +242,13 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_record record;
     struct batch *batch = NULL;
+    const uint64_t began_ns = slice_begin(shard);
     const bool has_page = account(shard, copy, answer);
     const uint64_t floor = floor_in(answer);
     list_remove(&copy->window.link);
     if (has_page && answer->next > 0 && answer->next <= copy->lacking.size - copy->pulled &&
         !has_lost_range(shard, copy)) {
-        batch = commit_open(shard, BATCH_MERGE, 0);
+        batch = commit_open_as(shard, BATCH_MERGE, copy->task.class);
         copy->pulled += answer->next;
         copy->pull_keys_bytes = time_later(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
     }
@@ -253,6 +264,7 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
                                             : STAT(shard, records_fetched),
                     1);
     }
+    slice_end(shard, copy->task.class, began_ns);
     copy->call = commit_call(shard, batch, merged, copy);
     if (copy->call == NULL) {
         end(shard, copy, false);
@@ -386,7 +398,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         return;
     }
     if (copy->options.is_repair) {
-        pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
+        pacer_charge(shard, receiving(shard), (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     }
     copy->page.last = call->listing->covered;
     copy->is_ordered = call->listing->scan.is_slice;
@@ -397,11 +409,11 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 /* --- Beginning a page --- */
 
-static void pull_listed(struct henge_shard *shard, struct copy *copy) {
-    bool is_ok = true;
-    uint32_t buckets = 0;
-    copy->next_bucket = copy->bucket;
-    do {
+/* The range may have few of the list's keys, and a page is worth its round trips only with many. */
+static void gather_listed(struct henge_shard *shard, struct task *task) {
+    struct copy *copy = (struct copy *)task;
+    bool is_ok = true, is_complete = false;
+    for (uint32_t buckets = 0; buckets < STEP_BUCKETS && !is_complete; buckets++) {
         for (const struct entry *entry =
                  unsettled_next_bucket(&shard->unsettled, &copy->next_bucket);
              entry != NULL && is_ok; entry = entry->next_in_bucket) {
@@ -409,13 +421,21 @@ static void pull_listed(struct henge_shard *shard, struct copy *copy) {
             is_ok = !is_in_page(copy, key.hash) ||
                     wire_put_record(&shard->blocks, &copy->lacking, &key);
         }
-    } while (copy->next_bucket != 0 && ++buckets < PAGE_BUCKETS &&
-             copy->lacking.size < PAGE_BYTES_MAX);
-    if (is_ok) {
+        is_complete = copy->next_bucket == 0 || copy->lacking.size >= PAGE_BYTES_MAX;
+    }
+    if (!is_ok) {
+        end(shard, copy, false);
+    } else if (is_complete) {
         pull_or_advance(shard, copy);
     } else {
-        end(shard, copy, false);
+        copy->task.run = gather_listed;
+        task_schedule_as(shard, &copy->task, TASK_RECOVERY, 0);
     }
+}
+
+static void pull_listed(struct henge_shard *shard, struct copy *copy) {
+    copy->next_bucket = copy->bucket;
+    gather_listed(shard, &copy->task);
 }
 
 static void scan_page(struct henge_shard *shard, struct copy *copy) {
@@ -476,7 +496,7 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
 /* --- The object --- */
 
 void copies_init(struct henge_shard *shard) {
-    shard->page_bytes = PAGE_BYTES_MAX / 8;
+    shard->page_bytes = FIRST_PAGE_BYTES;
     list_init(&shard->pulls);
 }
 
@@ -497,8 +517,8 @@ void copy_run(struct henge_shard *shard, struct copy *copy) {
     schedule(shard, copy, 0, page_begin);
     if (copy->has_skipped && copy->source_shards == 0) {
         copy->has_skipped = false;
-        task_schedule_paced(shard, &copy->task, shard->now_ns + SKIPPED_PAUSE_NS, &shard->receiving,
-                            0);
+        task_schedule_paced(shard, &copy->task, copy->task.class, shard->now_ns + SKIPPED_PAUSE_NS,
+                            receiving(shard), 0);
     }
 }
 

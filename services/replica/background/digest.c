@@ -2,9 +2,7 @@
  * existing_records.
  *
  * A scan may omit the values, so those of each page are read with gets. A page's sums count only
- * once all of its gets have succeeded, because it is repeated otherwise.
- *
- * The walk is not paced, because the member serves nothing until it has ended. */
+ * once all of its gets have succeeded, because it is repeated otherwise. */
 #include "base/hash.h"
 #include "services/replica/background/background.h"
 
@@ -141,7 +139,7 @@ static void passed(struct henge_shard *shard, struct walker *walker, bool has_mo
 struct digest *digest_begin(struct henge_shard *shard, struct order *order,
                             void (*ended)(struct henge_shard *shard, void *owner), void *owner) {
     static const struct walker_policy policy = {
-        .prepare = prepare, .visit = visit, .passed = passed};
+        .prepare = prepare, .visit = visit, .passed = passed, .class = TASK_RECOVERY};
     struct digest *digest = blocks_alloc(&shard->blocks, sizeof(*digest));
     if (digest != NULL) {
         *digest = (struct digest){.order = order, .ended = ended, .owner = owner};

@@ -292,7 +292,7 @@ static bool may_begin(const struct henge_shard *shard, const struct job *job) {
 
 void jobs_step(struct henge_shard *shard) {
     const uint64_t version = counter_get(&shard->replica->orders_version);
-    uint64_t fetches = 0;
+    uint64_t fetches = 0, drops = 0;
     if (version != shard->orders_seen) {
         if (take_orders(shard)) {
             shard->orders_seen = version;
@@ -309,12 +309,14 @@ void jobs_step(struct henge_shard *shard) {
             continue;
         }
         fetches += job->order->kind == ORDER_FETCH;
+        drops += job->order->kind == ORDER_DELETE;
         if (!job->is_begun && may_begin(shard, job)) {
             job->is_begun = true;
             task_schedule(shard, &job->task, 0);
         }
     }
     counter_set(STAT(shard, fetches_running), fetches);
+    counter_set(STAT(shard, drops_pending), drops);
     shard->has_job_changes = false;
 }
 

@@ -5,19 +5,15 @@
  * back. So each page is confirmed by a sync, even if it has nothing to remove. */
 #include "services/replica/background/background.h"
 
-/* A purge transfers no bytes, so it is paced by the time that its pages take. */
-#define REST_NS_MAX NS_PER_S
-
 struct purge {
     struct walker walker; /* must be first */
     struct purge_options options;
     uint64_t removed;
-    uint64_t began_ns; /* of the page; TIME_NEVER: it is empty */
 };
 
 static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
-    ((struct purge *)walker)->began_ns = slice_begin(shard);
-    return (uint32_t)time_later(page_scaled(shard, PAGE_RECORDS), 1);
+    (void)walker;
+    return page_scaled(shard, PAGE_RECORDS);
 }
 
 static void remove_old(struct henge_shard *shard, struct walker *walker,
@@ -26,13 +22,12 @@ static void remove_old(struct henge_shard *shard, struct walker *walker,
     struct bytes_reader listing = bytes_reader_of(page->output.bytes, page->output.size);
     struct henge_record record;
     struct batch *batch = NULL;
-    purge->began_ns = page->listing->examined > 0 ? purge->began_ns : TIME_NEVER;
     while (listing_next(&listing, &record)) {
         if (version_epoch(record.version) >= purge->options.drop_before &&
             !MUTANT(DROP_IGNORES_BOUND)) {
             continue;
         }
-        batch = batch != NULL ? batch : commit_open(shard, BATCH_REMOVE, 0);
+        batch = batch != NULL ? batch : commit_open_as(shard, BATCH_REMOVE, TASK_MOVES);
         if (batch == NULL || !commit_add(shard, batch, &record)) {
             walker_retry(shard, walker, HENGE_NO_MEMORY);
             return;
@@ -49,13 +44,9 @@ static void remove_old(struct henge_shard *shard, struct walker *walker,
 static void passed(struct henge_shard *shard, struct walker *walker, bool has_more) {
     const struct purge *purge = (struct purge *)walker;
     counter_add(&shard->pages_done, 1);
-    if (purge->began_ns != TIME_NEVER) {
-        shard->purge_ns =
-            shard->now_ns + time_earlier(slice_rest_ns(shard, purge->began_ns), REST_NS_MAX);
-        throttle_note_work(&shard->throttle, shard->now_ns);
-    }
+    throttle_note_work(&shard->throttle, shard->now_ns);
     if (has_more) {
-        walker_continue(shard, walker, shard->purge_ns);
+        walker_continue(shard, walker, 0);
     } else {
         purge->options.ended(shard, purge->options.owner, purge->removed);
     }
@@ -63,12 +54,12 @@ static void passed(struct henge_shard *shard, struct walker *walker, bool has_mo
 
 struct purge *purge_begin(struct henge_shard *shard, const struct purge_options *options) {
     static const struct walker_policy policy = {
-        .prepare = prepare, .visit = remove_old, .passed = passed};
+        .prepare = prepare, .visit = remove_old, .passed = passed, .class = TASK_MOVES};
     struct purge *purge = blocks_alloc(&shard->blocks, sizeof(*purge));
     if (purge != NULL) {
         *purge = (struct purge){.options = *options};
         walker_init(&purge->walker, &policy, options->range);
-        walker_continue(shard, &purge->walker, shard->purge_ns);
+        walker_continue(shard, &purge->walker, 0);
     }
     return purge;
 }

@@ -95,8 +95,11 @@ static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
 }
 
 bool rescan_create(struct henge_shard *shard) {
-    static const struct walker_policy policy = {
-        .prepare = prepare, .visit = visit, .passed = passed, .is_paced = true};
+    static const struct walker_policy policy = {.prepare = prepare,
+                                                .visit = visit,
+                                                .passed = passed,
+                                                .class = TASK_RECOVERY,
+                                                .is_paced = true};
     shard->rescan = blocks_alloc(&shard->blocks, sizeof(*shard->rescan));
     if (shard->rescan == NULL) {
         return false;

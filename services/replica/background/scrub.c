@@ -82,6 +82,11 @@ static bool is_requested(const struct scrub *scrub) {
     return scrub->request != counter_get(&scrub->served_request);
 }
 
+/* Returns whether the piece belongs to a pass that nothing is waiting for. */
+static bool is_periodic(const struct scrub *scrub) {
+    return scrub->piece.walk == &scrub->pass && !is_requested(scrub);
+}
+
 static bool has_worked_enough(const struct henge_shard *shard) {
     const struct scrub *scrub = shard->scrub;
     return !is_requested(scrub) && (scrub->worked_ns >= WORK_NS ||
@@ -91,8 +96,8 @@ static bool has_worked_enough(const struct henge_shard *shard) {
 
 static void pass_pause(struct henge_shard *shard, uint64_t pause_ns) {
     struct scrub *scrub = shard->scrub;
-    const bool is_periodic = shard->replica->options.repair_interval_s != UINT32_MAX;
-    scrub->pass.due_ns = is_periodic ? shard->now_ns + pause_ns : TIME_NEVER;
+    const bool has_interval = shard->replica->options.repair_interval_s != UINT32_MAX;
+    scrub->pass.due_ns = has_interval ? shard->now_ns + pause_ns : TIME_NEVER;
     scrub->worked_ns = scrub->read_bytes = 0;
 }
 
@@ -211,7 +216,8 @@ static void step_end(struct henge_shard *shard, uint32_t weight) {
     if (scrub->piece.walk == &scrub->pass) {
         scrub->worked_ns += weight * (slice_begin(shard) - scrub->step_began_ns);
     }
-    task_schedule_paced(shard, &scrub->task, 0, &shard->receiving, 0);
+    task_schedule_paced(shard, &scrub->task, is_periodic(scrub) ? TASK_SCRUB : TASK_RECOVERY, 0,
+                        pacer_of(shard, PACER_RECEIVING), 0);
 }
 
 static void listed(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -297,6 +303,7 @@ static bool compare_next(struct henge_shard *shard) {
                                              .first = piece->walk->now.first,
                                              .last = piece->last,
                                              .is_repair = true,
+                                             .is_scrub = is_periodic(scrub),
                                              .ended = compared,
                                              .owner = piece};
         if (slot == shard->self) {
@@ -322,7 +329,7 @@ static void verified(struct henge_shard *shard, struct henge_storage_call *call)
     const uint64_t bytes = SCAN_COST_BYTES + call->output.size;
     COUNT(shard, records_verified, call->status == HENGE_OK);
     shard->scrub->read_bytes += bytes;
-    pacer_charge(shard, &shard->receiving, bytes);
+    pacer_charge(shard, pacer_of(shard, PACER_RECEIVING), bytes);
     step_end(shard, 1);
     piece->last = has_worked_enough(shard) ? call->key.hash : piece->last;
 }

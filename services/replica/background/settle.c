@@ -13,7 +13,7 @@
 #include "services/replica/background/background.h"
 #include "services/replica/network/relay.h"
 
-enum { REVIEWS_PER_STEP = 256, TURNS_MAX = 256, CHECK_MS = 3000 };
+enum { REVIEWS_PER_STEP = 4096, TURNS_MAX = 256, CHECK_MS = 3000 };
 #define BACKOFF_NS (3 * NS_PER_S)
 /* Gossip may report an owner's new release only after the last epoch of its restart. */
 #define PARKED_NS_MAX (60 * NS_PER_S)
@@ -234,7 +234,8 @@ static void review_some(struct henge_shard *shard, struct task *task) {
     (void)task;
     for (uint32_t i = 0; i < REVIEWS_PER_STEP && shard->settling.running < turns_max(shard); i++) {
         struct entry *entry = unsettled_next_due(&shard->unsettled, shard->now_ns, &due_ns);
-        if (entry == NULL || due_ns > shard->now_ns || slice_is_over(shard, began_ns)) {
+        if (entry == NULL || due_ns > shard->now_ns ||
+            (i > 0 && slice_is_over(shard, TASK_RECOVERY, began_ns))) {
             return;
         }
         if (entry->due_ns > shard->now_ns && entry->due_ns != TIME_NEVER) {
@@ -268,7 +269,7 @@ void settle_step(struct henge_shard *shard) {
         (settling->running == 0 || settling->running < turns_max(shard)) &&
         (!task_is_scheduled(&settling->task) ||
          settling->task.due_ns > time_later(due_ns, shard->now_ns))) {
-        task_schedule(shard, &settling->task, due_ns);
+        task_schedule_as(shard, &settling->task, TASK_RECOVERY, due_ns);
     }
 }
 

@@ -23,7 +23,7 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
         (is_lacking && !damage_add(&shard->blocks, &shortfall->lacking, hash))) {
         shortfall->ended(shard, shortfall->owner, false);
     } else {
-        task_schedule(shard, &shortfall->task, 0);
+        task_schedule_as(shard, &shortfall->task, TASK_RECOVERY, 0);
     }
 }
 
@@ -79,7 +79,7 @@ void shortfall_check(struct henge_shard *shard, struct shortfall *shortfall, sho
     shortfall->unread = bytes_reader_of(shortfall->listed.bytes, shortfall->listed.size);
     shortfall->ended = ended;
     shortfall->owner = owner;
-    task_schedule(shard, &shortfall->task, 0);
+    task_schedule_as(shard, &shortfall->task, TASK_RECOVERY, 0);
 }
 
 const struct hash_range *shortfall_next(const struct shortfall *shortfall, uint64_t hash) {

@@ -1,10 +1,10 @@
 /* source.c - serves pages of a range to a shard that is copying it (copy.c).
  *
- * Requests are queued until the budgets of bandwidth and memory allow them, and are admitted only
- * then. One whose sender has stopped waiting is dropped without a read. */
+ * Requests are queued until the budgets of bandwidth, memory and time allow them, and are admitted
+ * only then. One whose sender has stopped waiting is dropped without a read. */
 #include "services/replica/background/background.h"
 
-enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SEGMENT_BYTES = 16 };
+enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SEGMENT_BYTES = 16, WAVE_GETS_MAX = 16 };
 
 struct serving {
     struct task task;   /* must be first */
@@ -19,17 +19,25 @@ struct serving {
     struct key from, until;   /* within the page's first hash; they point into `rest` */
     uint64_t floor, failures; /* the lowest while it has read values, and the count before that */
     struct henge_record_version newest; /* of those values */
-    uint64_t taken;                     /* the bytes of requested keys that the answer covers */
-    uint64_t missed_since;              /* older versions are left out */
-    struct byte_buffer rest;            /* the rest of the request: segments or keys */
-    struct bytes_reader unread;         /* the segments, or the keys that remain */
-    struct byte_buffer body;            /* the body of the answer */
+    uint64_t taken;             /* the bytes of requested keys that the answer covers; see is_cut */
+    bool is_cut;                /* a value was left out, so `taken` ends before its key */
+    uint64_t missed_since;      /* older versions are left out */
+    struct byte_buffer rest;    /* the rest of the request: segments or keys */
+    struct bytes_reader unread; /* the segments, or the keys that remain */
+    struct byte_buffer body;    /* the body of the answer */
+    enum task_class class;
+
+    /* The wave of gets in flight, and where the key of each begins in `rest`. */
+    struct henge_storage_call *gets[WAVE_GETS_MAX];
+    uint64_t offsets[WAVE_GETS_MAX];
+    uint32_t pending, values;
+    enum answer_status status; /* of a get that has failed */
 };
 
 static void serving_free(struct henge_shard *shard, struct serving *serving) {
     task_cancel(&serving->task);
     task_cancel(&serving->expiry);
-    pacer_release(&shard->sending, &serving->task);
+    pacer_release(pacer_of(shard, PACER_SENDING), &serving->task);
     shard->servings_bytes -= sizeof(*serving) + serving->rest.size;
     list_remove(&serving->link);
     byte_buffer_free(&shard->blocks, &serving->rest);
@@ -50,16 +58,17 @@ static void finish(struct henge_shard *shard, struct serving *serving, enum answ
         answer.shared = byte_buffer_shared(&serving->body);
     }
     respond(shard, serving->respondent, &answer);
-    pacer_settle(shard, &shard->sending, &serving->task, WIRE_HEADER_BYTES + answer.body_bytes);
+    pacer_settle(shard, pacer_of(shard, PACER_SENDING), &serving->task,
+                 WIRE_HEADER_BYTES + answer.body_bytes);
     COUNT(shard, stream_bytes_sent, WIRE_HEADER_BYTES + answer.body_bytes);
     serving_free(shard, serving);
 }
 
 /* A sender that has timed out, or that is not reading its answers, has no use for a page. */
-static bool is_awaited(const struct henge_shard *shard, const struct serving *serving) {
+static bool is_awaited(struct henge_shard *shard, const struct serving *serving) {
     return shard->now_ns < serving->respondent.deadline_ns &&
            answers_admit(shard, sender_id(serving->respondent.id),
-                         time_later(shard->sending.largest_bytes, LARGE_BYTES));
+                         time_later(pacer_of(shard, PACER_SENDING)->largest_bytes, LARGE_BYTES));
 }
 
 /* A request for keys that another shard stores would get an incomplete answer. */
@@ -114,6 +123,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
     enum answer_status status = answer_of(call->status);
     uint64_t covered = call->listing->covered;
+    const uint64_t began_ns = slice_begin(shard);
     serving->is_incomplete = call->is_incomplete;
     if (serving->splits_groups &&
         !wire_put_key(&shard->blocks, &serving->body, key_in(&call->listing->rest))) {
@@ -132,6 +142,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         }
         is_last = last >= covered;
     }
+    slice_end(shard, serving->class, began_ns);
     finish(shard, serving, status, covered);
 }
 
@@ -139,22 +150,64 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 
 static void get_next(struct henge_shard *shard, struct serving *serving);
 
+static void wave_ended(struct henge_shard *shard, struct serving *serving) {
+    const enum task_class class = serving->class;
+    const uint64_t began_ns = slice_begin(shard);
+    if (serving->status != ANSWER_DONE) {
+        finish(shard, serving, serving->status, 0);
+    } else if (slice_is_over(shard, class, began_ns)) {
+        task_schedule_as(shard, &serving->task, class, 0);
+    } else {
+        get_next(shard, serving);
+        slice_end(shard, class, began_ns);
+    }
+}
+
+static uint64_t take_offset(struct serving *serving, const struct henge_storage_call *call) {
+    uint32_t index = 0;
+    while (serving->gets[index] != call) {
+        index++;
+    }
+    serving->gets[index] = NULL;
+    return serving->offsets[index];
+}
+
+/* The first value is alone in its wave. */
+static void await_memory(struct henge_shard *shard, struct serving *serving, size_t bytes) {
+    struct pacer *pacer = pacer_of(shard, PACER_SENDING);
+    serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    serving->taken = serving->pending = 0;
+    pacer_release(pacer, &serving->task);
+    task_schedule_paced(shard, &serving->task, serving->class, 0, pacer, bytes);
+}
+
+/* Values may be much larger than the earlier ones. The first is kept whatever its size, so that the
+ * copy advances. */
 static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     struct serving *serving = call->owner;
+    const uint64_t offset = take_offset(serving, call);
+    if (serving->values == 0 && call->status == HENGE_NO_MEMORY &&
+        call->needed_bytes > call->get.reserved_bytes) {
+        await_memory(shard, serving, call->needed_bytes);
+        return;
+    }
     serving->is_incomplete |= call->is_incomplete;
     serving->floor = time_earlier(serving->floor, shard->floor.value);
     serving->newest = version_newer(serving->newest, record_in(&call->output).version);
-    if (call->status != HENGE_OK) {
-        finish(shard, serving, answer_of(call->status), 0);
-    } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
-                                   call->output.size)) {
-        finish(shard, serving, ANSWER_REJECTED, 0);
-    } else if (must_yield(shard)) {
-        task_schedule(shard, &serving->task, 0);
+    if (serving->values > 0 &&
+        (call->status == HENGE_NO_MEMORY || serving->body.size >= serving->page.bytes_max)) {
+        serving->taken = time_earlier(serving->taken, offset);
+        serving->is_cut = true;
+    } else if (call->status != HENGE_OK) {
+        serving->status = answer_of(call->status);
+    } else if (byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
+                                  call->output.size)) {
+        serving->values++;
     } else {
-        const uint64_t began_ns = slice_begin(shard);
-        get_next(shard, serving);
-        slice_end(shard, began_ns);
+        serving->status = ANSWER_REJECTED;
+    }
+    if (--serving->pending == 0) {
+        wave_ended(shard, serving);
     }
 }
 
@@ -179,24 +232,59 @@ static void reveal(struct henge_shard *shard, struct serving *serving) {
     }
 }
 
-static void get_next(struct henge_shard *shard, struct serving *serving) {
+/* Returns about as many gets as it takes to fill the page. */
+static uint64_t wave_gets(const struct serving *serving) {
+    const uint64_t size = serving->body.size, left = serving->page.bytes_max - size;
+    return time_earlier(left * serving->values / (size + 1) + 1, WAVE_GETS_MAX);
+}
+
+/* A disk serves its calls in turn, so a page gets its share of one by the number that it queues. */
+static uint32_t queued_gets_max(const struct henge_shard *shard, const struct serving *serving) {
+    const double share = shard->tasks.shares.guaranteed[serving->class].share;
+    const double throttled = background_share(shard);
+    const double loads = (double)shard->budgets.of[BUDGET_LOADS].used;
+    return 1 + (uint32_t)((share > throttled ? share : throttled) * loads);
+}
+
+static void begin_wave(struct henge_shard *shard, struct serving *serving) {
+    const uint64_t began_ns = slice_begin(shard), count = wave_gets(serving);
+    const struct get get = {.reserved_bytes = serving->task.reserved_bytes / 2 / count};
+    const uint32_t queued_max = queued_gets_max(shard, serving);
     struct henge_record key;
-    serving->taken = serving->rest.size - bytes_left(&serving->unread);
+    for (uint32_t i = 0, queued = 0; i < count && queued < queued_max; i++) {
+        if ((i > 0 && slice_is_over(shard, serving->class, began_ns)) ||
+            !wire_get_record(&serving->unread, &key)) {
+            return;
+        }
+        key.hash = key_hash(shard, &key);
+        serving->gets[i] = storage_get_with(shard, &key, get, shard->epoch, got, serving);
+        if (serving->gets[i] == NULL) {
+            serving->status = ANSWER_REJECTED;
+            return;
+        }
+        serving->offsets[i] = serving->taken;
+        serving->taken = serving->rest.size - bytes_left(&serving->unread);
+        serving->pending++;
+        queued += !storage_was_immediate(shard, serving->gets[i]);
+    }
+}
+
+static void get_next(struct henge_shard *shard, struct serving *serving) {
     if (serving->taken == 0) {
         serving->floor = shard->floor.value;
         serving->failures = shard->commit.failures;
     }
     if (!is_admitted(shard, serving)) {
         finish(shard, serving, ANSWER_REJECTED, 0);
-    } else if (serving->body.size >= serving->page.bytes_max ||
-               !wire_get_record(&serving->unread, &key)) {
+        return;
+    }
+    if (!serving->is_cut && serving->body.size < serving->page.bytes_max) {
+        begin_wave(shard, serving);
+    }
+    if (serving->pending == 0 && serving->status == ANSWER_DONE) {
         reveal(shard, serving);
-    } else {
-        key.hash = key_hash(shard, &key);
-        const struct get get = {.reserved_bytes = serving->task.reserved_bytes / 2};
-        if (storage_get_with(shard, &key, get, shard->epoch, got, serving) == NULL) {
-            finish(shard, serving, ANSWER_REJECTED, 0);
-        }
+    } else if (serving->pending == 0) {
+        finish(shard, serving, serving->status, 0);
     }
 }
 
@@ -244,7 +332,6 @@ static void run(struct henge_shard *shard, struct task *task) {
                               .from = serving->from,
                               .until = serving->until};
     task_cancel(&serving->expiry);
-    pacer_note_page(shard, page->first, serving->is_restore);
     const bool is_wanted = is_awaited(shard, serving);
     if (is_wanted && serving->wants_values) {
         get_next(shard, serving);
@@ -258,7 +345,7 @@ static void flushed(struct henge_shard *shard, void *owner, const struct answer 
     struct serving *serving = owner;
     if (answer->status == ANSWER_DONE) {
         serving->task.run = run;
-        task_schedule(shard, &serving->task, 0);
+        task_schedule_as(shard, &serving->task, serving->class, 0);
     } else {
         finish(shard, serving, ANSWER_REJECTED, 0);
     }
@@ -325,14 +412,16 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
         finish(shard, serving, ANSWER_REJECTED, 0);
         return;
     }
+    serving->class = pacer_classify(shard, page->first, serving->is_restore);
     if (request->is_unpaced) {
-        task_schedule(shard, &serving->task, 0);
+        task_schedule_as(shard, &serving->task, serving->class, 0);
         return;
     }
     if (serving->wants_values) { /* a shorter listing would not shorten the scan */
         page->bytes_max = page_bytes_paced(shard, page->bytes_max);
     }
-    task_schedule_paced(shard, &serving->task, 0, &shard->sending, page->bytes_max);
+    task_schedule_paced(shard, &serving->task, serving->class, 0, pacer_of(shard, PACER_SENDING),
+                        page->bytes_max);
     task_schedule(shard, &serving->expiry, serving->respondent.deadline_ns);
 }
 

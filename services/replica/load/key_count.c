@@ -242,8 +242,11 @@ static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
 /* --- Starting one --- */
 
 bool key_count_create(struct henge_shard *shard) {
-    static const struct walker_policy policy = {
-        .prepare = prepare, .visit = visit, .passed = passed, .failed = failed};
+    static const struct walker_policy policy = {.prepare = prepare,
+                                                .visit = visit,
+                                                .passed = passed,
+                                                .failed = failed,
+                                                .class = TASK_SCRUB};
     struct key_counter *keys = shard->load.keys = blocks_alloc(&shard->blocks, sizeof(*keys));
     if (keys == NULL) {
         return false;

@@ -69,6 +69,20 @@ static void repair_incomplete_describe(const struct replica_health *health,
                           "them; the repair is retried automatically");
 }
 
+static bool backlog_growing_holds(const struct replica_health *health) {
+    return health->limits_writes;
+}
+
+static void backlog_growing_describe(const struct replica_health *health,
+                                     struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "%s has been behind in reclaiming expired keys and tombstones for %u s, "
+                    "although it is slowing writes down",
+                    health->config->name, (unsigned)(health->garbage_lag_ms / 1000));
+    CONDITION_REMEDY(out, "check for a slow disk on this member and its peers; otherwise write "
+                          "fewer keys that expire, or add members");
+}
+
 static bool clock_skew_holds(const struct replica_health *health) {
     return !clock_offset_is_tolerable(health->time.offset_ms);
 }
@@ -91,6 +105,7 @@ const struct replica_rule replica_rules[CONDITION_COUNT] = {
     [CONDITION_OPERATIONS_FAILING] = {operations_failing_holds, operations_failing_describe},
     [CONDITION_FETCH_STALLED] = {fetch_stalled_holds, fetch_stalled_describe},
     [CONDITION_REPAIR_INCOMPLETE] = {repair_incomplete_holds, repair_incomplete_describe},
+    [CONDITION_BACKLOG_GROWING] = {backlog_growing_holds, backlog_growing_describe},
     [CONDITION_CLOCK_SKEW] = {clock_skew_holds, clock_skew_describe},
 };
 

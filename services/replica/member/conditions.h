@@ -13,6 +13,8 @@ struct replica_health {
     bool lacks_topology; /* and the application has no gossip mode to serve in meanwhile */
     bool is_fetch_stalled, is_repair_incomplete;
     bool has_in_doubt, has_not_executed, has_rejected; /* among the recent operations */
+    bool limits_writes;
+    uint64_t garbage_lag_ms;
     struct judged_time time;
 };
 

@@ -23,13 +23,16 @@ void henge_replica_stats(const struct henge_replica *replica,
     struct henge_replica_stats stats;
     uint64_t passes = UINT64_MAX;
     uint64_t pending = 0;
-    uint64_t memory_bytes = 0;
+    uint64_t memory_bytes = 0, garbage_lag_ms = 0, tombstone_wait_ms = 0;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
         for (size_t j = 0; j < sizeof(totals) / sizeof(totals[0]); j++) {
             totals[j] += counter_get(&shard->stats[j]);
         }
         passes = time_earlier(passes, counter_get(STAT(shard, repair_passes)));
+        garbage_lag_ms = time_later(garbage_lag_ms, counter_get(STAT(shard, garbage_lag_ms)));
+        tombstone_wait_ms =
+            time_later(tombstone_wait_ms, counter_get(STAT(shard, tombstone_wait_ms)));
         pending += scrub_is_pending(shard);
         memory_bytes += blocks_held(&shard->blocks);
     }
@@ -37,6 +40,8 @@ void henge_replica_stats(const struct henge_replica *replica,
     stats.repair_passes = passes;
     stats.repairs_pending = pending;
     stats.memory_bytes = memory_bytes;
+    stats.garbage_lag_ms = garbage_lag_ms;
+    stats.tombstone_wait_ms = tombstone_wait_ms;
     stats.stream_bytes_per_s = counter_get(&replica->stream_bytes_per_s);
     caller_struct_write(stats_out,
                         CALLER_STRUCT_FIRST_BYTES(struct henge_replica_stats, memory_bytes), &stats,
@@ -75,6 +80,8 @@ static struct replica_health health_of(struct henge_replica *replica,
         RECENT_NS + (is_overdue ? replica->options.timeout_ms * NS_PER_MS : 0);
     health.is_fetch_stalled = !has_changed(&monitor->pages, pages, now_ns, FETCH_STALLED_NS) &&
                               stats->fetches_running > 0;
+    health.limits_writes = stats->shards_limiting_writes > 0;
+    health.garbage_lag_ms = stats->garbage_lag_ms;
     health.has_in_doubt =
         has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns);
     health.has_not_executed =

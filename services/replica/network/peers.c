@@ -29,6 +29,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     const struct shard_offer offer =
         shard_offer_of(&member, shard->replica->options.messenger != NULL);
     peer.protocol = offer.protocol;
+    peer.detects_collections = offer.detects_collections;
     if (member.status > HENGE_SUSPECT) {
         return peer;
     }

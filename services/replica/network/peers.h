@@ -13,8 +13,9 @@ struct peer {
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
     enum shard_protocol protocol;
-    bool is_hung;       /* according to its own report */
-    bool loses_replies; /* it reports that its large packets to this member are dropped */
+    bool detects_collections; /* see shard_offer */
+    bool is_hung;             /* according to its own report */
+    bool loses_replies;       /* it reports that its large packets to this member are dropped */
     enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
     /* This shard's latest version when the member last acknowledged one of its writes, or when
      * peer_note_involved was called. Unlike the other fields, it outlives the view. */

@@ -41,22 +41,29 @@ static inline uint8_t lifetime_encode(uint64_t ms) {
     return (uint8_t)(code < LIFETIME_MASK ? code : LIFETIME_MASK);
 }
 
-/* The version must have an expiry. */
-static inline uint64_t version_lifetime_ms(struct henge_record_version version) {
-    const uint64_t code = (version.low & LIFETIME_MASK) - 1;
-    return (((8 + code % 8) << code / 8) - 8) * LIFETIME_UNIT_MS;
+/* Returns the lowest lifetime that has this code, which must not be 0. */
+static inline uint64_t lifetime_decode(uint64_t code) {
+    return (((8 + (code - 1) % 8) << (code - 1) / 8) - 8) * LIFETIME_UNIT_MS;
 }
 
 /* A sequence that is further ahead than this says nothing about a record's age. */
 #define CLOCK_SKEW_NS (60 * NS_PER_S)
 
-/* Returns the time before which a record with an expiry is not worth reading. The times are those
- * of shard_steady_ns, which the sequences follow. */
-static inline uint64_t version_due_ns(struct henge_record_version version, uint64_t now_ns) {
+struct expiry_span {
+    uint64_t first_ns, last_ns;
+};
+
+/* Returns the times between which a record expires. They are those of shard_steady_ns, which the
+ * sequences follow. The version must have an expiry. */
+static inline struct expiry_span version_expiry_span(struct henge_record_version version,
+                                                     uint64_t now_ns) {
     const uint64_t written_ns = version_sequence(version);
-    return written_ns > now_ns + CLOCK_SKEW_NS
-               ? now_ns
-               : written_ns + version_lifetime_ms(version) * NS_PER_MS;
+    if (written_ns > now_ns + CLOCK_SKEW_NS) {
+        return (struct expiry_span){now_ns, now_ns};
+    }
+    const uint64_t code = version.low & LIFETIME_MASK;
+    return (struct expiry_span){written_ns + lifetime_decode(code) * NS_PER_MS,
+                                written_ns + (lifetime_decode(code + 1) + 1) * NS_PER_MS};
 }
 
 /* Shortens a stored value to the application's. Returns its expiry time, or 0 if it has none. */

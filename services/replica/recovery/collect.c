@@ -56,14 +56,17 @@ static uint64_t page_flags(const struct henge_shard *shard) {
     return !is_complete ? 0 : PAGE_IS_COMPLETE | (is_ready ? PAGE_IS_AUTHORITATIVE : 0);
 }
 
-/* A tombstone can be younger than tombstone_age_s if space was short. A floor that has only an
- * epoch has no age at all, and then an earlier process of this member may have collected one
- * too. */
+/* A tombstone is collected before tombstone_age_s by default, and if space is short. A floor that
+ * has only an epoch has no age at all. In either case, an earlier process of this member may have
+ * collected one too. Early collections follow so soon that clocks which differ by seconds could put
+ * one below the floor, so any of them counts. */
 static bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
-    bool has_collected = (uint32_t)floor == 0 && floor >> 32 < fence_start_epoch(shard);
+    const bool is_early = shard->replica->collects_early;
+    bool has_collected =
+        ((uint32_t)floor == 0 || is_early) && floor >> 32 < fence_start_epoch(shard);
     for (size_t i = 0; i < BUDGET_IDS; i++) {
         const struct henge_record_version version = shard->relaying.forgotten[i];
-        has_collected |= version.high != 0 && !floor_is_above(floor, version);
+        has_collected |= version.high != 0 && (is_early || !floor_is_above(floor, version));
     }
     return has_collected;
 }

@@ -29,16 +29,33 @@ static void complete(struct henge_shard *shard, struct queue *queue) {
 /* --- Rounds --- */
 
 /* Keys that lack a quorum hold their memory until they time out, so each set of owners is a
- * separate user of the budget. */
+ * separate user of the budgets. */
+static uint32_t owners_id(const struct queue *queue) {
+    uint32_t id = 0;
+    for (uint32_t i = 0; i < queue->quorum.count; i++) {
+        id += queue->quorum.slots[i];
+    }
+    return id;
+}
+
 static bool reserve(struct henge_shard *shard, struct queue *queue, size_t bytes) {
-    uint32_t owners = 0;
-    if (bytes <= queue->charge.bytes || queue->is_in_doubt) {
+    return bytes <= queue->charge.bytes || queue->is_in_doubt ||
+           queue_reserve(shard, queue, charge_of(BUDGET_ATTEMPTS, owners_id(queue), bytes));
+}
+
+/* Writes wait in line while their garbage is being reclaimed too slowly (sweep.c). */
+static bool admit_write(struct henge_shard *shard, struct queue *queue) {
+    if (!budgets_are_writes_limited(&shard->budgets) || queue->write_charge.bytes > 0 ||
+        queue->is_in_doubt || !batch_may_write(queue)) {
         return true;
     }
-    for (uint32_t i = 0; i < queue->quorum.count; i++) {
-        owners += queue->quorum.slots[i];
+    const struct charge charge = charge_of_class(BUDGET_WRITES, owners_id(queue), WORK_SMALL,
+                                                 reclaim_bytes(queue->key_bytes));
+    if (!queue_admit(shard, queue, charge)) {
+        return false;
     }
-    return queue_reserve(shard, queue, charge_of(BUDGET_ATTEMPTS, owners, bytes));
+    queue->write_charge = budget_take(&shard->budgets, charge);
+    return true;
 }
 
 /* An operation that expires loses its own charge, but the batch keeps its argument until the last
@@ -170,6 +187,9 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     queue->write_token = queue->quorum.since_epoch;
     const bool is_first = !queue->is_in_doubt;
     queue->is_in_doubt = changes;
+    if (is_first && changes && (record.is_deleted || value.expires_ms != 0)) {
+        garbage_debt_note_write(&shard->garbage.debt, record.is_deleted);
+    }
     send_write(shard, queue, is_first);
 }
 
@@ -394,7 +414,8 @@ static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) 
 void primary_begin(struct henge_shard *shard, struct queue *queue) {
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
-    if (!reserve(shard, queue, time_later(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
+    if (!admit_write(shard, queue) ||
+        !reserve(shard, queue, time_later(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
         return;
     }
     queue->has_expiry = expiry_is_enabled(shard) || MUTANT(EXPIRY_BEFORE_EPOCH);

@@ -283,6 +283,9 @@ void queue_release(struct henge_shard *shard, struct queue *queue) {
     byte_buffer_free(&shard->blocks, &queue->write);
     byte_buffer_free(&shard->blocks, &queue->question);
     budget_release(&shard->budgets, &queue->charge);
+    if (queue->write_charge.bytes > 0) {
+        budget_release(&shard->budgets, &queue->write_charge);
+    }
 }
 
 void queue_free_completed(struct henge_shard *shard, struct queue *queue) {

@@ -190,7 +190,7 @@ struct queue {
     uint32_t primary;
     uint64_t token; /* of the key, when the attempt began */
     uint64_t began_ns;
-    struct charge charge;
+    struct charge charge, write_charge;
     /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
     uint64_t epoch, obsolete_ns;
     struct call *forward;

@@ -104,7 +104,8 @@ static bool load(struct henge_shard *shard, struct read *read, struct henge_reco
 static void load_checks(struct henge_shard *shard, struct task *task) {
     const struct list_link *checks = &shard->checks.waiting;
     const uint64_t began_ns = slice_begin(shard);
-    while (!list_is_empty(checks) && !slice_is_over(shard, began_ns)) {
+    for (bool is_over = false; !list_is_empty(checks) && !is_over;
+         is_over = slice_is_over(shard, TASK_RECOVERY, began_ns)) {
         struct read *read = LIST_ITEM(checks->next, struct read, link);
         list_remove(&read->link);
         list_insert_last(&shard->reads, &read->link);
@@ -116,7 +117,7 @@ static void load_checks(struct henge_shard *shard, struct task *task) {
     }
     throttle_note_work(&shard->throttle, shard->now_ns);
     if (!list_is_empty(checks)) {
-        task_schedule(shard, task, 0);
+        task_schedule_as(shard, task, TASK_RECOVERY, 0);
     }
 }
 
@@ -129,7 +130,7 @@ static void flushed(struct henge_shard *shard, void *owner, const struct answer 
     list_remove(&read->link);
     list_insert_last(&shard->checks.waiting, &read->link);
     if (!task_is_scheduled(&shard->checks.task)) {
-        task_schedule(shard, &shard->checks.task, 0);
+        task_schedule_as(shard, &shard->checks.task, TASK_RECOVERY, 0);
     }
 }
 

@@ -30,6 +30,7 @@ void budgets_init(struct budgets *budgets, uint64_t memory_bytes_max, uint64_t c
     /* This memory is on other members, and each has room for at least two senders. */
     set(&budgets->of[BUDGET_FORWARDING], UINT64_MAX / 2, 0);
     budgets->of[BUDGET_FORWARDING].user_max = budgets->of[BUDGET_FORWARDED].shared / 2;
+    set(&budgets->of[BUDGET_WRITES], UINT64_MAX / 2, 0);
     set(&budgets->of[BUDGET_LOADS], UINT64_MAX / 2, 0);
     budgets->of[BUDGET_LOADS].user_max = LOADS_MIN;
 }

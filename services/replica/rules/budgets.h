@@ -18,6 +18,7 @@ enum budget_kind {
     BUDGET_FORWARDING,   /* what other primaries hold for this shard, by link */
     BUDGET_SERVED,       /* the requests of rounds, until they are answered, by sender */
     BUDGET_LOADS,        /* a primary's gets in the engine, counted in calls: see engine.c */
+    BUDGET_WRITES, /* a primary's batches that may write, counted only while they are limited */
     BUDGETS_AWAITED,
     /* These reject what they do not admit. */
     BUDGET_SUBMITTED = BUDGETS_AWAITED, /* the application's operations, by flow */
@@ -54,6 +55,17 @@ struct charge {
 
 /* `calls_bytes_max` is the cost of as many calls as the messenger allows. */
 void budgets_init(struct budgets *budgets, uint64_t memory_bytes_max, uint64_t calls_bytes_max);
+
+/* Limits the batches that may write, for each set of owners. Each is charged the memory that it
+ * would take to reclaim its key. UINT64_MAX lifts the limit. */
+static inline void budgets_limit_writes(struct budgets *budgets, uint64_t bytes) {
+    budgets->has_released |= bytes > budgets->of[BUDGET_WRITES].user_max;
+    budgets->of[BUDGET_WRITES].user_max = bytes;
+}
+
+static inline bool budgets_are_writes_limited(const struct budgets *budgets) {
+    return budgets->of[BUDGET_WRITES].user_max != UINT64_MAX;
+}
 
 static inline struct charge charge_of_class(enum budget_kind budget, uint32_t id,
                                             enum work_class class, size_t bytes) {

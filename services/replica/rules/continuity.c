@@ -68,6 +68,10 @@ enum continuity_action continuity_note_witness(struct continuity *continuity, ui
     if (is_comparable && (uint32_t)remembered > (uint32_t)serial && !MUTANT(RESTORE_UNDETECTED)) {
         return note_rollback(continuity, remembered);
     }
+    /* The peer that has collected a tombstone need not be one that remembers the serial. */
+    if (has_rolled_back(continuity) && continuity->predates_tombstones) {
+        return CONTINUITY_FAIL;
+    }
     continuity->is_serial_checked = true;
     if (is_comparable && continuity->is_inherited) {
         transition(continuity, EVENT_PROOF);

@@ -9,6 +9,10 @@
  * slowly. What remains of the latency at the floor is not caused by background work, so the
  * baseline also follows it there, and a lasting overload does not keep the share down.
  *
+ * Clients that saturate the cluster lose throughput long before their latency doubles. So the share
+ * also falls if the operations become both fewer and slower, which a change of the load alone does
+ * not cause.
+ *
  * Reads and writes have separate windows, because a delay that doubles the latency of reads can be
  * lost in that of syncs.
  *
@@ -31,6 +35,8 @@ enum { LEVEL_0_BITS = 19, LEVELS_PER_DOUBLING = 4 };
 /* These balance when one window in seven is slow. */
 #define DECREASE 0.625
 #define INCREASE_PER_WINDOW 0.08
+/* What remains of the throughput, in a window in which background work has displaced requests. */
+#define DISPLACED 0.875
 /* The weight of a window in the baseline, without background work and at the floor. */
 #define QUIET_WEIGHT (1.0 / 10)
 #define FLOOR_WEIGHT (1.0 / 40)
@@ -38,7 +44,7 @@ enum { LEVEL_0_BITS = 19, LEVELS_PER_DOUBLING = 4 };
 enum { SLOW_WINDOW_WEIGHT = 3 };
 
 void throttle_init(struct throttle *throttle) {
-    *throttle = (struct throttle){.reads.baseline = -1, .writes.baseline = -1};
+    *throttle = (struct throttle){.reads.baseline.tail = -1, .writes.baseline.tail = -1};
 }
 
 static bool is_recent(uint64_t now_ns, uint64_t ns) {
@@ -75,22 +81,32 @@ static uint32_t tail_level(const struct latencies *latencies) {
     return level;
 }
 
+static void learn(struct baseline *baseline, struct baseline window, double weight) {
+    const double excess = window.tail - baseline->tail;
+    baseline->tail +=
+        weight * (excess > 0 ? SLOW_WINDOW_WEIGHT * clamp(excess, 0, LEVELS_PER_DOUBLING) : excess);
+    baseline->mean_ns += weight * (window.mean_ns - baseline->mean_ns);
+    baseline->per_s += weight * (window.per_s - baseline->per_s);
+}
+
 static void adjust(struct throttle *throttle, uint64_t now_ns, struct latencies *latencies) {
-    const double tail = tail_level(latencies);
-    const double share = throttle_share(throttle, now_ns);
-    latencies->baseline = latencies->baseline < 0 ? tail : latencies->baseline;
-    const double excess = tail - latencies->baseline;
-    const double error =
-        excess > 0 ? SLOW_WINDOW_WEIGHT * clamp(excess, 0, LEVELS_PER_DOUBLING) : excess;
+    struct baseline *baseline = &latencies->baseline;
+    const double samples = latencies->samples, share = throttle_share(throttle, now_ns);
+    const struct baseline window = {tail_level(latencies), (double)latencies->total_ns / samples,
+                                    samples * NS_PER_S / (double)(now_ns - latencies->began_ns)};
+    *baseline = baseline->tail < 0 ? window : *baseline;
+    const double excess = window.tail - baseline->tail;
+    const bool is_displaced = window.per_s < DISPLACED * baseline->per_s &&
+                              DISPLACED * window.mean_ns > baseline->mean_ns;
     /* A tail far below the baseline shows that the load has fallen since it was learned. */
     if (throttle->worked_ns < latencies->began_ns || excess < -2 * LEVELS_PER_DOUBLING) {
-        latencies->baseline += QUIET_WEIGHT * error;
+        learn(baseline, window, QUIET_WEIGHT);
     } else if (share <= share_min(throttle, now_ns)) {
-        latencies->baseline += FLOOR_WEIGHT * error;
+        learn(baseline, window, FLOOR_WEIGHT);
     }
     if (!is_recent(now_ns, throttle->worked_ns)) {
         throttle->share = SHARE_MIN; /* new work starts slowly */
-    } else if (excess > LEVELS_PER_DOUBLING) {
+    } else if (excess > LEVELS_PER_DOUBLING || is_displaced) {
         throttle->share = share * DECREASE;
     } else {
         const double windows = (double)(now_ns - throttle->adjusted_ns) / WINDOW_NS;
@@ -103,6 +119,7 @@ void throttle_note_latency(struct throttle *throttle, uint64_t now_ns, bool is_r
                            uint64_t latency_ns) {
     struct latencies *latencies = is_read ? &throttle->reads : &throttle->writes;
     throttle->sampled_ns = now_ns;
+    latencies->total_ns += latency_ns;
     latencies->counts[level_of(latency_ns)]++;
     if (++latencies->samples >= WINDOW_SAMPLES_MIN && now_ns - latencies->began_ns >= WINDOW_NS) {
         adjust(throttle, now_ns, latencies);

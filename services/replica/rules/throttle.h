@@ -10,10 +10,13 @@ enum { LATENCY_LEVELS = 64 };
 
 /* The latencies of reads, or those of writes. */
 struct latencies {
-    double baseline; /* the level of the tail without background work; negative: unknown */
+    struct baseline {
+        double tail; /* a level; negative: unknown */
+        double mean_ns, per_s;
+    } baseline; /* without background work */
 
     /* The current window. */
-    uint64_t began_ns;
+    uint64_t began_ns, total_ns;
     uint32_t samples, counts[LATENCY_LEVELS];
 };
 

@@ -21,6 +21,8 @@ enum { GUESSED_KEY_BYTES = 128, GUESSED_VALUE_BYTES = 512 };
 /* A page that has advanced the cursor takes no further step after this long. */
 #define STEPS_NS (50 * NS_PER_MS)
 #define RETRY_NS (20 * NS_PER_MS)
+/* A step that waits for the budget notices a new rate within this time. */
+#define BUDGET_WAIT_NS_MAX (250 * NS_PER_MS)
 
 struct gather;
 
@@ -256,6 +258,15 @@ static void shed_shares(struct henge_shard *shard, struct gather *gather) {
     }
 }
 
+/* Returns the size of the keys and the values. */
+static uint64_t data_bytes(struct bytes_reader entries) {
+    uint64_t bytes = 0;
+    for (struct henge_entry entry; part_get_entry(&entries, &entry);) {
+        bytes += entry.key_bytes + entry.value_bytes;
+    }
+    return bytes;
+}
+
 static void part_ended(void *context, const struct henge_result *result) {
     struct share *share = context;
     struct gather *gather = share->gather;
@@ -268,6 +279,9 @@ static void part_ended(void *context, const struct henge_result *result) {
     } else if (!part_get_answer(&share->bytes, &share->answer)) {
         gather->status = HENGE_CORRUPT;
     } else {
+        if (!is_group(gather)) {
+            scan_budget_charge(&shard->replica->scan_budget, data_bytes(share->answer.entries));
+        }
         share->has_head = part_get_entry(&share->answer.entries, &share->head);
         gather->shares_bytes += share->bytes.size;
         shed_shares(shard, gather);
@@ -355,6 +369,20 @@ static bool has_topology(const struct henge_shard *shard) {
     return shard->view != NULL && shard->view->topology != NULL;
 }
 
+/* Returns how long the next step has to wait. */
+static uint64_t wait_ns(struct henge_shard *shard, const struct gather *gather, uint64_t now_ns) {
+    struct henge_replica *replica = shard->replica;
+    if (!has_topology(shard)) {
+        return RETRY_NS;
+    }
+    if (is_group(gather)) {
+        return 0;
+    }
+    const uint64_t rate = time_earlier(pacer_rate(shard), UINT32_MAX) * replica->options.shards;
+    return time_earlier(scan_budget_wait_ns(&replica->scan_budget, now_ns, rate),
+                        BUDGET_WAIT_NS_MAX);
+}
+
 static void skip_other_primaries(struct henge_shard *shard, struct gather *gather) {
     while (gather->scan.is_local && has_topology(shard) && !gather->is_at_end &&
            henge_view_primary(shard->view, gather->scan.hash, NULL) != shard->self) {
@@ -373,8 +401,12 @@ static void step(struct henge_shard *shard, struct task *task) {
     skip_other_primaries(shard, gather);
     if (is_complete(shard, gather) || shard->now_ns >= gather->deadline_ns) {
         finish(shard, gather, HENGE_TIMEOUT);
-    } else if (!has_topology(shard)) {
-        task_schedule(shard, task, time_earlier(shard->now_ns + RETRY_NS, gather->deadline_ns));
+        return;
+    }
+    const uint64_t pause_ns = wait_ns(shard, gather, shard->now_ns);
+    if (pause_ns > 0) {
+        throttle_note_work(&shard->throttle, shard->now_ns);
+        task_schedule(shard, task, time_earlier(shard->now_ns + pause_ns, gather->deadline_ns));
     } else if (!request_parts(shard, gather)) {
         finish(shard, gather, HENGE_FULL);
     }
@@ -415,7 +447,7 @@ bool gather_begin(struct henge_shard *shard, const struct henge_scan *scan, uint
     }
     /* Only a poll may complete the page. */
     skip_other_primaries(shard, gather);
-    if (gather->is_at_end || !has_topology(shard) || !request_parts(shard, gather)) {
+    if (gather->is_at_end || wait_ns(shard, gather, now_ns) > 0 || !request_parts(shard, gather)) {
         task_schedule(shard, &gather->task, 0);
     }
     return true;

@@ -1,6 +1,6 @@
 /* read_part.c - reads one part of a page (part_wire.h), on the primary of its hashes.
  *
- *     wait      for the budget of background work, unless it is a group's
+ *     wait      for memory, and for the scans' share of the time, unless it is a group's
  *     scan      list the local records, and watch which keys are unsettled meanwhile
  *     confirm   a barrier or a lease shows that this shard was still the primary
  *     or survey the other owners instead (survey.h), if this shard may lack keys
@@ -32,6 +32,7 @@ struct part {
     struct candidates candidates;
 
     size_t wave_first, wave_end; /* indexes of candidates */
+    uint64_t wave_began_ns;
     uint32_t pending, gets;
     size_t bytes;                 /* of the values that gets have returned */
     enum henge_status get_status; /* of one that has failed */
@@ -43,6 +44,7 @@ static bool has_flag(const struct part *part, enum part_flag flag) {
 
 static void part_free(struct henge_shard *shard, struct part *part) {
     list_remove(&part->link);
+    counter_set(STAT(shard, scans_pending), counter_get(STAT(shard, scans_pending)) - 1);
     watch_free(shard, &part->watch);
     candidates_free(shard, &part->candidates);
     blocks_release(&shard->blocks, part, sizeof(*part));
@@ -53,7 +55,7 @@ static void release(struct henge_shard *shard, struct part_handle *handle) {
     part->queue = NULL;
     survey_free(shard, part->survey);
     task_cancel(&part->task);
-    pacer_release(&shard->sending, &part->task);
+    pacer_release(pacer_of(shard, PACER_SCANNING), &part->task);
     if (part->pending == 0) {
         part_free(shard, part);
     }
@@ -85,7 +87,7 @@ static void finish(struct henge_shard *shard, struct part *part) {
     candidates_limit(shard, &part->candidates, answer_bytes_max(part));
     const bool is_built = candidates_answer(shard, &part->candidates, &answer);
     if (!has_flag(part, PART_IS_GROUP)) {
-        pacer_settle(shard, &shard->sending, &part->task, answer.size);
+        pacer_settle(shard, pacer_of(shard, PACER_SCANNING), &part->task, answer.size);
     }
     complete(shard, part->queue, &answer, is_built);
 }
@@ -124,9 +126,19 @@ static void take(struct part *part, struct candidate *candidate,
     }
 }
 
+/* Gets run among the requests, on the thread and on the disk. So a wave is charged for as long as
+ * it has taken, to the extent that the requests mind. */
+static void charge_wave(struct henge_shard *shard, const struct part *part) {
+    const double elapsed_ns = (double)(slice_begin(shard) - part->wave_began_ns);
+    if (!has_flag(part, PART_IS_GROUP)) {
+        slice_charge(shard, TASK_SCANS, (uint64_t)(elapsed_ns * (1 - background_share(shard))));
+    }
+}
+
 static void wave_ended(struct henge_shard *shard, struct part *part) {
     struct candidates *candidates = &part->candidates;
     size_t known = part->wave_first;
+    charge_wave(shard, part);
     if (part->get_status == HENGE_SYSTEM || part->get_status == HENGE_FULL) {
         queue_fail_batch(shard, part->queue, part->get_status);
         return;
@@ -200,6 +212,7 @@ static void get_next(struct henge_shard *shard, struct part *part) {
         return;
     }
     part->wave_first = index;
+    part->wave_began_ns = slice_begin(shard);
     for (size_t left = wave_gets(part); index < candidates->count && left > 0; index++) {
         left -= candidates->items[index].state == CANDIDATE_UNKNOWN;
     }
@@ -391,13 +404,15 @@ void part_begin(struct henge_shard *shard, struct queue *queue) {
     *part = (struct part){
         .handle.release = release, .shard = shard, .queue = queue, .request = request};
     list_insert_last(&shard->scans.parts, &part->link);
+    COUNT(shard, scans_pending, 1);
     task_init(&part->task, scan);
     queue->part = &part->handle;
     queue->state = QUEUE_LOADING;
     if (has_flag(part, PART_IS_GROUP)) {
         scan(shard, &part->task);
     } else {
-        task_schedule_paced(shard, &part->task, 0, &shard->sending, request.bytes_max);
+        task_schedule_paced(shard, &part->task, TASK_SCANS, 0, pacer_of(shard, PACER_SCANNING),
+                            request.bytes_max);
     }
 }
 

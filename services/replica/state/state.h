@@ -10,14 +10,17 @@
  *   records/      damage.c            the ranges in which records may have been lost
  *                 listing.c           bounds the results of scans
  *   state/        fence.c             pinned views, and admission
- *   tasks/        tasks.c             timers and budgets of background work
+ *   tasks/        pacer.c             the bandwidth and memory of background work
+ *                 tasks.c             timers, and the time of background work
  *   network/      peers.c             other shards, and the requests sent to them
  *                 parcels.c           requests to the other shards of this member
  *                 answers.c           the answers to their requests
  *                 relay.c             detours around a failing link
  *                 routes.c            which connection a forwarded request uses
- *   storage/      engine.c            calls to the engine
- *                 commit.c            the queue of writes, and the group commit
+ *   storage/      garbage.c           notes tombstones, and keys that expire
+ *                 engine.c            calls to the engine
+ *                 batch.c             the queue of writes
+ *                 commit.c            the group commit
  *                 walker.c            pages through a range, for background work
  *   space/        *.c                 disk space
  *   load/         *.c                 measures latency, and finds hot keys and the number of keys
@@ -60,8 +63,8 @@
  *                 restore.c           restores the damaged ranges
  *                 scrub.c             periodic and requested repair passes
  *                 settle.c            settles the other entries, which repairs missed writes
- *                 tombstone_sweep.c   collects tombstones
- *                 expiry_sweep.c      deletes expired keys
+ *                 reclaim.c           deletes an expired key, or collects a tombstone
+ *                 sweep.c             finds the garbage that is due, and paces that
  *   member/       orders.c            work that shard 0 hands to all shards
  *                 epoch_file.c        an epoch that all storages have saved
  *                 lease_file.c        keeps the promises of leases across a restart
@@ -104,11 +107,13 @@
 #include "services/replica/rules/flows.h"
 #include "services/replica/rules/gap.h"
 #include "services/replica/rules/retry_budget.h"
+#include "services/replica/rules/scan_budget.h"
 #include "services/replica/rules/sync_limit.h"
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
 #include "services/replica/rules/votes.h"
 #include "services/replica/state/clock_state.h"
+#include "services/replica/state/garbage_state.h"
 #include "services/replica/state/mail_state.h"
 #include "services/replica/state/lag_state.h"
 #include "services/replica/state/leases.h"
@@ -166,8 +171,6 @@ struct storage {
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
     struct task write_probe;
-    bool tracks_expiry; /* see storage_take_due_ns */
-    uint64_t due_ns;
 
     /* Damage is discarded one range at a time, while the calls that have found some are parked. */
     enum { DISCARD_NONE = 0, DISCARD_SAVING, DISCARD_DUE, DISCARD_RUNNING } discard;
@@ -191,8 +194,7 @@ struct commit {
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
     struct sync_limit limit;
-    uint64_t failures;        /* each may have lost the unsynced writes */
-    uint64_t tombstone_marks; /* advances whenever tombstones may have appeared in the storage */
+    uint64_t failures; /* each may have lost the unsynced writes */
 };
 
 struct handover {
@@ -261,10 +263,8 @@ struct henge_shard {
     uint32_t self;                 /* this member's slot */
     bool is_open;                  /* the storages have saved the disk's identity */
 
-    struct list_link tasks; /* by due time */
-    struct pacer receiving, sending;
+    struct tasks tasks;
     struct throttle throttle;
-    uint64_t yielded_ns; /* background work is paused until then */
     struct fence fence;
     struct peers peers;
     struct parcels parcels;
@@ -305,7 +305,6 @@ struct henge_shard {
     uint64_t servings_bytes;   /* of their requests */
     struct list_link pulls;    /* struct pull_window */
     uint32_t page_bytes;       /* copy.c adapts it to the network */
-    uint64_t purge_ns;         /* when the next page may be purged */
     counter pages_done;        /* shows that copies and purges make progress */
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
@@ -313,8 +312,6 @@ struct henge_shard {
     struct rescan *rescan;
     struct restore restore;
     struct scrub *scrub;
-    struct tombstone_sweep *tombstone_sweep;
-    struct expiry_sweep *expiry_sweep;
     struct clocks clocks;
 
     bool is_stopping, is_closed;
@@ -328,6 +325,7 @@ struct henge_shard {
     struct flows flows;
     struct queues queues;
     struct shard_load load;
+    struct garbage garbage;
 
     _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
@@ -381,7 +379,8 @@ struct henge_replica {
     struct henge_replica_options options; /* with defaults, and without the arrays */
     struct henge_shard *shards[HENGE_SHARDS_MAX];
     bool is_advertised;
-    bool allows_expiry; /* all storages do */
+    bool allows_expiry;  /* all storages do */
+    bool collects_early; /* the application has not set tombstone_age_s */
     /* routes.c. With more other members than this, forwarding to each shares a connection. */
     uint32_t direct_members_max;
     uint32_t
@@ -405,6 +404,7 @@ struct henge_replica {
     struct list_link orders;
     uint64_t orders_issued;
 
+    _Alignas(CACHE_LINE_BYTES) struct scan_budget scan_budget;
     _Alignas(CACHE_LINE_BYTES) struct memory memory;
     struct member_state member;
 };

@@ -1,4 +1,4 @@
-/* services/replica/storage/commit.c - the queue of writes, and the group commit.
+/* services/replica/storage/commit.c - the group commit of the queued batches (batch.c).
  *
  *     queued --> applying --> applied --> syncing --> answered
  *
@@ -17,259 +17,15 @@
 #include "services/replica/storage/commit.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/state/fence.h"
+#include "services/replica/storage/batch.h"
 #include "services/replica/storage/engine.h"
 #include "services/replica/tasks/tasks.h"
 
 enum {
-    BATCH_BYTES = 4 << 20, /* beyond this, further writes start a new batch */
-    LARGE_WRITE_BYTES = 1 << 20,
     UNSYNCED_LARGE_BYTES = 16 << 20, /* large writes may share a sync up to this total */
     SPARE_BATCHES = 4,
     SPARE_BYTES = 512 << 10 /* the capacity that a spare batch may keep */
 };
-
-struct batch {
-    struct list_link link;
-    enum batch_kind kind;
-    uint64_t hold;
-    uint64_t opened_ns;   /* by the runtime's clock */
-    uint64_t deadline_ns; /* the latest of its respondents' */
-    uint64_t floor;       /* of its oldest listed record */
-    bool is_lazy;         /* a save that leaves its sync to later writes */
-    size_t large_bytes;   /* not 0: it has a single large write */
-    bool may_overtake;    /* it has only small writes, and nobody waits in it for earlier batches */
-    bool has_tombstones;
-    bool has_background;        /* some of its records are copied or purged */
-    enum henge_status status;   /* a sync has failed while the batch was being applied */
-    struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
-    struct byte_buffer bytes;   /* their keys and values, or the state */
-    struct byte_buffer lender;  /* or the buffer to which its large record points */
-    struct byte_buffer respondents;
-};
-
-static void batch_free(struct henge_shard *shard, struct batch *batch) {
-    byte_buffer_free(&shard->blocks, &batch->records);
-    byte_buffer_free(&shard->blocks, &batch->bytes);
-    byte_buffer_free(&shard->blocks, &batch->lender);
-    byte_buffer_free(&shard->blocks, &batch->respondents);
-    blocks_release(&shard->blocks, batch, sizeof(*batch));
-}
-
-static struct batch *batch_create(struct henge_shard *shard, struct list_link *list) {
-    struct commit *commit = &shard->commit;
-    struct batch *batch;
-    if (commit->spare_count > 0) {
-        batch = LIST_ITEM(commit->spare.next, struct batch, link);
-        list_remove(&batch->link);
-        commit->spare_count--;
-        batch->records.size = batch->bytes.size = batch->respondents.size = 0;
-    } else if ((batch = blocks_alloc(&shard->blocks, sizeof(*batch))) != NULL) {
-        *batch = (struct batch){.hold = 0};
-    } else {
-        return NULL;
-    }
-    batch->kind = BATCH_WAIT;
-    batch->opened_ns = shard->polled_ns;
-    batch->status = HENGE_OK;
-    batch->deadline_ns = 0;
-    batch->large_bytes = 0;
-    batch->floor = FLOOR_INFINITE;
-    batch->is_lazy = batch->has_tombstones = batch->has_background = batch->may_overtake = false;
-    list_insert_last(list, &batch->link);
-    return batch;
-}
-
-static struct batch *last_of(const struct list_link *list) {
-    ASSERT(list->previous != NULL);
-    return list_is_empty(list) ? NULL : LIST_ITEM(list->previous, struct batch, link);
-}
-
-/* --- Adding --- */
-
-/* A sync may exceed its limit by one batch, so those have to be smaller. */
-static bool fits(const struct commit *commit, const struct batch *batch, enum batch_kind kind) {
-    const uint64_t bytes_max = time_earlier(BATCH_BYTES, commit->limit.bytes_max / 4);
-    return batch != NULL && (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
-                             (batch->kind == kind && kind != BATCH_SAVE &&
-                              batch->large_bytes == 0 && batch->bytes.size < bytes_max));
-}
-
-static void batch_use(struct henge_shard *shard, struct batch *batch, enum batch_kind kind,
-                      uint64_t epoch) {
-    batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
-    batch->has_background |= epoch == 0 && (kind == BATCH_MERGE || kind == BATCH_REMOVE);
-    if (epoch != 0 && (batch->hold == 0 || epoch < batch->hold) && !MUTANT(WRITE_NOT_HELD)) {
-        const uint64_t later = batch->hold;
-        batch->hold = fence_hold(shard, epoch);
-        fence_release(shard, later);
-    }
-}
-
-struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
-    struct list_link *queued = &shard->commit.queued;
-    struct batch *batch = last_of(queued);
-    if (!fits(&shard->commit, batch, kind) && (batch = batch_create(shard, queued)) == NULL) {
-        return NULL;
-    }
-    batch->may_overtake = batch->is_lazy = false;
-    batch_use(shard, batch, kind, epoch);
-    return batch;
-}
-
-bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record) {
-    const size_t size = record->key_bytes + record->value_bytes;
-    uint8_t *bytes = byte_buffer_extend(&shard->blocks, &batch->bytes, size);
-    if (bytes == NULL) {
-        return false;
-    }
-    if (!byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))) {
-        batch->bytes.size -= size;
-        return false;
-    }
-    struct bytes_writer writer = bytes_writer_of(bytes, size);
-    bytes_put(&writer, record->key, record->key_bytes);
-    bytes_put(&writer, record->value, record->value_bytes);
-    batch->has_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
-    return true;
-}
-
-void commit_note_listed(struct batch *batch, struct henge_record_version version) {
-    if (!MUTANT(FLOOR_NOT_LOWERED)) {
-        batch->floor = time_earlier(batch->floor, floor_of(version));
-    }
-}
-
-/* Returns the last queued batch that has no large write, or NULL. */
-static struct batch *last_small(const struct list_link *queued) {
-    for (struct list_link *link = queued->previous; link != queued; link = link->previous) {
-        if (LIST_ITEM(link, struct batch, link)->large_bytes == 0) {
-            return LIST_ITEM(link, struct batch, link);
-        }
-    }
-    return NULL;
-}
-
-struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
-                           const struct henge_record *record, struct shared_bytes *shared) {
-    const size_t size = record->key_bytes + record->value_bytes;
-    const bool is_large = size >= LARGE_WRITE_BYTES;
-    struct batch *batch = is_large ? NULL : last_small(&shard->commit.queued);
-    if (!fits(&shard->commit, batch, BATCH_MERGE)) {
-        if ((batch = batch_create(shard, &shard->commit.queued)) == NULL) {
-            return NULL;
-        }
-        batch->large_bytes = is_large ? size : 0;
-        batch->may_overtake = !is_large;
-    }
-    batch_use(shard, batch, BATCH_MERGE, epoch);
-    commit_note_listed(batch, record->version);
-    if (!is_large || shared == NULL) {
-        return commit_add(shard, batch, record) ? batch : NULL;
-    }
-    batch->has_tombstones = record->is_deleted;
-    return byte_buffer_hold(&shard->blocks, &batch->lender, shared) &&
-                   byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))
-               ? batch
-               : NULL;
-}
-
-bool commit_add_state(struct henge_shard *shard, struct batch *batch,
-                      const struct henge_storage_state *state) {
-    shard->storage.engine.state = *state;
-    return byte_buffer_append(&shard->blocks, &batch->bytes, state, sizeof(*state));
-}
-
-struct batch *commit_save(struct henge_shard *shard, bool syncs) {
-    struct batch *batch = batch_create(shard, &shard->commit.queued);
-    if (batch == NULL || !commit_add_state(shard, batch, &shard->storage.engine.state)) {
-        return NULL;
-    }
-    batch->kind = BATCH_SAVE;
-    batch->is_lazy = !syncs;
-    return batch;
-}
-
-void commit_save_again(struct henge_shard *shard) {
-    const struct commit *commit = &shard->commit;
-    if (commit->applying == NULL && !commit->is_syncing && !commit_is_due(shard)) {
-        (void)commit_save(shard, true);
-    }
-}
-
-bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
-    if (batch == NULL) {
-        return false;
-    }
-    batch->deadline_ns = respondent.deadline_ns == 0
-                             ? TIME_NEVER
-                             : time_later(batch->deadline_ns, respondent.deadline_ns);
-    return byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
-}
-
-/* A queued batch would survive a failure that rolls back what the caller has read, so this joins a
- * batch that fails with it. */
-struct batch *commit_unsynced(struct henge_shard *shard) {
-    struct commit *commit = &shard->commit;
-    if (MUTANT(CONFIRMS_ROLLED_BACK)) {
-        return commit_open(shard, BATCH_WAIT, 0);
-    }
-    if (commit->applying != NULL) {
-        commit->applying->is_lazy = false;
-        return commit->applying;
-    }
-    struct batch *batch = last_of(&commit->applied);
-    return batch != NULL ? batch : batch_create(shard, &commit->applied);
-}
-
-struct call *commit_call(struct henge_shard *shard, struct batch *batch,
-                         void (*ended)(struct henge_shard *, void *, const struct answer *),
-                         void *owner) {
-    struct call *call = call_create(shard, ended, owner);
-    if (call != NULL && !commit_wait(shard, batch, (struct respondent){.call = call})) {
-        call->owner = NULL;
-        call_end(shard, call, &(struct answer){.status = ANSWER_REJECTED});
-        return NULL;
-    }
-    return call;
-}
-
-static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
-    buffer->size -= size;
-    memmove(buffer->bytes + at, buffer->bytes + at + size, buffer->size - at);
-}
-
-static bool will_answer(const struct batch *batch, const struct call *call) {
-    const struct respondent *respondents = (const void *)batch->respondents.bytes;
-    bool has_call = false;
-    for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
-        has_call |= call != NULL && respondents[i].call == call;
-    }
-    return has_call;
-}
-
-/* Once the storage has the record, a copy from another owner may queue it a second time. So only
- * the batch of the original call counts. */
-bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
-                     struct henge_record_version version) {
-    LIST_FOR_EACH(link, &shard->commit.queued) {
-        struct batch *batch = LIST_ITEM(link, struct batch, link);
-        const struct henge_record *records = (const void *)batch->records.bytes;
-        const size_t count = will_answer(batch, call) ? batch->records.size / sizeof(*records) : 0;
-        for (size_t i = 0, at = 0; i < count; i++) {
-            const size_t size = records[i].key_bytes + records[i].value_bytes;
-            if (records[i].hash == hash &&
-                memcmp(&records[i].version, &version, sizeof(version)) == 0) {
-                if (batch->lender.bytes == NULL) {
-                    cut(&batch->bytes, at, size);
-                }
-                cut(&batch->records, i * sizeof(*records), sizeof(*records));
-                return true;
-            }
-            at += size;
-        }
-    }
-    return false;
-}
 
 /* --- Answering --- */
 
@@ -315,7 +71,6 @@ static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
     commit->failures++;
     floor_roll_back(&shard->floor);
     commit->is_dirty = true;
-    commit->tombstone_marks++;
     if (commit->applying != NULL) {
         commit->applying->status = status;
     }
@@ -339,8 +94,6 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
     commit->applying = NULL;
     commit->is_dirty = true;
-    /* Count it no earlier than this, or a sweep that began in between would miss the tombstones. */
-    commit->tombstone_marks += batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {
         floor_write_failed(&shard->floor);
@@ -376,7 +129,12 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
     }
     call->argument = batch->kind == BATCH_SAVE ? (const void *)batch->bytes.bytes : records;
     call->count = count;
+    const uint64_t began_ns = batch->class != TASK_TIMER ? slice_begin(shard) : 0;
     storage_issue(shard, call);
+    if (batch->class != TASK_TIMER && count > batch->writes) {
+        const uint64_t elapsed_ns = slice_begin(shard) - began_ns;
+        slice_charge(shard, batch->class, elapsed_ns * (count - batch->writes) / count);
+    }
 }
 
 static void discard_ended(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -436,7 +194,7 @@ static bool needs_sync_first(const struct commit *commit, const struct batch *ba
 /* Writes that nobody waits for any longer would only delay those that still count. A backlog from
  * an earlier epoch would keep the member from answering in this one, so it is sent again. */
 static bool has_expired(const struct henge_shard *shard, const struct batch *batch) {
-    return batch->kind == BATCH_MERGE && !batch->has_background &&
+    return batch->kind == BATCH_MERGE && batch->class == TASK_TIMER &&
            (shard->now_ns > batch->deadline_ns || fence_is_overdue(shard, batch->hold));
 }
 
@@ -502,9 +260,7 @@ static void apply_next(struct henge_shard *shard) {
         }
         list_remove(&batch->link);
         commit->applying = batch;
-        const uint64_t began_ns = batch->has_background ? slice_begin(shard) : TIME_NEVER;
         apply(shard, batch, call);
-        slice_end(shard, began_ns);
     }
 }
 
@@ -560,6 +316,13 @@ bool commit_is_due(const struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
     return next_batch(shard) != NULL || storage_needs_discard(&shard->storage) ||
            (!commit->is_syncing && !list_is_empty(&commit->applied));
+}
+
+void commit_save_again(struct henge_shard *shard) {
+    const struct commit *commit = &shard->commit;
+    if (commit->applying == NULL && !commit->is_syncing && !commit_is_due(shard)) {
+        (void)commit_save(shard, true);
+    }
 }
 
 void commit_step(struct henge_shard *shard) {

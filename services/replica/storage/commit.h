@@ -11,6 +11,9 @@ void commit_init(struct henge_shard *shard);
 /* Returns a batch that is applied after all earlier ones, or NULL if out of memory. Add to it
  * immediately, before any other call. A nonzero `epoch` is held until it has been applied. */
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);
+/* The same for background work, which is charged for the time that its records take to apply. */
+struct batch *commit_open_as(struct henge_shard *shard, enum batch_kind kind,
+                             enum task_class class);
 /* These copy their argument, and return false if out of memory. */
 bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,

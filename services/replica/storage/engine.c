@@ -9,6 +9,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/call_handler.h"
+#include "services/replica/storage/garbage.h"
 #include "services/replica/tasks/offloading.h"
 #include "services/replica/tasks/tasks.h"
 #include <inttypes.h>
@@ -315,22 +316,11 @@ static void adjust_loads(struct henge_shard *shard, struct henge_storage_call *e
     shard->budgets.has_released = true;
 }
 
-/* See storage_take_due_ns. After a failure, any record may be back. */
-static void note_expiry(struct henge_shard *shard, const struct henge_storage_call *call) {
-    const struct henge_record *records = call->argument;
-    const uint64_t now_ns = shard_steady_ns(shard);
-    uint64_t *due_ns = &shard->storage.due_ns;
-    *due_ns = call->status == HENGE_OK ? *due_ns : 0;
-    for (size_t i = 0; call->kind == STORAGE_MERGE && i < call->count; i++) {
-        if (version_has_expiry(records[i].version) && !MUTANT(EXPIRY_NOT_SWEPT)) {
-            *due_ns = time_earlier(*due_ns, version_due_ns(records[i].version, now_ns));
-        }
-    }
-}
-
 static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
-    if (shard->storage.tracks_expiry && call->kind >= STORAGE_SYNC) {
-        note_expiry(shard, call);
+    if (call->kind >= STORAGE_SYNC && call->status != HENGE_OK) {
+        garbage_mark_all(shard); /* the engine may have rolled its removals back */
+    } else if (call->kind == STORAGE_MERGE) {
+        garbage_note_merge(shard, call->argument, call->count);
     }
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
         report_error(shard, call);

@@ -81,17 +81,14 @@ static inline void storage_abandon(struct henge_storage_call **call) {
 }
 /* Runs the callbacks of the calls that have completed so far. Returns false if there were none. */
 bool storage_complete(struct henge_shard *shard);
+/* Returns whether the engine has completed the call that was issued last before it returned. */
+static inline bool storage_was_immediate(const struct henge_shard *shard,
+                                         const struct henge_storage_call *call) {
+    return shard->storage.completed.previous == &call->completed;
+}
 bool storage_has_completions(const struct henge_shard *shard);
 /* Call this at the end of each poll. */
 void storage_watch(struct henge_shard *shard);
-/* Returns a time, by shard_steady_ns, before which no record expires that has appeared in the
- * storage since the last call. Writes are not examined before the first call, which returns 0. */
-static inline uint64_t storage_take_due_ns(struct storage *storage) {
-    const uint64_t due_ns = storage->due_ns;
-    storage->tracks_expiry = true;
-    storage->due_ns = TIME_NEVER;
-    return due_ns;
-}
 /* storage->restoring is this piece until more damage is reported within it. */
 void storage_begin_restore(struct storage *storage, struct hash_range piece);
 void storage_init(struct henge_shard *shard, const struct henge_storage *engine);

@@ -65,14 +65,18 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     struct walker *walker = call->owner;
     walker->scan = NULL;
     if (walker->policy->is_paced) {
-        pacer_charge(shard, &shard->receiving, (uint64_t)call->listing->examined * SCAN_COST_BYTES);
+        pacer_charge(shard, pacer_of(shard, PACER_RECEIVING),
+                     (uint64_t)call->listing->examined * SCAN_COST_BYTES);
     }
     if (call->status != HENGE_OK) {
         walker_retry(shard, walker, call->status);
         return;
     }
+    const enum task_class class = walker->class; /* the visit may free the walker */
+    const uint64_t began_ns = slice_begin(shard);
     walker->has_next = cursor_pass(&shard->blocks, &walker->next, call->listing);
     walker->policy->visit(shard, walker, call);
+    slice_end(shard, class, began_ns);
 }
 
 static void scan_page(struct henge_shard *shard, struct task *task) {
@@ -95,14 +99,15 @@ static void scan_page(struct henge_shard *shard, struct task *task) {
 void walker_init(struct walker *walker, const struct walker_policy *policy,
                  struct hash_range range) {
     ASSERT(range.first <= range.last);
-    *walker = (struct walker){.policy = policy, .range = range, .cursor.hash = range.first};
+    *walker = (struct walker){
+        .policy = policy, .class = policy->class, .range = range, .cursor.hash = range.first};
     task_init(&walker->task, scan_page);
 }
 
 void walker_continue(struct henge_shard *shard, struct walker *walker, uint64_t due_ns) {
     ASSERT(!walker->has_page);
-    task_schedule_paced(shard, &walker->task, due_ns,
-                        walker->policy->is_paced ? &shard->receiving : NULL, 0);
+    task_schedule_paced(shard, &walker->task, walker->class, due_ns,
+                        walker->policy->is_paced ? pacer_of(shard, PACER_RECEIVING) : NULL, 0);
 }
 
 void walker_seek(struct henge_shard *shard, struct walker *walker, uint64_t hash) {

@@ -5,7 +5,7 @@
  *                                ^                     |
  *                                +------ backoff ------+  the scan or the page has failed
  *
- * The walker has the cursor, the calls in flight, the charge to the byte budget, and the backoff.
+ * The walker has the cursor, the calls in flight, the charges for time and bytes, and the backoff.
  * Its owner decides what to do with a page, and when to continue. Only the shard's thread may call
  * these functions.
  *
@@ -16,7 +16,7 @@
 #include "services/replica/storage/commit.h"
 #include "services/replica/storage/engine.h"
 
-/* What a scan in the background is charged for each record that it reads. */
+/* What a repair is charged for each record that it reads, which limits its use of the disk. */
 enum { SCAN_COST_BYTES = 256 };
 
 /* A page that fails is repeated after a pause, which doubles with each failure in a row.
@@ -43,14 +43,16 @@ struct walker_policy {
     void (*passed)(struct henge_shard *shard, struct walker *walker, bool has_more);
     /* Unless this is NULL, a page that fails is reported here instead of being repeated. */
     void (*failed)(struct henge_shard *shard, struct walker *walker, enum henge_status status);
-    bool is_paced;        /* pages wait for the shard's byte budget, and are charged to it */
+    enum task_class class;
+    bool is_paced;        /* pages also wait for the shard's byte budget, and are charged to it */
     bool is_housekeeping; /* no request and no topology change waits for the walk */
 };
 
-/* Embedded in its owner, which may read `cursor`. */
+/* Embedded in its owner, which may read all of it, and set `class` for the next page. */
 struct walker {
     struct task task; /* must be first */
     const struct walker_policy *policy;
+    enum task_class class;
     struct hash_range range;
     struct cursor cursor; /* the start of the page; that of the range after the last page */
     uint64_t backoff_ns;  /* the last pause, or 0 after a success */

@@ -26,11 +26,12 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
         return (struct shard_offer){.protocol = PROTOCOL_KV, .shards = 1};
     }
     struct henge_version version;
-    const bool is_0_3 = henge_member_version(member, &version) == HENGE_OK &&
-                        (version.major > 0 || version.minor >= 3);
+    const bool has_version = henge_member_version(member, &version) == HENGE_OK;
+    const bool is_0_3 = has_version && (version.major > 0 || version.minor >= 3);
+    const bool is_0_4 = has_version && (version.major > 0 || version.minor >= 4);
     char *end;
     const unsigned long shards = strtoul(text != NULL ? text : "", &end, 10);
-    struct shard_offer offer = {.protocol = PROTOCOL_0_2};
+    struct shard_offer offer = {.protocol = PROTOCOL_0_2, .detects_collections = is_0_4};
     if (is_0_3) {
         offer.protocol = *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_NO_REPLICA;
     }

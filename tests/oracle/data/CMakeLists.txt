@@ -6,7 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application changes clients damage directed expiry faults firewalls inspect leases lists
+foreach(name application changes clients damage directed expiry faults firewalls garbage inspect
+        leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
         clocks rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)

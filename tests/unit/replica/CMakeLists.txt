@@ -8,7 +8,7 @@ henge_unit_test(test_replica
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_clocks.c test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
         test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_walker.c
-        test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
+        test_garbage.c test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
 # test_streaming.c makes some keys collide.
 target_link_options(test_replica PRIVATE LINKER:--wrap=henge_ring_hash)
@@ -20,7 +20,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 # With each of these mutants of base/mutant.h, the named case must fail.
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
-        test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
+        test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
@@ -69,6 +69,11 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(SURVEY_AWAITS_BROKEN_OWNER rollbacks/a_scan_does_not_wait)
     replica_finds(VERIFIED_DURING_READ continuity/earlier_reads_end_before_the_storage_is_verified)
 
+    replica_finds(COLLECTS_UNWITNESSED garbage/a_tombstone_stays_for_a_while)
+    replica_finds(COLLECTS_DURING_HOLD garbage/a_hold_keeps_tombstones)
+    replica_finds(TAKEOVER_NOT_SWEPT garbage/a_new_primary_finds)
+    replica_finds(WRITES_DO_NOT_PAY garbage/stays_bounded_under_writes_that_saturate)
+    replica_finds(WRITES_NOT_LIMITED garbage/stays_bounded_under_more_writes)
 
     replica_finds(CLOCK_TRUSTED_AHEAD clocks/a_clock_that_jumps_ahead)
     replica_finds(CLOCK_TRUSTED_BEHIND clocks/a_clock_that_jumps_back)

@@ -254,7 +254,7 @@ Test(expiry, a_lifetime_is_a_close_lower_bound) {
     for (uint64_t ms = 0; ms < UINT64_MAX / 2; ms += ms / 50 + 1) {
         const struct henge_record_version version = {VERSION_MANAGED,
                                                      VERSION_MARKED | lifetime_encode(ms)};
-        const uint64_t bound_ms = version_lifetime_ms(version);
+        const uint64_t bound_ms = lifetime_decode(version.low & LIFETIME_MASK);
         cr_assert(version_has_expiry(version) && bound_ms <= ms);
         cr_assert(ms > UINT64_C(15) * 365 * 24 * HOUR_MS || ms - bound_ms <= ms / 8 + 16);
     }

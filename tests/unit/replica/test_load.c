@@ -166,6 +166,7 @@ Test(load, few_keys_are_counted_and_an_idle_member_does_not_count_again) {
     cr_expect_eq(load_of(0).key_count, HENGE_KEYS_ESTIMATED, "the count is outdated");
     REPLICAS_AWAIT(load_of(0).key_count == HENGE_KEYS_COUNTED);
     cr_expect_eq(load_of(0).keys, 600);
+    REPLICAS_AWAIT(replicas_count(0) == 600);
     replicas_run(20000);
     const uint64_t reads = storage_reads();
     replicas_run(20000);

@@ -250,6 +250,15 @@ Test(scans, stay_within_the_stream_rate) {
     cr_expect_geq(replicas.now_ms - began_ms, (KEYS - 40) * VALUE_BYTES * 1000 / BYTES_PER_S);
 }
 
+/* One shard's part of this rate would not pay for a value within a page's timeout. */
+Test(scans, have_one_budget_however_many_shards_there_are) {
+    replicas.options.stream_bytes_per_s = LARGE_BYTES;
+    replicas.copies = 1;
+    replicas_form(1, (uint32_t[]){16});
+    write_keys(0, 'a', 0, 24, LARGE_BYTES);
+    expect_numbers(run_scan(0, (struct henge_scan){.wants_values = true}), 0, 24);
+}
+
 Test(scans, fail_where_they_are_unsupported) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     write_keys(0, 'a', 0, 100, KEY_BYTES);

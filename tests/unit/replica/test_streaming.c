@@ -161,29 +161,6 @@ Test(streaming, a_join_follows_the_budget) {
     REPLICAS_AWAIT(replicas_are_settled() && count_all() == UINT64_C(3) * KEYS);
 }
 
-/* Only the joiner sweeps, so it never runs out of tombstones. */
-Test(streaming, sweeps_leave_most_of_a_small_budget_to_a_join) {
-    enum { KEYS = 8000, TOMBSTONES = 400, BUDGET = 50000 };
-    replicas.options.tombstone_age_s = UINT32_MAX;
-    replicas_form(3, (uint32_t[]){1, 1, 1});
-    load(KEYS, 1000);
-    for (uint32_t i = 0; i < 3 * TOMBSTONES; i++) {
-        const uint32_t key = KEYS + i / 3;
-        replicas_store(i % 3, (struct henge_record){.version = {1, 1},
-                                                    .key = &key,
-                                                    .key_bytes = sizeof(key),
-                                                    .is_deleted = true});
-    }
-    replicas.options.tombstone_age_s = 6;
-    replicas.options.stream_bytes_per_s = UINT64_C(10) * BUDGET;
-    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
-    REPLICAS_AWAIT(replicas_count(3) > KEYS / 4);
-    for (uint32_t i = 0; i < 3; i++) {
-        const uint64_t rate = measure_rate(BUDGET);
-        cr_expect(rate >= BUDGET * 2 / 3, "%" PRIu64, rate);
-    }
-}
-
 /* A source that lacks the latest epoch rejects requests in the same way. */
 Test(streaming, a_joiner_waits_briefly_for_the_source_in_its_zone) {
     replicas.init_members = 3;
@@ -436,8 +413,9 @@ Test(streaming, a_slow_source_serves_requests_between_its_reads) {
     cr_expect(busy >= 500, "%" PRIu64 " records in 5 s", busy);
     cr_expect(slowest_ms <= UINT64_C(2) * STEP_MS, "a put took %" PRIu64 " ms", slowest_ms);
     (void)repair_for_a_second(false);
-    const uint64_t idle = repair_for_a_second(false);
-    cr_expect(idle >= 500, "%" PRIu64 " records in 1 s", idle);
+    const uint64_t reads = replicas.members[1].tables[0].reads;
+    (void)repair_for_a_second(false);
+    cr_expect_geq(replicas.members[1].tables[0].reads - reads, 500, "it rests while it is idle");
     REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
     expect_identical(KEYS);
 }

@@ -14,6 +14,10 @@ void inspect_limit_list(struct henge_shard *shard, uint32_t entries) {
     shard->unsettled.bytes_max = (uint64_t)entries * ENTRY_BYTES;
 }
 
+void inspect_limit_garbage(struct henge_shard *shard, uint32_t keys) {
+    shard->garbage.index.bytes_max = (uint64_t)keys * ENTRY_BYTES;
+}
+
 void inspect_limit_listings(struct henge_shard *shard, uint32_t records) {
     shard->storage.listed_records_max = records;
 }

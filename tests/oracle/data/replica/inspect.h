@@ -28,6 +28,8 @@ bool inspect_is_in_gap(const struct henge_shard *shard, struct henge_record_vers
 bool inspect_is_below_floor(const struct henge_shard *shard,
                             const struct henge_storage_state *state,
                             struct henge_record_version version);
+/* Makes the index of garbage list only about this many keys. */
+void inspect_limit_garbage(struct henge_shard *shard, uint32_t keys);
 void inspect_limit_listings(struct henge_shard *shard, uint32_t records);
 
 #endif

@@ -67,6 +67,10 @@ void recovery_open(const struct member *member) {
     for (uint32_t i = 0; i < process_shards(member) && shape.listed_records != 0; i++) {
         inspect_limit_listings(shard_at(member, i), shape.listed_records + (member->index + i) % 3);
     }
+    for (uint32_t i = 0; i < process_shards(member) && has_lists(member) && world.seed % 7 < 2;
+         i++) {
+        inspect_limit_garbage(shard_at(member, i), 1 + (member->index + i) % 4);
+    }
     /* Until it is verified, a restarted shard distrusts so much that it would mask many mutants. */
     for (uint32_t i = 0;
          i < process_shards(member) && has_lists(member) && directed_ignores_preconditions; i++) {

@@ -82,7 +82,9 @@ static enum part run_and_stop(struct member *victim) {
     }
     victim->start_ms = NEVER;
     world_run(roll(2) == 0 ? TICK_MS : roll(3000));
-    const bool is_detected = age_ms >= DETECTED_MS && !set_has(shape.without_floors, victim->index);
+    /* By default, no tombstone is collected before such a rollback would be detected. */
+    const bool is_detected = (age_ms >= DETECTED_MS || replica_settings.tombstone_age_s == 0) &&
+                             !set_has(shape.without_floors, victim->index);
     return collected_key() < model.keys && !is_detected ? PART_DATA_DIR
            : roll(5) == 0                               ? PART_DATA_DIR
            : roll(2) == 0                               ? PART_STORAGE

@@ -38,7 +38,8 @@
  * seeds also limit the speed of links and disks, measure the capacity that remains, and inject
  * their faults under an open-loop load. Their clients may mix timeouts, retry, cancel operations
  * and set delay_ms_max. The load never lets up, so the cluster has to settle under it, and must
- * then complete at least 70% of the offered operations, or of its capacity if that is less.
+ * then complete at least 70% of the offered operations, or of its capacity if that is less. In a
+ * third of them, it must also go on collecting tombstones (garbage.h).
  * Timeouts are at least four times the latency at full capacity. With shorter ones, an overloaded
  * cluster of slow disks may be unable to recover its keys after a failover until the load drops.
  *
@@ -64,6 +65,7 @@
 #include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/expiry.h"
 #include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/garbage.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/rebuilds.h"
@@ -123,6 +125,10 @@ static void choose_settings(void) {
     }
     shape_choose(directed != NULL || (only_is_set() && load == SHAPE_LIGHT), load);
     chosen->tombstone_age_s = 1 + roll(5);
+    if (world.seed % 5 == 2 && !older_is_loaded()) {
+        tally("shapes", "default tombstone age");
+        chosen->tombstone_age_s = 0;
+    }
     /* Only a periodic pass finds the damage that no client reads. */
     has_damage |= !is_plain && (only_is_set() ? only_selects("rebuild", false) : roll(3) == 0);
     if (has_damage && world.parameters.replicas == 1) {
@@ -251,6 +257,9 @@ static bool survives_faults_under_load(void) {
         await_graceful_stops();
         managed_settle_unless(slowness_rotates);
         load_check_throughput();
+    }
+    if (world.seed % 3 == 0 && replica_settings.tombstone_age_s != 0) {
+        garbage_check_under_load();
     }
     /* Any single operation may be rejected under load, so the keys are checked afterwards. */
     load_stop();
@@ -433,8 +442,9 @@ static void check_quiescence(void) {
         check_identical(key);
     }
     /* A tombstone that its primary has already forgotten takes a repair to be collected. */
+    const uint32_t age_ms = replica_settings.tombstone_age_s * 1000;
     const uint32_t limit_ms =
-        replica_settings.tombstone_age_s * 1200 + 1000 + SKEW_MS_MAX / REPAIRS_MAX;
+        age_ms != 0 ? age_ms / 5 * 6 + 1000 + SKEW_MS_MAX / REPAIRS_MAX : PATIENCE_MS;
     for (uint32_t i = 0; i < REPAIRS_MAX && !await(has_no_tombstones, limit_ms); i++) {
         repair_all();
     }

@@ -72,6 +72,12 @@ Test(continuity, a_collection_matters_only_to_an_old_copy) {
     cr_expect_eq(witness(SERIAL + 1), CONTINUITY_FAIL);
 }
 
+Test(continuity, a_collection_may_be_reported_after_the_rollback) {
+    cr_expect_eq(witness(SERIAL + 1), CONTINUITY_COMPARE);
+    continuity_note_collection(&continuity);
+    cr_expect_eq(witness(SERIAL), CONTINUITY_FAIL);
+}
+
 Test(continuity, only_a_comparison_verifies_a_storage_after_a_crash) {
     (void)witness(SERIAL);
     (void)continuity_note_up(&continuity);

@@ -51,3 +51,19 @@ Test(throttle, a_lasting_overload_becomes_the_baseline) {
     cr_expect_lt(run(1, true, 10, 200), 0.1);
     cr_expect_eq(run(20, true, 10, 200), 1);
 }
+
+/* One write completes every `interval_ms`. Returns the share after a second. */
+static double write_every(uint64_t interval_ms, uint64_t latency_ms) {
+    for (uint64_t ms = 0; ms < 1000; ms += interval_ms) {
+        now_ns += interval_ms * NS_PER_MS;
+        throttle_note_work(&throttle, now_ns);
+        throttle_note_latency(&throttle, now_ns, false, latency_ms * NS_PER_MS);
+    }
+    return throttle_share(&throttle, now_ns);
+}
+
+Test(throttle, operations_that_become_fewer_and_slower_have_been_displaced) {
+    cr_expect_eq(run(6, true, 1, 20), 1);
+    cr_expect_eq(write_every(2, 20), 1);
+    cr_expect_lt(write_every(2, 30), 0.1);
+}

@@ -1,0 +1,35 @@
+/* aged_floor.h - tells which versions have been settled for so long that a rollback to before them
+ * would be detected (rule 11 of tests/model/recovery/README.md).
+ *
+ * An owner that has stored a version advances its serial at its next checkpoint, and advertises it
+ * at one of the two that follow. That takes at most 4.5 s, so a version has to stay below the floor
+ * for longer. Only the shard's thread may call these functions. */
+#ifndef SERVICES_REPLICA_RULES_AGED_FLOOR_H
+#define SERVICES_REPLICA_RULES_AGED_FLOOR_H
+
+#include "services/replica/rules/floor.h"
+
+#define FLOOR_AGE_NS (6 * NS_PER_S)
+
+/* A zeroed struct has aged nothing. */
+struct aged_floor {
+    uint64_t aged;      /* the lowest floor since at least FLOOR_AGE_NS ago */
+    uint64_t candidate; /* the lowest since began_ns */
+    uint64_t began_ns;
+};
+
+/* Call this whenever the floor may have changed, and about once a second. */
+static inline void aged_floor_note(struct aged_floor *floor, uint64_t now_ns, uint64_t value) {
+    floor->aged = time_earlier(floor->aged, value);
+    floor->candidate = time_earlier(floor->candidate, value);
+    if (now_ns >= floor->began_ns + FLOOR_AGE_NS) {
+        *floor = (struct aged_floor){floor->candidate, value, now_ns};
+    }
+}
+
+static inline bool aged_floor_is_above(const struct aged_floor *floor,
+                                       struct henge_record_version version) {
+    return floor_is_above(floor->aged, version);
+}
+
+#endif

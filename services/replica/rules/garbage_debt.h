@@ -1,0 +1,55 @@
+/* garbage_debt.h - makes writes pay for reclaiming the garbage that they leave.
+ *
+ * No fixed share of the time keeps up with every rate of writes. So while garbage is waiting, each
+ * write obliges the shard to reclaim twice what it will leave behind, outside any share. A backlog
+ * thus shrinks as fast as it would otherwise grow, and one that no write adds to, as after a mass
+ * expiry, takes nothing from the requests. Incremental garbage collectors are paced in the same way
+ * (Baker, "List Processing in Real Time on a Serial Computer", 1978).
+ *
+ * The unit is a step: deleting an expired key, or collecting a tombstone. Only the shard's thread
+ * may call these functions. */
+#ifndef SERVICES_REPLICA_RULES_GARBAGE_DEBT_H
+#define SERVICES_REPLICA_RULES_GARBAGE_DEBT_H
+
+#include "base/clock.h"
+#include <stdbool.h>
+
+enum { DEBT_PER_STEP = 2 };
+/* Times the debt that limits writes. It is more than builds up while a stalled owner's rounds time
+ * out, so that such a fault costs little. */
+enum { DEBT_PER_HALVING = 8 };
+
+struct garbage_debt {
+    uint64_t steps;
+    bool limits_writes;
+};
+
+/* A tombstone needs one step, and a key that expires needs two. Only clients' writes count, because
+ * the sweep would otherwise be paid by its own deletions. */
+static inline void garbage_debt_note_write(struct garbage_debt *debt, bool is_deleted) {
+    debt->steps += is_deleted ? DEBT_PER_STEP : 2 * DEBT_PER_STEP;
+}
+
+static inline void garbage_debt_pay(struct garbage_debt *debt, uint64_t steps) {
+    debt->steps -= time_earlier(debt->steps, steps);
+}
+
+/* No more than this many steps are urgent. */
+static inline void garbage_debt_forgive(struct garbage_debt *debt, uint64_t remaining_steps) {
+    debt->steps = time_earlier(debt->steps, remaining_steps);
+}
+
+/* Writes that far outnumber the steps in flight, or are much faster, would outrun them. So they are
+ * limited from the time that the debt reaches `steps_max` until it has been paid, and the limit
+ * keeps falling while the debt grows. Returns the limit, or UINT64_MAX if there is none. */
+static inline uint64_t garbage_debt_write_limit(struct garbage_debt *debt, uint64_t steps_max,
+                                                uint64_t first_limit) {
+    debt->limits_writes = debt->steps >= (debt->limits_writes ? 1 : steps_max);
+    if (!debt->limits_writes) {
+        return UINT64_MAX;
+    }
+    const uint64_t halvings = debt->steps / (DEBT_PER_HALVING * steps_max);
+    return time_later(first_limit >> time_earlier(halvings, 63), 1);
+}
+
+#endif

@@ -1,0 +1,79 @@
+/* garbage.c - see garbage.h. */
+#include "services/replica/storage/garbage.h"
+#include "core/runtime/runtime_internal.h"
+
+enum { SCARCE_AGE_S = 3 };
+/* By this age, a tombstone has normally been below the floor for long enough (aged_floor.h). */
+#define EARLY_AGE_NS (20 * NS_PER_S)
+/* Collecting a tombstone may write it again, which must not start the next attempt immediately. */
+#define OVERDUE_DELAY_NS NS_PER_S
+
+uint64_t garbage_age_ns(const struct henge_shard *shard) {
+    const uint64_t age_s = shard->replica->options.tombstone_age_s;
+    if (age_s == UINT32_MAX) {
+        return TIME_NEVER;
+    }
+    return (shard->space.is_scarce ? time_earlier(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
+}
+
+static uint64_t tombstone_due_ns(const struct henge_shard *shard,
+                                 const struct henge_record *tombstone) {
+    const uint64_t written_ns = tombstone_written_ns(tombstone->version);
+    const uint64_t age_ns = garbage_age_ns(shard), now_ns = shard_steady_ns(shard);
+    uint64_t token = 0;
+    if (age_ns == TIME_NEVER) {
+        return TIME_NEVER;
+    }
+    /* A time in the future may be from another process's clock. A rewrite then starts its age. */
+    if (written_ns > now_ns &&
+        henge_view_primary(shard->view, tombstone->hash, &token) != HENGE_NO_SLOT &&
+        version_epoch(tombstone->version) < token) {
+        return now_ns;
+    }
+    return written_ns +
+           (shard->replica->collects_early ? time_earlier(age_ns, EARLY_AGE_NS) : age_ns);
+}
+
+uint64_t garbage_due_ns(const struct henge_shard *shard, const struct henge_record *record) {
+    return record->is_deleted
+               ? tombstone_due_ns(shard, record)
+               : version_expiry_span(record->version, shard_steady_ns(shard)).last_ns;
+}
+
+/* The value has the exact time, but this member's wall clock may be wrong. */
+static uint64_t expiry_due_ns(const struct henge_shard *shard, struct henge_record record) {
+    const uint64_t now_ns = shard_steady_ns(shard);
+    const struct expiry_span span = version_expiry_span(record.version, now_ns);
+    const uint64_t now_ms = runtime_wall_ms(shard->replica->node->runtime);
+    const uint64_t left_ms = time_later(record_take_expiry(&record), now_ms) - now_ms;
+    if (span.last_ns <= now_ns || left_ms >= (span.last_ns - now_ns) / NS_PER_MS) {
+        return span.last_ns;
+    }
+    return time_later(now_ns + (left_ms + 1) * NS_PER_MS, span.first_ns);
+}
+
+void garbage_note_merge(struct henge_shard *shard, const struct henge_record *records,
+                        size_t count) {
+    const uint64_t now_ns = shard_steady_ns(shard);
+    for (const struct henge_record *record = records; record < records + count; record++) {
+        if (!record_is_garbage(record) || !garbage_is_own(shard, record->hash) ||
+            (!record->is_deleted && MUTANT(EXPIRY_NOT_SWEPT))) {
+            continue;
+        }
+        const uint64_t due_ns =
+            record->is_deleted ? tombstone_due_ns(shard, record) : expiry_due_ns(shard, *record);
+        if (due_ns != TIME_NEVER) {
+            garbage_index_add(&shard->garbage.index, record,
+                              due_ns > now_ns ? due_ns : now_ns + OVERDUE_DELAY_NS, now_ns);
+        }
+    }
+}
+
+void garbage_mark_all(struct henge_shard *shard) {
+    garbage_index_mark(&shard->garbage.index, 0, UINT64_MAX, shard_steady_ns(shard));
+}
+
+void garbage_hasten(struct henge_shard *shard) {
+    garbage_index_hasten(&shard->garbage.index);
+    garbage_mark_all(shard);
+}
