@@ -9,6 +9,7 @@
 #include "servers/frontend/commands/transactions.h"
 #include "servers/frontend/routing/routing.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,11 +37,23 @@ static void run_dbsize(struct session *session, const struct command *command) {
     resp_write_number(replies_now(&session->replies), ':', engine->count_keys(engine->self));
 }
 
+/* Monitoring tools ask for ALL, and need the three parts that Redis has in this field. Programs
+ * written for earlier releases expect only the first, so the engine's line still follows. */
+static void describe_keyspace(const struct engine *engine, struct buffer *text) {
+    char section[128];
+    const int size = snprintf(section, sizeof(section),
+                              "# Keyspace\r\ndb0:keys=%" PRIu64 ",expires=-1,avg_ttl=0\r\n",
+                              (uint64_t)engine->count_keys(engine->self));
+    buffer_append(text, section, (size_t)size);
+}
+
 static void run_info(struct session *session, const struct command *command) {
     const struct engine *engine = &session->clients->engine;
     struct buffer text = {0};
-    (void)command;
     statistics_describe(session, &text);
+    if (command->count > 1 && resp_is_word(command->arguments[1], "all")) {
+        describe_keyspace(engine, &text);
+    }
     engine->describe(engine->self, &text);
     routing_describe(session->clients->routing, &text);
     credentials_describe(&text);

@@ -22,9 +22,7 @@ void info_describe(const struct server_info *info, const struct henge_replica *r
                  henge_store_health_text(status->store));
     buffer_append(text, section, (size_t)size);
     replicated_describe(replica, text);
-    /* Monitoring tools need all three parts. The keys that have an expiry time are not counted. */
-    size = snprintf(section, sizeof(section),
-                    "# Keyspace\r\ndb0:keys=%" PRIu64 ",expires=-1,avg_ttl=0\r\n", info->keys);
+    size = snprintf(section, sizeof(section), "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n", info->keys);
     buffer_append(text, section, (size_t)size);
 }
 

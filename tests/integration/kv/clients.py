@@ -44,7 +44,7 @@ def handshakes(member):
            ("CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type internal-ip", ERROR),
            ("CLIENT SETINFO LIB-NAME redis-py", OK), ("client SETINFO LIB-VER 8.0.0", OK),
            ("SELECT 0", OK),
-           ("info", rb"\$\d+\r\n.*\r\nloading:0\r\n.*?keys=\d+,.*cluster_enabled:0\r\n"),
+           ("info", rb"\$\d+\r\n.*\r\nloading:0\r\n.*?keys=\d+\r\n.*cluster_enabled:0\r\n"),
            ("CLIENT GETNAME", b"_"), ("HELLO 3 SETNAME one", RESP3),
            ("CLIENT GETNAME", rb"\$3\r\none"), ("CLIENT SETNAME two", OK),
            ("CLIENT GETNAME", rb"\$3\r\ntwo"), ("CLIENT ID", rb":\d+"),

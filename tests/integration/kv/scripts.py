@@ -202,9 +202,10 @@ def sandbox(program, directory):
         long_patterns(client)
 
         info = client.info()
-        assert info["db0"].startswith("keys=2,") and info["redis_mode"] == "standalone", info
+        assert info["db0"] == "keys=2" and info["redis_mode"] == "standalone", info
         assert info["tcp_port"] == member.port and info["used_memory"] > 1 << 20, info
         assert client.info()["total_commands_processed"] == info["total_commands_processed"] + 1
+        assert "db0:keys=2,expires=-1,avg_ttl=0\r\n" in client("INFO", "ALL")
 
         member.kill()
         member.start(KV_SCRIPTS="no")

@@ -46,7 +46,7 @@ def wrong_starts(cluster, member):
     for shards in ("1", "3"):
         refuses(member, "shard", KV_SHARDS=shards)
     cluster.settle()
-    until(lambda: not member.info()["db0"].startswith(f"keys={KEYS},") and "the member lacks keys")
+    until(lambda: member.info()["db0"] != f"keys={KEYS}" and "the member lacks keys")
 
 
 def pinning(cluster, member):
