@@ -13,7 +13,7 @@ set_target_properties(server_text PROPERTIES LINKER_LANGUAGE C)
 
 add_library(server_frontend OBJECT
     access/credentials.c access/passwords.c access/secret_file.c access/tls.c access/tls_files.c
-    commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/replicated.c
+    commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/read_ahead.c commands/replicated.c
     commands/scans.c commands/script_store.c commands/scripts.c commands/session.c
     commands/statistics.c commands/sweeps.c commands/task.c commands/transactions.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c

@@ -179,6 +179,7 @@ struct result {
         struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE, BLOCK */
         const struct henge_page *page; /* LIST */
     };
+    struct buffer *read_ahead;   /* SCAN: further replies, which the callback may take; or NULL */
     uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
 };
 
@@ -382,6 +383,11 @@ struct session {
     size_t dropped;             /* replies that are STALE or DROPPED */
     size_t newcomer_commands;   /* sent while needs_password */
     uint64_t table_members;     /* a digest of those in its last table of slots; 0: it has none */
+    struct read_ahead {         /* see read_ahead.h */
+        struct buffer replies;
+        uint32_t pages; /* of its last read; 0: its last command was not a SCAN */
+        uint64_t began_ms;
+    } read_ahead;
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;

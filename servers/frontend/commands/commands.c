@@ -1,6 +1,7 @@
 /* commands.c - validates a command, and answers it or passes it to the engine. */
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/commands/keys.h"
+#include "servers/frontend/commands/read_ahead.h"
 #include "servers/frontend/commands/scans.h"
 #include "servers/frontend/commands/scripts.h"
 #include "servers/frontend/commands/statistics.h"
@@ -280,6 +281,9 @@ static void reject(struct session *session, const struct signature *signature,
 
 void command_run(struct session *session, const struct command *command) {
     const struct signature *signature = find(command->arguments[0]);
+    if (session->read_ahead.pages != 0 && !resp_is_word(command->arguments[0], "scan")) {
+        read_ahead_end(session);
+    }
     if (signature == NULL || !signature_accepts(signature, command)) {
         reject(session, signature, command);
     } else if (session->needs_password && (signature->flags & NO_AUTH) == 0) {

@@ -10,7 +10,7 @@
  * *pinned* if its key is used by a later command that cannot be repeated, such as a write. Its
  * result then has to be kept, and may exceed the budget of its client. The same goes for the values
  * that MGET, SCAN, blocks and writes such as GETDEL return. */
-#include "servers/frontend/frontend.h"
+#include "servers/frontend/commands/read_ahead.h"
 
 #include <henge/henge.h>
 
@@ -170,6 +170,9 @@ static void part_completed(struct submission *submission, const struct result *r
     if (reply->kind == VALUES) {
         element_completed(session, part, result);
     } else if (reply->kind == PAGE) {
+        if (result->read_ahead != NULL) {
+            read_ahead_keep(session, result->read_ahead);
+        }
         keep_result(reply, result);
     } else if (is_read(submission->kind) && reply->keys == 1) {
         read_completed(session, reply, result);
@@ -461,5 +464,6 @@ void operations_close(struct session *session) {
     }
     buffer_free(&session->argument);
     buffer_free(&session->job.saved_keys);
+    read_ahead_end(session);
     replies_free(&session->replies);
 }

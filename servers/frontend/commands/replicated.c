@@ -151,6 +151,7 @@ struct page_read {
 static void page_read_free(struct page_read *read) {
     buffer_free(&read->pattern);
     buffer_free(&read->reply.text);
+    buffer_free(&read->reply.ahead);
     free(read);
 }
 
@@ -181,6 +182,7 @@ static void page_read_completed(void *context, const struct henge_page *page) {
     if (status == HENGE_OK) {
         result.value =
             (struct slice){buffer_bytes(&read->reply.text), buffer_size(&read->reply.text)};
+        result.read_ahead = &read->reply.ahead;
     } else {
         result.outcome = outcome_of_page(status);
     }
@@ -200,7 +202,7 @@ static enum henge_status read_page(struct henge_shard *shard,
                                     .wants_values = read->request.is_export,
                                     .keeps_groups_whole = true,
                                     .is_local = read->request.is_local,
-                                    .keys_max = read->request.keys_max,
+                                    .keys_max = read->request.keys_max * read->request.pages,
                                     .timeout_ms = operation->timeout_ms,
                                     .done = page_read_completed,
                                     .context = read};
@@ -322,6 +324,11 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"storages_unverified", stats.storages_unverified},
                   {"clock_offset_ms", stats.clock_offset_ms},
                   {"tombstones_collected", stats.tombstones_collected},
+                  {"tombstone_wait_ms", stats.tombstone_wait_ms},
+                  {"garbage_lag_ms", stats.garbage_lag_ms},
+                  {"shards_limiting_writes", stats.shards_limiting_writes},
+                  {"drops_pending", stats.drops_pending},
+                  {"scans_pending", stats.scans_pending},
                   {"replica_memory_bytes", stats.memory_bytes}};
     buffer_append(text, title, strlen(title));
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {

@@ -15,15 +15,18 @@
 #include "servers/frontend/commands/scans.h"
 
 #include "servers/frontend/commands/glob.h"
+#include "servers/frontend/commands/read_ahead.h"
 #include "servers/frontend/routing/moves.h"
 #include "servers/frontend/routing/routing.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 
 enum {
     KEYS_MIN = 100, /* COUNT is only a hint, and a smaller page would cost as much */
+    CURSORS_MIN = 4096,
     DIGITS_BYTES = 24,
     HEADER_MAX = 4 * DIGITS_BYTES,
     ENTRY_FRAME_MAX = 96 /* the bytes around the key and the value of an exported SET */
@@ -62,11 +65,15 @@ struct page_end {
     bool is_rounded;
 };
 
+static unsigned zero_bits(const struct page_request *request) {
+    return request->scope != 0 ? LOW_BITS + SCOPE_BITS : LOW_BITS;
+}
+
 static struct page_end end_of(const struct page_request *request, const struct henge_page *page) {
     if (page->next == NULL) {
         return (struct page_end){0, page->count, true};
     }
-    const unsigned bits = request->scope != 0 ? LOW_BITS + SCOPE_BITS : LOW_BITS;
+    const unsigned bits = zero_bits(request);
     const struct page_end exact = {page->next->hash, page->count, false};
     struct page_end rounded = {exact.hash >> bits << bits, page->count, true};
     if (rounded.hash <= request->hash) {
@@ -77,6 +84,21 @@ static struct page_end end_of(const struct page_request *request, const struct h
     }
     /* A single large entry would be read twice. */
     return rounded.count == 0 && page->count > 0 && request->scope == 0 ? exact : rounded;
+}
+
+/* Ends the reply that begins with the entry `first`. Any cursor between two keys would do, so it
+ * takes one of many at random, which another scan is unlikely to present on the same connection. */
+static struct page_end cut_of(const struct page_request *request, const struct henge_page *page,
+                              size_t first, struct page_end end) {
+    const unsigned bits = zero_bits(request);
+    for (size_t i = first + request->keys_max; request->pages > 1 && i < end.count; i++) {
+        const uint64_t lowest = (page->entries[i - 1].hash >> bits) + 1;
+        const uint64_t cursors = (page->entries[i].hash >> bits) + 1 - lowest;
+        if (cursors >= CURSORS_MIN) {
+            return (struct page_end){(lowest + request->random % cursors) << bits, i, true};
+        }
+    }
+    return end;
 }
 
 /* --- The scope of a scan on the cluster port --- */
@@ -160,15 +182,35 @@ static bool parse_options(struct session *session, const struct command *command
     return true;
 }
 
+/* Returns true if it has replied. Otherwise it decides how many pages to read. */
+static bool use_read_ahead(struct session *session, struct page_request *request,
+                           struct slice pattern) {
+    const uint64_t options[] = {henge_ring_hash(pattern.bytes, pattern.size), request->keys_max,
+                                request->scope, request->wants_other};
+    request->options = henge_ring_hash(options, sizeof(options));
+    if (read_ahead_reply(session, (struct page_name){request->hash, request->options})) {
+        return true;
+    }
+    const bool may_read_ahead =
+        request->hash != 0 &&
+        getrandom(&request->random, sizeof(request->random), 0) == sizeof(request->random);
+    request->pages =
+        read_ahead_begin(session, may_read_ahead ? HENGE_PAGE_KEYS_MAX / request->keys_max : 1);
+    return false;
+}
+
 static void start(struct session *session, const struct command *command, bool is_export) {
     struct slice pattern = {"*", 1};
     struct page_request request = {
-        .keys_max = KEYS_MIN, .clients = session->clients, .is_export = is_export};
+        .keys_max = KEYS_MIN, .pages = 1, .clients = session->clients, .is_export = is_export};
     if (!parse_cursor(command->arguments[1], &request.hash)) {
         session_reply(session, "-ERR invalid cursor");
     } else if (parse_options(session, command, &request, &pattern)) {
         if (!is_export && session->replies.is_cluster_port) {
             set_scope(session, &request);
+        }
+        if (!is_export && use_read_ahead(session, &request, pattern)) {
+            return;
         }
         buffer_append(&session->argument, &request, sizeof(request));
         operations_start(session, SCAN, PAGE, &pattern, 1,
@@ -240,28 +282,53 @@ static bool add_entries(const struct page_request *request, struct glob *glob,
     return true;
 }
 
-enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
-                                  const struct henge_page *page, struct page_reply *reply) {
-    const struct page_end end = end_of(request, page);
-    struct glob glob = {.pattern = pattern};
-    if (!add_entries(request, &glob, page->entries, end.count, reply)) {
-        return PAGE_NO_MEMORY;
-    }
-    if (glob_is_exhausted(&glob)) {
-        return PAGE_TOO_SLOW;
-    }
-    if (!end.is_rounded && request->scope != 0) {
-        request->hash = end.hash;
-        return PAGE_CONTINUES;
-    }
+static void finish_reply(const struct page_request *request, uint64_t end,
+                         struct page_reply *reply) {
     struct buffer header = {0}, *out = &reply->text;
-    write_header(request, next_cursor(request, end.hash), reply->keys, out->end - HEADER_MAX,
-                 &header);
+    write_header(request, next_cursor(request, end), reply->keys, out->end - HEADER_MAX, &header);
     out->begin = HEADER_MAX - buffer_size(&header);
     memcpy(buffer_bytes(out), buffer_bytes(&header), buffer_size(&header));
     buffer_free(&header);
     if (request->is_export) {
         buffer_append(out, "\r\n", 2);
     }
+}
+
+/* Prepares the replies from `cut` on. One that cannot be prepared is read when it is requested. */
+static void add_ahead(const struct page_request *request, struct glob *glob,
+                      const struct henge_page *page, struct page_end cut, struct buffer *ahead) {
+    const struct page_end end = end_of(request, page);
+    for (bool is_ok = true; is_ok && cut.count < end.count;) {
+        const struct page_end next = cut_of(request, page, cut.count, end);
+        struct page_reply reply = {0};
+        is_ok =
+            next.is_rounded &&
+            add_entries(request, glob, page->entries + cut.count, next.count - cut.count, &reply) &&
+            !glob_is_exhausted(glob);
+        if (is_ok) {
+            finish_reply(request, next.hash, &reply);
+            read_ahead_add(ahead, (struct page_name){cut.hash, request->options}, &reply.text);
+        }
+        buffer_free(&reply.text);
+        cut = next;
+    }
+}
+
+enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
+                                  const struct henge_page *page, struct page_reply *reply) {
+    const struct page_end cut = cut_of(request, page, 0, end_of(request, page));
+    struct glob glob = {.pattern = pattern};
+    if (!add_entries(request, &glob, page->entries, cut.count, reply)) {
+        return PAGE_NO_MEMORY;
+    }
+    if (glob_is_exhausted(&glob)) {
+        return PAGE_TOO_SLOW;
+    }
+    if (!cut.is_rounded && request->scope != 0) {
+        request->hash = cut.hash;
+        return PAGE_CONTINUES;
+    }
+    finish_reply(request, cut.hash, reply);
+    add_ahead(request, &glob, page, cut, &reply->ahead);
     return PAGE_COMPLETE;
 }

@@ -12,8 +12,11 @@
 
 /* The value of a SCAN operation, whose key is the pattern. It never leaves the process. */
 struct page_request {
-    uint64_t hash; /* the first */
-    uint32_t keys_max;
+    uint64_t hash;           /* the first */
+    uint32_t keys_max;       /* of each reply */
+    uint32_t pages;          /* the number of replies to read */
+    uint64_t options;        /* a digest of all that affects them, other than the hash */
+    uint64_t random;         /* chooses the cursors between them */
     uint32_t scope;          /* which slots a SCAN on the cluster port covers; otherwise 0 */
     struct clients *clients; /* outlives the session */
     bool is_export;
@@ -28,6 +31,7 @@ void scans_export(struct session *session, const struct command *command);
 struct page_reply {
     struct buffer text;
     size_t keys;
+    struct buffer ahead; /* the replies that follow, for read_ahead_keep */
 };
 
 enum page_progress {

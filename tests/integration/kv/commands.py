@@ -93,6 +93,32 @@ def many_keys(client):
     assert client("EXISTS", *values) == client("DEL", *values) == len(values)
 
 
+def pages_read_ahead(member, keys):
+    """They must not hide a write from the same client, or from another scan."""
+    def second_cursor(client):
+        cursor, page = client("SCAN", 0)
+        cursor, more = client("SCAN", cursor)
+        assert len(more) < 200, "it returns all that it has read"
+        return cursor, page + more
+
+    assert scan([member.ask]) == keys
+    with member.client() as one, member.client() as other:
+        cursor, seen = second_cursor(one)
+        assert one("DEL", *(set(keys) - set(seen))) == len(keys) - len(seen)
+        assert scan([one], cursor=cursor) == []
+        one.write(dict.fromkeys(keys, "value"))
+
+        cursor, _ = second_cursor(one)
+        assert scan([one], "MATCH", "none", cursor=cursor) == []
+
+        second_cursor(one)
+        added = [f"added{number}" for number in range(50)]
+        other.write(dict.fromkeys(added, "value"))
+        cursor, seen = second_cursor(other)
+        assert sorted(seen + scan([one], cursor=cursor)) == sorted(keys + added)
+        one("DEL", *added)
+
+
 def scans(cluster):
     members, first = cluster.members, cluster.members[0].ask
     keys = sorted(f"{prefix}{number}" for prefix in ("a", "b", "{tag}") for number in range(300))
@@ -109,6 +135,7 @@ def scans(cluster):
     for member in members:
         assert scan([member.direct]) == [key for key, name in zip(keys, primaries)
                                          if name == member.name]
+    pages_read_ahead(members[0], keys)
     members[2].kill()
     until(lambda: any(node[1] == members[2].cluster_port for member in members[:2]
                       for _, _, node in member.ask("CLUSTER", "SLOTS"))
