@@ -97,6 +97,7 @@ struct workload {
     bool misses; /* the keys that it reads must be absent */
     size_t value_bytes;
     size_t keys, first_key;
+    size_t lifetime_ms; /* if not 0, each write is to a new key, which expires */
     size_t hot_percent; /* of the requests go to the first key */
     uint8_t *routes;    /* for each key, a server or ROUTE_UNUSED; or NULL */
     struct sockaddr_in servers[SERVERS_MAX];

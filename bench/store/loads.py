@@ -44,6 +44,7 @@ class Workload:
     value_bytes: int
     first_key: int = 0
     hot_percent: int = 0
+    lifetime_ms: int = 0  # if set, each write is to a new key, which expires
     rate: float = 0
     clients: int = 1
     connections: int = 2  # per server
@@ -53,7 +54,7 @@ class Workload:
 
     def arguments(self, protocol: str) -> list[object]:
         options = [("-i", INTERVAL_MS), ("-f", self.first_key), ("-h", self.hot_percent),
-                   ("-r", math.ceil(self.rate)), ("-a", self.retries),
+                   ("-x", self.lifetime_ms), ("-r", math.ceil(self.rate)), ("-a", self.retries),
                    *(("-t", ms) for ms in self.timeouts_ms)]
         return [*(f"{flag}{value}" for flag, value in options if value),
                 *(["-d"] if self.is_dedicated else []),

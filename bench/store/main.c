@@ -18,6 +18,7 @@ static const char usage[] =
     "and ignores MILLISECONDS. `miss` reads keys that must be absent, and needs `resp`.\n"
     "  -f NUMBER   the number of the first key\n"
     "  -h PERCENT  send this share of the requests to the first key\n"
+    "  -x MS       each SET writes a new key with this lifetime, in the slot of a numbered key\n"
     "  -i MS       report at this interval, and count failures instead of exiting\n"
     "These need -i:\n"
     "  -r RATE     open loop: begin this many requests per second, and ignore CLIENTS\n"
@@ -52,13 +53,16 @@ static struct sockaddr_in address_of(char *text) {
 }
 
 static void parse_options(struct workload *workload, int argc, char **argv) {
-    for (int option; (option = getopt(argc, argv, "f:h:i:r:t:a:d")) != -1;) {
+    for (int option; (option = getopt(argc, argv, "f:h:x:i:r:t:a:d")) != -1;) {
         switch (option) {
         case 'f':
             workload->first_key = number_of(optarg, UINT32_MAX);
             break;
         case 'h':
             workload->hot_percent = number_of(optarg, 100);
+            break;
+        case 'x':
+            workload->lifetime_ms = number_of(optarg, UINT32_MAX);
             break;
         case 'i':
             workload->interval_ms = number_of(optarg, UINT32_MAX);
@@ -97,6 +101,8 @@ static void parse_arguments(struct workload *workload, size_t count, char **word
     require(workload->protocol != NULL &&
             (workload->is_read ? workload->protocol != &protocol_waitaof
                                : workload->fills || strcmp(words[1], "set") == 0));
+    require(workload->lifetime_ms == 0 ||
+            (workload->protocol == &protocol_resp && !workload->is_read));
     workload->clients = number_of(words[2], 1 << 16);
     workload->pool = number_of(words[3], 1 << 16);
     workload->keys = number_of(words[4], UINT32_MAX);

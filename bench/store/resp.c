@@ -16,7 +16,34 @@ static const struct bytes *length_line(const struct workload *workload) {
     return &line;
 }
 
+/* The numbered key is the hash tag of the new one, so its route applies. */
+static void encode_expiring(struct connection *connection, const struct workload *workload) {
+    static const char set[] = "*5\r\n$3\r\nSET\r\n$34\r\n{";
+    static uint64_t serial;
+    const struct bytes *line = length_line(workload);
+    struct bytes *out = &connection->out;
+    char suffix[KEY_BYTES], lifetime[48];
+    const int lifetime_bytes =
+        snprintf(lifetime, sizeof(lifetime), "\r\n$2\r\nPX\r\n$%d\r\n%zu\r\n",
+                 snprintf(NULL, 0, "%zu", workload->lifetime_ms), workload->lifetime_ms);
+    for (const struct client *client; (client = client_to_send(connection)) != NULL;) {
+        key_of_number(serial++, suffix);
+        bytes_append(out, set, sizeof(set) - 1);
+        client_append_key(client, out);
+        bytes_append(out, "}", 1);
+        bytes_append(out, suffix, KEY_BYTES);
+        bytes_append(out, "\r\n", 2);
+        bytes_append(out, line->data, line->size);
+        bytes_append(out, client_value(client), workload->value_bytes);
+        bytes_append(out, lifetime, (size_t)lifetime_bytes);
+    }
+}
+
 static void encode(struct connection *connection, const struct workload *workload) {
+    if (workload->lifetime_ms > 0) {
+        encode_expiring(connection, workload);
+        return;
+    }
     static const char get[] = "*2\r\n$3\r\nGET\r\n$16\r\n", set[] = "*3\r\n$3\r\nSET\r\n$16\r\n";
     const struct bytes *line = length_line(workload);
     struct bytes *out = &connection->out;

@@ -20,8 +20,11 @@
 # - `slow`: 50 SETs per second to the keys of one of five members, sent through another, and as many
 #   to all keys. Result: the time until the p90 of the former stays below 100 ms. If all members are
 #   slow, how many of 1,000 keys changed their primary.
-# - `growth`: The same small GETs and SETs, while three members join three that hold 2 GB. Result:
-#   the p99 before and during the join, and its duration.
+# - `growth`: SETs at half of the capacity and 500 GETs per second, while three members join three
+#   that hold 2 GB. Result: the p99 before and during the join, and its duration.
+# - `moves`: A closed loop of SETs saturates three members, while a fourth joins, or while one is
+#   rebuilt on an empty disk or catches up on 200 MB. Result: the rate at which it receives data,
+#   and the share of the SETs' throughput that is kept meanwhile.
 #
 # `overload` and `recovery` run kv and rocks with and without KV_DELAY_MS_MAX. Without it, pipelined
 # commands get backpressure instead of rejections, so under overload the clients' backlog, and with
@@ -68,6 +71,8 @@ SLOW_ROUND_TRIP_MS, FAST_MS, FAST_FOR_S = 500, 100, 3
 BLOCKED_GETS = 256
 BLOCKED_VALUES = {"client": (1, 16 * MIB), "member": (BLOCKED_GETS, 2 * MIB)}  # count and size
 GROWTH_VALUE_BYTES = 4096
+MOVED_KEYS, MOVED_VALUE_BYTES, MOVE_S_MAX = 200_000, 1000, 30
+MOVE_FLOORS = {"join": 2, "rebuild": 8, "catch-up": 8}  # in MiB/s: see docs/flow-control.md
 LAG_MS_MAX = 50
 
 
@@ -322,13 +327,60 @@ def growth(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
              BULK_FIRST_KEY)
     routes = bed.fill(options.keys, options.value_bytes)
     bed.settle()
-    with light_loads(bed, routes, options) as loads:
-        idle = measure_all(loads, 2 * options.seconds)
+    closed = Workload("set", routes, options.value_bytes, clients=1500)
+    writes = dataclasses.replace(closed, rate=measure_capacity(bed, closed, options) / 2,
+                                 timeouts_ms=options.timeouts_ms or [10000])
+    with light_loads(bed, routes, options) as light, bed.load(writes) as heavy:
+        loads = [light[0], heavy]
+        idle = measure_all(loads, 10 * options.seconds)
         start = time.monotonic()
         bed.grow(3)
         until(bed.cluster.problem, options.growth_seconds, 0.5)
         end = time.monotonic()
         gets, puts = (load.window(start, end) for load in loads)
     yield f"{options.gigabytes:g} GB", [
-        *compare_p99("get", idle[0], gets, 3), *compare_p99("put", idle[1], puts, 3),
-        Cell("join s", end - start, 1), *outcomes(gets, puts), *memory(bed)]
+        Cell("puts/s", writes.rate), *compare_p99("get", idle[0], gets, 3),
+        *compare_p99("put", idle[1], puts, 3), Cell("join s", end - start, 1),
+        *outcomes(gets, puts), *memory(bed)]
+
+
+def watch_move(bed: Testbed, load: Load) -> tuple[float, Window]:
+    """Returns the MiB that the last member receives per second, and the load during that time."""
+    assert bed.cluster
+    member = bed.processes[-1]
+    until(lambda: not member.info().get("keys_copied") and "no key has been copied", 120, 0.05)
+    start = end = time.monotonic()
+    first = last = member.info()
+    while bed.cluster.problem() and time.monotonic() < start + MOVE_S_MAX:
+        time.sleep(0.25)
+        if (info := member.info())["keys_copied"] > last["keys_copied"]:
+            end, last = time.monotonic(), info
+    received = last["stream_bytes_received"] - first["stream_bytes_received"]
+    return ratio(received / MIB, end - start), load.window(start, end)
+
+
+def moves(bed: Testbed, case: str, options: Options) -> Iterator[Row]:
+    routes = bed.fill(options.keys, options.value_bytes)
+    victim = len(bed.processes) - 1
+    bed.fill(MOVED_KEYS, MOVED_VALUE_BYTES, BULK_FIRST_KEY)
+    closed = Workload("set", routes if case == "join" else only(routes, lambda at: at != victim),
+                      options.value_bytes, clients=1500)
+    before = measure_capacity(bed, closed, options)
+    if case != "join":
+        bed.processes[victim].kill()
+        until(lambda: not bed.processes[0].info()["down"] and "the member is still up")
+    if case == "rebuild":
+        bed.processes[victim].wipe()
+    elif case == "catch-up":
+        bed.fill(MOVED_KEYS, MOVED_VALUE_BYTES, BULK_FIRST_KEY)
+    with bed.load(closed) as load:
+        time.sleep(options.seconds)
+        if case == "join":
+            bed.grow(1)
+        else:
+            bed.processes[victim].start()
+        rate, during = watch_move(bed, load)
+    yield case, [Cell("before/s", before),
+                 Cell("kept", during.per_s() / before, 2, at_least=0.8),
+                 Cell("MiB/s", rate, 1, at_least=MOVE_FLOORS[case]),
+                 Cell("seconds", during.seconds, 1), *outcomes(during)[:-1]]

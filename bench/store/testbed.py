@@ -86,7 +86,9 @@ class Testbed:
             else bytes(keys)
 
     def load(self, workload: Workload) -> Load:
+        """Leaves out the last server if it has been killed."""
         receivers = self.processes[:1] if self.system == "valkey" else self.processes
+        receivers = receivers if receivers[-1].process else receivers[:-1]
         return Load([self.options.load, *workload.arguments(self.servers.protocol),
                      *(f"{each.host}:{each.port}" for each in receivers)], workload.routes)
 
