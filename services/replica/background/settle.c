@@ -27,9 +27,10 @@ struct attempt {
     struct henge_quorum quorum;
 };
 
-/* The throttle applies, but not the budget of bytes, which a repair pass may have used up. */
+/* The throttle applies, as to other work that restores a copy. The budget of bytes does not,
+ * because a repair pass may have used it up. */
 static uint32_t turns_max(const struct henge_shard *shard) {
-    return (uint32_t)(TURNS_MAX * background_share(shard));
+    return (uint32_t)time_later((uint64_t)(TURNS_MAX * background_share(shard)), TURNS_MAX / 4);
 }
 
 struct outlook {
