@@ -16,7 +16,7 @@
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */
-enum { ADVANCE_PASSES = 32 };
+enum { ADVANCE_PASSES = 32, BATCH_PASSES = 3 /* that one batch may take */ };
 enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 /* No member is marked down for a shorter pause. */
 #define PAUSE_NS (250 * NS_PER_MS)
@@ -334,9 +334,15 @@ static void take_mail(struct henge_shard *shard) {
     intake_step(shard);
 }
 
+static bool is_poll_late(const struct henge_shard *shard) {
+    return runtime_now_ns(shard->replica->node->runtime) > shard->polled_ns + PAUSE_NS;
+}
+
+/* A key whose batches need no other member could otherwise keep the shard from all else. */
 static void advance(struct henge_shard *shard) {
     bool has_worked = true;
-    for (uint32_t i = 0; has_worked && i < ADVANCE_PASSES; i++) {
+    for (uint32_t i = 0;
+         has_worked && i < ADVANCE_PASSES && (i < BATCH_PASSES || !is_poll_late(shard)); i++) {
         has_worked = rounds_unblock(shard);
         has_worked |= dispatch_scheduled(shard);
         has_worked |= storage_complete(shard);
@@ -344,10 +350,6 @@ static void advance(struct henge_shard *shard) {
     }
     rounds_send_barriers(shard);
     latency_flush(shard);
-}
-
-static bool is_poll_late(const struct henge_shard *shard) {
-    return runtime_now_ns(shard->replica->node->runtime) > shard->polled_ns + PAUSE_NS;
 }
 
 /* A member that was paused during this poll may have been deposed before it sent its writes. They

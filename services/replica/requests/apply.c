@@ -10,6 +10,8 @@
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };
+/* Likewise for the values that its updates are shown, since each may take time to read all of it. */
+enum { SHOWN_BYTES = 32 << 20 };
 
 /* A key that a quorum lacks may need one too: see delete_unknown in primary.c. */
 static bool needs_tombstone(const struct queue *queue, const struct value *value) {
@@ -349,12 +351,13 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
     }
     const void *returned = NULL;
     const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
-    size_t results_bytes = 0, arguments_bytes = 0;
+    size_t results_bytes = 0, arguments_bytes = 0, shown_bytes = 0;
     bool changes = false, has_existed = batch.value.bytes != NULL;
     bool rewrites = expires && !MUTANT(EXPIRY_NOT_REPLICATED);
     BATCH_FOR_EACH(operation, queue) {
         operation->changes = false;
         operation->result = (struct henge_result){.existed = batch.value.bytes != NULL};
+        shown_bytes += operation->kind == HENGE_OP_UPDATE ? batch.value.size : 0;
         const enum henge_status status =
             operation->is_completed ? HENGE_OK : apply_one(&batch, operation);
         if (status == HENGE_NO_MEMORY || batch.lacks_time) {
@@ -374,7 +377,8 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
         results_bytes += operation->value.size;
         arguments_bytes += operation->argument_bytes;
         if (operation != queue->batch_last &&
-            (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max) &&
+            (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max ||
+             shown_bytes >= SHOWN_BYTES) &&
             !(operation_is_read(operation->next) && batch.value.bytes == returned)) {
             shorten_batch(queue, operation);
             break;

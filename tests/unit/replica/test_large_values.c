@@ -76,6 +76,35 @@ Test(large_values, do_not_delay_small_operations_on_a_slow_link) {
     cr_assert_eq(large.outcome, HENGE_DONE);
 }
 
+static uint32_t updates;
+
+static uint32_t only_read(void *context, struct henge_update *update) {
+    (void)context;
+    (void)update;
+    updates++;
+    return 0;
+}
+
+/* Each may take milliseconds, so the shard must get to its other work in between. */
+Test(large_values, are_shown_to_few_updates_in_one_poll) {
+    enum { UPDATES = 40 };
+    struct outcome outcomes[UPDATES] = {{0}};
+    replicas.options.update = only_read;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    const uint32_t key = next_key();
+    submit(HENGE_OP_PUT, key, VALUE_BYTES, TIMEOUT_MS, &outcomes[0]);
+    REPLICAS_AWAIT(outcomes[0].has_ended);
+    for (uint32_t i = 0; i < UPDATES; i++) {
+        submit(HENGE_OP_UPDATE, key, 0, TIMEOUT_MS, &outcomes[i]);
+    }
+    uint64_t next_ns;
+    struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
+    cr_assert_eq(henge_shard_poll(shard, replicas.now_ms * 1000000, &next_ns), HENGE_OK);
+    cr_expect(updates > 0 && updates <= 12, "%u", updates);
+    REPLICAS_AWAIT(outcomes[UPDATES - 1].has_ended);
+    cr_expect_eq(updates, UPDATES);
+}
+
 Test(large_values, delay_a_small_put_by_at_most_one_sync) {
     enum { WRITERS = 4, SYNC_MS = 200 };
     struct outcome large[WRITERS] = {0};
