@@ -220,7 +220,8 @@ static enum henge_status run_worker_0(struct process *process) {
 static bool configure(struct process *process, char *reason) {
     struct server_settings *settings = &process->settings;
     if (!pinning_configure(&process->pinning, settings, reason) ||
-        (settings->is_standalone && !standalone_prepare(settings, reason)) ||
+        (settings->is_standalone &&
+         !standalone_prepare(settings, process->backend->kind, reason)) ||
         !process->backend->check(settings, reason)) {
         return false;
     }

@@ -1,5 +1,5 @@
-/* standalone.c - see standalone.h. The topology is kept in the subdirectory `standalone`, which
- * also marks the data directory as that of such a server. */
+/* standalone.c - see standalone.h. The topology is kept in the subdirectory `standalone-kv` or
+ * `standalone-rocks`, which also marks the data directory as that of such a server. */
 #include "servers/frontend/process/standalone.h"
 
 #include "admin/replica_server/directory.h"
@@ -13,7 +13,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define MARKER "standalone"
+static const char markers[][sizeof("standalone-rocks")] = {
+    [SERVER_KV] = "standalone-kv", [SERVER_ROCKS] = "standalone-rocks"};
 
 /* --- Whether it applies --- */
 static bool is_harmless(const char *key, size_t size) {
@@ -64,12 +65,12 @@ bool standalone_allows_environment(void) {
 }
 
 /* --- Starting --- */
-static bool holds_other_data(const char *path) {
+static bool holds_other_data(const char *path, enum server_kind kind) {
     DIR *directory = opendir(path);
     bool has_files = false, has_marker = false;
     for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
         has_files |= entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0;
-        has_marker |= strcmp(entry->d_name, MARKER) == 0;
+        has_marker |= strcmp(entry->d_name, markers[kind]) == 0;
     }
     if (directory != NULL) {
         closedir(directory);
@@ -94,12 +95,12 @@ static bool set(struct henge_config *config, const char *key, const char *value,
 }
 
 /* Sets data_dir to its absolute path. */
-static bool prepare_directory(struct henge_config *config, char *reason) {
-    char path[PATH_MAX], marker[PATH_MAX + sizeof(MARKER) + 1], store[sizeof(marker) + 32];
-    if (holds_other_data(config->data_dir)) {
+static bool prepare_directory(struct henge_config *config, enum server_kind kind, char *reason) {
+    char path[PATH_MAX], marker[PATH_MAX + sizeof(markers[0]) + 1], store[sizeof(marker) + 32];
+    if (holds_other_data(config->data_dir, kind)) {
         snprintf(
             reason, HENGE_REASON_BYTES,
-            "%.700s has files that a standalone server did not create. If they belong to a member of a "
+            "%.700s has files that this program did not create as a standalone server. If they belong to a member of a "
             "cluster, give its settings with --config FILE; otherwise choose an empty --data-dir",
             config->data_dir);
         return false;
@@ -112,13 +113,13 @@ static bool prepare_directory(struct henge_config *config, char *reason) {
                  strerror(errno));
         return false;
     }
-    snprintf(marker, sizeof(marker), "%s/" MARKER, path);
+    snprintf(marker, sizeof(marker), "%s/%s", path, markers[kind]);
     snprintf(store, sizeof(store), "file://%s/topology", marker);
     return create_directory(marker, reason) && set(config, "data_dir", path, reason) &&
            set(config, "topology.store", store, reason);
 }
 
-bool standalone_prepare(struct server_settings *settings, char *reason) {
+bool standalone_prepare(struct server_settings *settings, enum server_kind kind, char *reason) {
     struct henge_config *config = &settings->config;
     /* Nobody else gets the cluster key, so no other process can join. */
     if (getrandom(config->key, sizeof(config->key), 0) != (ssize_t)sizeof(config->key)) {
@@ -127,7 +128,7 @@ bool standalone_prepare(struct server_settings *settings, char *reason) {
     }
     config->has_key = true;
     settings->mode = MODE_MANAGED;
-    return prepare_directory(config, reason) && set(config, "name", "standalone", reason) &&
+    return prepare_directory(config, kind, reason) && set(config, "name", "standalone", reason) &&
            set(config, "topology.replicas", "1", reason) &&
            set(config, "topology.init_members", "1", reason);
 }

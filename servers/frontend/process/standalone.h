@@ -14,6 +14,6 @@
 bool standalone_allows_flag(const char *key);
 bool standalone_allows_environment(void);
 /* Creates the data directory, and completes the settings. `reason` has HENGE_REASON_BYTES. */
-bool standalone_prepare(struct server_settings *settings, char *reason);
+bool standalone_prepare(struct server_settings *settings, enum server_kind kind, char *reason);
 void standalone_announce(const struct server_settings *settings, uint16_t port);
 #endif

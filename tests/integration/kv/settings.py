@@ -96,7 +96,9 @@ def standalone(directory):
                 server.kill()
     os.mkdir("member")
     Path("member/kv-1.storage").touch()
-    fails(1, "a standalone server did not create", "0", "--data-dir=member")
+    fails(1, "did not create as a standalone server", "0", "--data-dir=member")
+    os.makedirs("other/standalone-" + ("kv" if "rocks" in Path(PROGRAM).name else "rocks"))
+    fails(1, "did not create as a standalone server", "0", "--data-dir=other")
     fails(2, "missing.conf", "--config=missing.conf")
     fails(2, "missing.conf", KV_CONFIG="missing.conf")
     for variable in ("HENGE_DATA_DIR", "HENGE_NAME", "HENGE_JION", "KV_CLIENT_BIND"):
