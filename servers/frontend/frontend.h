@@ -351,6 +351,8 @@ struct command_job {
     const struct slice *keys;
     size_t count, started; /* equal if there is no job */
     struct slice value;
+    size_t result_bytes; /* what its result may have, whatever the recent ones had */
+    bool writes;
     struct reply *reply;  /* once the first operation has started */
     uint64_t deadline_ms; /* once the engine has been asked */
     uint32_t delay_ms_max;
@@ -421,6 +423,9 @@ void operations_open(struct session *session);
  * takes the slice that follows each key. */
 void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
                       const struct slice *keys, size_t count, struct slice value);
+/* The same for a block, which reserves `result_bytes` of the client's budget. */
+void operations_start_block(struct session *session, const struct slice *key, struct slice block,
+                            bool writes, size_t result_bytes);
 /* Continues the job and repeats dropped reads. Returns false if a new command has to wait. */
 bool operations_resume(struct session *session);
 bool operations_have_capacity(const struct session *session); /* for another command */

@@ -3,11 +3,12 @@
 
 #include "servers/frontend/commands/script_store.h"
 
-/* A step is about one byte of the pattern. A page normally has at most 1 MiB of keys. */
-enum { STEPS_MAX = 32 * 1000 * 1000 };
+/* A step is about one byte of the pattern. A page may take this many, and as many more as a simple
+ * pattern needs for its keys, however large they are. */
+enum { STEPS_MAX = 32 * 1000 * 1000, STEPS_PER_KEY_BYTE = 24 };
 
 bool glob_is_exhausted(const struct glob *glob) {
-    return glob->steps > STEPS_MAX;
+    return glob->steps > STEPS_MAX + STEPS_PER_KEY_BYTE * glob->key_bytes;
 }
 
 /* Each of these consumes its part of the pattern, from *at. */
@@ -97,6 +98,7 @@ static bool take_byte(struct glob *glob, struct attempt *attempt) {
 bool glob_selects(struct glob *glob, struct slice key) {
     const struct slice pattern = glob->pattern;
     struct attempt attempt = {.text = {key.size > 0 ? key.bytes : "", key.size}};
+    glob->key_bytes += key.size;
     /* As in Valkey, not even "**" matches the empty key. */
     bool may_match = !is_script_key(key) && (key.size > 0 || pattern.size <= 1);
     while (may_match && !glob_is_exhausted(glob)) {

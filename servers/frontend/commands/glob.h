@@ -10,7 +10,7 @@
 /* Use one for each page of keys, and set only the pattern. */
 struct glob {
     struct slice pattern;
-    size_t steps;
+    size_t steps, key_bytes;
 };
 
 /* Whether a client's scan shows this key. */

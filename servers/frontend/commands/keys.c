@@ -2,6 +2,7 @@
 #include "servers/frontend/commands/keys.h"
 
 #include "servers/frontend/updates/block.h"
+#include "servers/frontend/updates/strings.h"
 
 static struct slice contents_of(const struct buffer *buffer) {
     return (struct slice){buffer_bytes(buffer), buffer_size(buffer)};
@@ -27,7 +28,7 @@ static bool begin_block(struct session *session, const struct slice *key, unsign
     return true;
 }
 
-static void start_block(struct session *session, const struct slice *key) {
+static void start_block(struct session *session, const struct slice *key, size_t result_bytes) {
     struct buffer *argument = &session->argument;
     const size_t size = buffer_size(argument);
     if (key == NULL) {
@@ -35,16 +36,18 @@ static void start_block(struct session *session, const struct slice *key) {
         return;
     }
     buffer_append(argument, key->bytes, key->size); /* the job may outlive the original */
-    operations_start(session, BLOCK, ENCODED,
-                     &(struct slice){buffer_bytes(argument) + size, key->size}, 1,
-                     (struct slice){buffer_bytes(argument), size});
+    operations_start_block(session, &(struct slice){buffer_bytes(argument) + size, key->size},
+                           (struct slice){buffer_bytes(argument), size},
+                           !block_only_reads(buffer_bytes(argument)), result_bytes);
 }
 
 void keys_start_as_block(struct session *session, const struct slice *key, unsigned flags,
                          const struct command *command) {
     if (begin_block(session, key, flags, resp_command_size_max(command))) {
         resp_write_command(&session->argument, command);
-        start_block(session, key);
+        start_block(
+            session, key,
+            resp_is_word(command->arguments[0], "getrange") ? strings_getrange_bytes(command) : 0);
     }
 }
 
@@ -52,7 +55,7 @@ void keys_start_block(struct session *session, const struct slice *key, unsigned
                       struct slice commands) {
     if (begin_block(session, key, flags, commands.size)) {
         buffer_append(&session->argument, commands.bytes, commands.size);
-        start_block(session, key);
+        start_block(session, key, 0);
     }
 }
 

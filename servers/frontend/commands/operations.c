@@ -310,7 +310,7 @@ static void add_reply(struct session *session) {
     struct command_job *job = &session->job;
     job->reply = replies_add(&session->replies, job->kind, job->count, job->keys[0]);
     job->reply->clients = session->clients;
-    job->reply->writes = !is_read(job->operation);
+    job->reply->writes = job->writes;
     for (size_t i = 0; i < job->count; i++) {
         const struct slice key = job->keys[i * key_step(job)];
         job->reply->parts[i].key_hash = henge_ring_hash(key.bytes, key.size);
@@ -351,8 +351,9 @@ static enum admission start_part(struct session *session) {
                             : job->reply->key.bytes == NULL && job->count == 1
                                 ? RESP_VALUE_MAX
                                 : session->expected_bytes;
-    const enum admission admission = execute(job->reply, job->started, job->operation, key, value,
-                                             limits, key.size + value.size + expected);
+    const enum admission admission =
+        execute(job->reply, job->started, job->operation, key, value, limits,
+                key.size + value.size + expected + job->result_bytes);
     if (admission != STARTED && is_first) {
         replies_retract(&session->replies, previous);
     }
@@ -389,37 +390,54 @@ static void continue_job(struct session *session) {
     }
 }
 
-void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
-                      const struct slice *keys, size_t count, struct slice value) {
+static inline void start(struct session *session, struct command_job wanted) {
     struct command_job *job = &session->job;
     const struct time_limits *limits = &session->clients->limits;
     if (session->is_late) {
         reject_job(session);
         return;
     }
-    if (session->is_gone && is_read(operation)) {
+    if (session->is_gone && !wanted.writes) {
         return;
     }
-    if ((session->clients->is_out_of_memory && !is_read(operation) && operation != DELETE) ||
-        (count > FEW_KEYS && count * sizeof(struct part) > buffers_share())) {
+    if ((session->clients->is_out_of_memory && wanted.writes && wanted.operation != DELETE) ||
+        (wanted.count > FEW_KEYS && wanted.count * sizeof(struct part) > buffers_share())) {
         resp_write_text(replies_now(&session->replies), OUT_OF_MEMORY);
         return;
     }
     /* A pipeline may be a bulk load, which expects backpressure instead of errors. */
     const bool is_alone = !session->is_pipelining && session->replies.count == 0;
-    *job = (struct command_job){.operation = operation,
-                                .kind = kind,
-                                .keys = keys,
-                                .count = count,
-                                .value = value,
-                                .delay_ms_max = limits->delay_ms_max > 0 ? limits->delay_ms_max
-                                                : is_alone ? (limits->timeout_ms + 1) / 2
-                                                           : 0};
+    *job = wanted;
+    job->delay_ms_max = limits->delay_ms_max > 0 ? limits->delay_ms_max
+                        : is_alone               ? (limits->timeout_ms + 1) / 2
+                                                 : 0;
     continue_job(session);
     if (operations_have_job(session)) {
-        buffer_append(&job->saved_keys, keys, count * key_step(job) * sizeof(*keys));
+        buffer_append(&job->saved_keys, wanted.keys,
+                      wanted.count * key_step(job) * sizeof(*wanted.keys));
         job->keys = (const struct slice *)buffer_bytes(&job->saved_keys);
     }
+}
+
+void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
+                      const struct slice *keys, size_t count, struct slice value) {
+    start(session, (struct command_job){.operation = operation,
+                                        .kind = kind,
+                                        .keys = keys,
+                                        .count = count,
+                                        .value = value,
+                                        .writes = !is_read(operation)});
+}
+
+void operations_start_block(struct session *session, const struct slice *key, struct slice block,
+                            bool writes, size_t result_bytes) {
+    start(session, (struct command_job){.operation = BLOCK,
+                                        .kind = ENCODED,
+                                        .keys = key,
+                                        .count = 1,
+                                        .value = block,
+                                        .result_bytes = result_bytes,
+                                        .writes = writes});
 }
 
 bool operations_resume(struct session *session) {

@@ -13,6 +13,7 @@
 enum { COMMAND_ARGUMENTS_MAX = 64, KEPT_REPLY_BYTES = 4096 };
 /* The upvalues of run_protected. */
 enum { GLOBALS = 1, COMPILED /* maps a source to its function */, KEYS_NAME, ARGV_NAME };
+enum { REPL_ALL = 3 };
 enum { RUNNER = 1 }; /* its index in the registry */
 
 static bool is_disabled;
@@ -134,6 +135,13 @@ static int redis_replicate_commands(lua_State *lua) {
     return 1;
 }
 
+static int redis_set_repl(lua_State *lua) {
+    if (lua_tointeger(lua, 1) != REPL_ALL) {
+        sandbox_fail(lua, "-ERR the writes of a script are always replicated; nothing was changed");
+    }
+    return 0;
+}
+
 static void push_redis_module(lua_State *lua) {
     static const luaL_Reg functions[] = {{"call", redis_call},
                                          {"pcall", redis_pcall},
@@ -141,6 +149,7 @@ static void push_redis_module(lua_State *lua) {
                                          {"error_reply", redis_error_reply},
                                          {"sha1hex", redis_sha1hex},
                                          {"setresp", redis_setresp},
+                                         {"set_repl", redis_set_repl},
                                          {"log", redis_log},
                                          {"replicate_commands", redis_replicate_commands},
                                          {0}};
@@ -151,6 +160,8 @@ static void push_redis_module(lua_State *lua) {
         lua_pushinteger(lua, (lua_Integer)i);
         lua_setfield(lua, -2, levels[i]);
     }
+    lua_pushinteger(lua, REPL_ALL);
+    lua_setfield(lua, -2, "REPL_ALL");
 }
 
 /* --- Compiling --- */

@@ -13,6 +13,7 @@
 
 struct block {
     struct draft *draft; /* NULL if it has no key */
+    uint64_t now_ms;     /* of a block without a key, once it has been asked for */
     uint32_t seed;
     bool is_resp3;
 };
@@ -127,12 +128,14 @@ static const char *run_on_key(const struct block *block, const struct key_comman
 
 /* --- Other commands --- */
 /* It does not advance during a block. */
-static void write_time(const struct block *block, struct buffer *out) {
+static void write_time(struct block *block, struct buffer *out) {
     char digits[RESP_INTEGER_BYTES];
     if (block->draft != NULL) {
         draft_read_times(block->draft);
+    } else if (block->now_ms == 0) {
+        block->now_ms = wall_ns() / 1000000;
     }
-    const int64_t ms = (int64_t)(block->draft != NULL ? block->draft->now_ms : wall_ns() / 1000000);
+    const int64_t ms = (int64_t)(block->draft != NULL ? block->draft->now_ms : block->now_ms);
     const int64_t parts[] = {ms / 1000, ms % 1000 * 1000};
     resp_write_number(out, '*', 2);
     for (size_t i = 0; i < 2; i++) {
@@ -142,8 +145,8 @@ static void write_time(const struct block *block, struct buffer *out) {
 }
 
 /* Runs any command but a script. */
-static const char *run_plain(const struct block *block, const struct command *command,
-                             bool is_resp3, struct buffer *out) {
+static const char *run_plain(struct block *block, const struct command *command, bool is_resp3,
+                             struct buffer *out) {
     const struct slice name = command->arguments[0];
     const struct key_command *definition = key_commands_find(name);
     if (definition != NULL) {
@@ -169,7 +172,7 @@ bool block_supports(struct slice name) {
 static const char *run_for_script(void *context, const struct command *command,
                                   struct buffer *out) {
     static _Thread_local char error[RESP_ERROR_BYTES];
-    const struct block *block = context;
+    struct block *block = context;
     struct draft *draft = block->draft;
     const char *const before = draft != NULL ? draft->value.bytes : NULL;
     const char *failure = run_plain(block, command, false, out);

@@ -52,6 +52,18 @@ bool strings_getrange(struct draft *draft, const struct command *command, struct
     return true;
 }
 
+size_t strings_getrange_bytes(const struct command *command) {
+    struct range range;
+    if (!parse_range(command, &range)) {
+        return 0;
+    }
+    if ((range.first < 0) != (range.last < 0)) {
+        return RESP_VALUE_MAX;
+    }
+    const int64_t distance = range.last - range.first;
+    return distance < 0 ? 0 : distance < RESP_VALUE_MAX ? (size_t)distance + 1 : RESP_VALUE_MAX;
+}
+
 static char *extend_to(struct draft *draft, size_t size) {
     return draft_resize(draft, size > draft->value.size ? size : draft->value.size);
 }

@@ -11,4 +11,7 @@ typedef bool string_function(struct draft *draft, const struct command *command,
 
 string_function strings_getrange, strings_setrange, strings_getbit, strings_setbit;
 string_function strings_bitcount, strings_incrbyfloat;
+
+/* Returns the most that the reply to this GETRANGE can have of a value. */
+size_t strings_getrange_bytes(const struct command *command);
 #endif

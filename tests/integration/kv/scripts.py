@@ -184,6 +184,24 @@ def long_patterns(client):
     slow = "*" + "a?" * 10**5 + "b*"
     for reply in within_cpu(client, 20, [("keys", slow), ("scan", 0, "match", slow)]):
         assert "limit" in reply, reply
+    huge = "b" * (7 << 20)
+    client("set", huge, 1)
+    assert client("keys", "*[0-9]") == []
+    client("del", huge)
+
+
+def large_value(member):
+    """Commands that read it must neither hold up other clients, nor run out of memory."""
+    client = member.ask
+    client("setbit", "bits", 8 * (4 << 20) - 1, 1)
+    small = [("get", "missing")] * 60  # so that the server expects small results
+    replies = client.pipeline(small + [("getrange", "bits", 0, -1)] * 120)[len(small):]
+    assert {len(reply) for reply in replies} == {4 << 20}
+    count = "for i = 1, 2 do redis.call('bitcount', KEYS[1]) end"
+    replies = client.pipeline(small + [("eval", count, 1, "bits")] * 20
+                              + [("bitcount", "bits")] * 20)
+    assert replies[-20:] == [1] * 20, replies
+    client("del", "bits")
 
 
 def sandbox(program, directory):
@@ -200,6 +218,10 @@ def sandbox(program, directory):
                              + [("strlen", "k")])
         refused(client, next(reply for reply in replies if "OVERLOADED" in reply), "long scripts")
         long_patterns(client)
+        large_value(member)
+        assert client("eval", "local before = redis.call('time') for i = 1, 10^5 do end "
+                      "redis.set_repl(redis.REPL_ALL) return before[2] == redis.call('time')[2]",
+                      0) == 1
 
         info = client.info()
         assert info["db0"] == "keys=2" and info["redis_mode"] == "standalone", info
