@@ -10,7 +10,7 @@
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };
-/* Likewise for the values that its updates are shown, since each may take time to read all of it. */
+/* Likewise for the values that its updates are shown, since each may read all of it. */
 enum { SHOWN_BYTES = 32 << 20 };
 
 /* A key that a quorum lacks may need one too: see delete_unknown in primary.c. */
