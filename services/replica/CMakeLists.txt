@@ -15,6 +15,7 @@ henge_room(replica
         network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
+        recovery/witness.c
         recovery/notices.c recovery/outage.c recovery/track.c recovery/trust.c recovery/watch.c
         requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c

@@ -233,6 +233,9 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
     case REQUEST_SERIAL:
         serial_receive(shard, event->slot, &request, event->id);
         break;
+    case REQUEST_WITNESS:
+        witness_receive(shard, event->slot, &request, event->id);
+        break;
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
         break;

@@ -72,13 +72,14 @@ static bool is_awaited(struct henge_shard *shard, const struct serving *serving)
 }
 
 /* A request for keys that another shard stores would get an incomplete answer. */
-static bool is_admitted(const struct henge_shard *shard, const struct serving *serving) {
+static bool is_admitted(struct henge_shard *shard, const struct serving *serving) {
     const struct page *page = &serving->page;
     return shard->is_open && shard_has(shard, page->lane.first) &&
            shard_has(shard, page->lane.last) &&
            (henge_view_admit_fetch(shard->view, page->first - 1, page->last, serving->epoch) ==
                 HENGE_OK ||
-            MUTANT(SOURCE_ADMITS_ALL));
+            MUTANT(SOURCE_ADMITS_ALL)) &&
+           may_reveal(shard, page->last);
 }
 
 /* --- Keys and versions --- */

@@ -60,7 +60,7 @@ static uint64_t page_flags(const struct henge_shard *shard) {
  * has only an epoch has no age at all. In either case, an earlier process of this member may have
  * collected one too. Early collections follow so soon that clocks which differ by seconds could put
  * one below the floor, so any of them counts. */
-static bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
+bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
     const bool is_early = shard->replica->collects_early;
     bool has_collected =
         ((uint32_t)floor == 0 || is_early) && floor >> 32 < fence_start_epoch(shard);
@@ -177,6 +177,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     if (!serial_verify(shard, serial)) {
         return;
     }
+    link->floor.witness = WITNESS_HEARD;
     link->lists.is_verified &= !answer->is_unverified;
     link->lists.is_authoritative &= (flags & PAGE_IS_AUTHORITATIVE) != 0;
     while (wire_get_record(&reader, &record)) {
@@ -300,6 +301,10 @@ void collect_end_epoch(struct henge_shard *shard) {
     collection->began_ns = shard->now_ns;
     collection->cursor = 0;
     collection->is_done = false;
+}
+
+bool collect_has_heard_all(const struct henge_shard *shard) {
+    return is_done(shard) && shard->collection.cursor == 0;
 }
 
 void collect_step(struct henge_shard *shard) {

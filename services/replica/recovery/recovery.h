@@ -54,6 +54,16 @@ void serial_receive(struct henge_shard *shard, uint32_t sender, const struct req
  * if it shows that the storage is a copy that is too old to be repaired. */
 bool serial_verify(struct henge_shard *shard, uint64_t remembered);
 
+/* --- witness.c --- */
+
+void witness_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                     uint64_t id);
+bool witnesses_hear(struct henge_shard *shard, uint64_t hash);
+/* Returns whether the shard may use or send its records of this hash. If not, it soon will. */
+static inline bool may_reveal(struct henge_shard *shard, uint64_t hash) {
+    return !shard->checkpoint.is_returning || witnesses_hear(shard, hash);
+}
+
 /* --- trust.c --- */
 
 /* The view must have a topology. */
@@ -146,11 +156,15 @@ void collect_init(struct henge_shard *shard);
  * progress. With `is_catching_up` it also requests those of the peer's keys, which can then set the
  * link's authoritative_epoch. A transfer that fails is not repeated. */
 void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up);
+/* Returns whether this member may have removed a tombstone that is not below the floor. */
+bool has_collected_since(const struct henge_shard *shard, uint64_t floor);
 void collect_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                      uint64_t id);
 /* Call this before the shard switches to a view with another epoch. */
 void collect_end_epoch(struct henge_shard *shard);
 void collect_step(struct henge_shard *shard);
+/* Returns whether the other owners of this primary's keys have all answered, if they are up. */
+bool collect_has_heard_all(const struct henge_shard *shard);
 
 /* --- catch_up.c --- */
 

@@ -376,7 +376,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     byte_buffer_move(&shard->blocks, &queue->base, &call->output);
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
-    } else if (call->status != HENGE_OK || is_outdated || is_from_the_future(queue, &queue->base)) {
+    } else if (call->status != HENGE_OK || is_outdated || is_from_the_future(queue, &queue->base) ||
+               !may_reveal(shard, queue->hash)) {
         queue->wanted_bytes =
             (uint32_t)time_later(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
         queue_retry(shard, queue);

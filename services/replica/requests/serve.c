@@ -65,7 +65,8 @@ static void answer_read(struct henge_shard *shard, struct read *read, struct byt
         byte_buffer_move(&shard->blocks, &read->record, output);
         if (MUTANT(READ_OF_UNSYNCED)) {
             send_newer(shard, read, &(struct answer){.status = ANSWER_DONE});
-        } else if (!is_intact || !read_wait(shard, read, NULL, send_newer)) {
+        } else if (!is_intact || !may_reveal(shard, read->hash) ||
+                   !read_wait(shard, read, NULL, send_newer)) {
             read_fail(shard, read, ANSWER_REJECTED);
         }
         return;

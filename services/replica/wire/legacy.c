@@ -54,7 +54,7 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_HANDOFF:
         break;
     }
-    return kind <= REQUEST_SURVEY;
+    return kind <= REQUEST_WITNESS; /* but see detects_collections */
 }
 
 /* --- Copying a range --- */

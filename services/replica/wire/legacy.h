@@ -26,7 +26,8 @@ struct shard_offer {
     enum shard_protocol protocol;
     uint16_t shards; /* 0: it runs no replica */
     uint16_t service;
-    /* Since 0.4: it refuses a rolled-back storage once a peer has collected a later tombstone. */
+    /* Since 0.4: it refuses a rolled-back storage once a peer has collected a later tombstone, and
+     * understands REQUEST_WITNESS. */
     bool detects_collections;
 };
 

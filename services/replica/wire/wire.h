@@ -39,12 +39,13 @@ enum request_kind {
     REQUEST_LIST,    /* see collect.c */
     REQUEST_SERIAL,  /* the token is the serial, and the flags are the index of its shard */
     REQUEST_COMPARE_SLICE, /* a COMPARE that may begin and end within a hash */
-    REQUEST_SURVEY         /* fenced; see survey.h */
+    REQUEST_SURVEY,        /* fenced; see survey.h */
+    REQUEST_WITNESS        /* see witness.c */
 };
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_SURVEY);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_WITNESS);
 }
 
 enum request_flag {

@@ -70,6 +70,7 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(VERIFIED_DURING_READ continuity/earlier_reads_end_before_the_storage_is_verified)
 
     replica_finds(COLLECTS_UNWITNESSED garbage/a_tombstone_stays_for_a_while)
+    replica_finds(REVEALS_UNWITNESSED rollbacks/a_refused_copy_brings_no_key_back)
     replica_finds(COLLECTS_DURING_HOLD garbage/a_hold_keeps_tombstones)
     replica_finds(TAKEOVER_NOT_SWEPT garbage/a_new_primary_finds)
     replica_finds(WRITES_DO_NOT_PAY garbage/stays_bounded_under_writes_that_saturate)

@@ -319,6 +319,37 @@ Test(rollbacks, a_copy_that_predates_an_early_collection_is_refused) {
     cr_expect_eq(replicas.members[VICTIM].status, HENGE_CONFLICT);
 }
 
+/* Only the holder remembers the victim's serial, and it answers last. */
+Test(rollbacks, a_refused_copy_brings_no_key_back) {
+    const uint32_t key = form();
+    const struct henge_storage_state snapshot = table_of(VICTIM)->state;
+    struct henge_record old = *replicas_find(VICTIM, &key, sizeof(key));
+    old.key = &key;
+    old.value = NULL;
+    (void)execute(HENGE_OP_DELETE, key, 1);
+    REPLICAS_AWAIT(replicas_find(HOLDER, &key, sizeof(key)) == NULL);
+    replicas_close(&replicas.members[VICTIM]);
+    table_of(VICTIM)->state = snapshot;
+    replicas_store(VICTIM, old);
+    replicas_run(CHECKPOINTS_MS);
+    for (uint32_t i = 0; i < shard_of(PRIMARY)->peers.links_count; i++) {
+        shard_of(PRIMARY)->peers.links[i]->floor.serial = 0;
+    }
+    keep_unverified(PRIMARY);
+    replicas.members[VICTIM].may_end = true;
+    replicas.members[HOLDER].is_blocked = true;
+    start_victim();
+    for (uint32_t i = 0; i < 10; i++) {
+        submit(HENGE_OP_GET, key);
+        replicas_run(MOMENT_MS / 10);
+    }
+    await_slow_holder();
+    REPLICAS_AWAIT(replicas.members[VICTIM].status == HENGE_CONFLICT);
+    replicas_close(&replicas.members[VICTIM]);
+    cr_expect_eq(found, 0);
+    cr_expect_eq(execute(HENGE_OP_GET, key, 1), 0);
+}
+
 /* The floor of a storage that was stopped gracefully is infinite. */
 Test(rollbacks, a_cold_backup_that_predates_a_collection_is_refused) {
     replicas.options.tombstone_age_s = 2;
