@@ -95,7 +95,8 @@ static void ask(struct henge_shard *shard, uint32_t slot) {
     const struct request request = {
         .kind = REQUEST_BARRIER, .flags = REQUEST_WANTS_TIME, .timeout_ms = CLOCK_TRIP_MS_MAX};
     struct peer_link *witness = link_for(shard, slot, shard_lane(shard).first);
-    if (witness == NULL) {
+    /* A round lasts until the last witness has answered or timed out. */
+    if (witness == NULL || peer_at(shard, slot)->is_hung) {
         return;
     }
     if (!peer_understands(shard, slot, request.kind)) {
