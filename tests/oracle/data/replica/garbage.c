@@ -3,6 +3,7 @@
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/tally.h"
 
 enum { CHECK_MS = 500, DEADLINE_MS = 120000 };
@@ -34,8 +35,17 @@ static bool remains(uint32_t key) {
            !copy_is_newer(noted->primary->disk[key], noted->copy);
 }
 
+static uint64_t missed_writes(void) {
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        count += world.members[i].is_open ? process_stats(&world.members[i]).writes_missed : 0;
+    }
+    return count;
+}
+
 void garbage_check_under_load(void) {
     const uint64_t epoch = epochs_latest(), deadline_ms = world.now_ms + DEADLINE_MS;
+    const uint64_t missed = missed_writes();
     if (failures != 0) {
         return;
     }
@@ -46,6 +56,11 @@ void garbage_check_under_load(void) {
             world_run(CHECK_MS);
         }
         if (failures != 0 || epochs_latest() != epoch) {
+            return;
+        }
+        /* A tombstone has to stay while an overloaded owner keeps missing writes. */
+        if (remains(key) && shape.load_percent > 100 && missed_writes() > missed) {
+            tally("garbage checked", "waits for an overloaded owner");
             return;
         }
         if (remains(key)) {
