@@ -35,6 +35,7 @@ struct sweep {
     struct walker walker; /* must be first */
     bool has_range;       /* that the walker has yet to finish */
     bool is_dense;        /* its last page was */
+    uint64_t due_ns;      /* since when some range had been due, when it took that one */
     uint64_t visited_ns;  /* when it last had a page, by shard_steady_ns */
     uint64_t rested_ns;   /* when it may read the next one */
     struct takeovers takeovers;
@@ -169,6 +170,7 @@ static const struct walker_policy policy = {.prepare = prepare,
 static bool take_range(struct henge_shard *shard, struct sweep *sweep) {
     const bool may_have_garbage = expiry_is_enabled(shard) || garbage_age_ns(shard) != TIME_NEVER;
     struct hash_range range;
+    sweep->due_ns = sweep->has_range ? sweep->due_ns : shard->garbage.index.ranges_due_ns;
     while (!sweep->has_range &&
            garbage_index_take_range(&shard->garbage.index, shard_steady_ns(shard), &range.first,
                                     &range.last)) {
@@ -255,10 +257,16 @@ static bool reclaim_step(struct henge_shard *shard, struct sweep *sweep) {
 
 static void limit_writes(struct henge_shard *shard) {
     const uint64_t bytes =
-        garbage_debt_write_limit(&shard->garbage.debt, DEBT_PER_STEP * reclaims_max(shard),
+        garbage_debt_write_limit(&shard->garbage.debt, 2 * reclaims_max(shard),
                                  background_bytes_max(shard) / RECLAIMS_PER_WRITE);
     budgets_limit_writes(&shard->budgets, MUTANT(WRITES_NOT_LIMITED) ? UINT64_MAX : bytes);
     counter_set(STAT(shard, shards_limiting_writes), bytes != UINT64_MAX);
+}
+
+static uint64_t overdue_ns(const struct henge_shard *shard, const struct sweep *sweep) {
+    const uint64_t due_ns = time_earlier(shard->garbage.index.keys_due_ns,
+                                         sweep->is_dense ? sweep->due_ns : TIME_NEVER);
+    return shard_steady_ns(shard) - time_earlier(due_ns, shard_steady_ns(shard));
 }
 
 static void wake_when_due(struct henge_shard *shard, uint64_t due_ns) {
@@ -287,6 +295,7 @@ void sweep_step(struct henge_shard *shard) {
         sweep->behind_ns = is_behind ? since_ns : 0;
         counter_set(STAT(shard, garbage_lag_ms),
                     is_behind ? (shard->now_ns - since_ns) / NS_PER_MS : 0);
+        garbage_debt_note_backlog(&garbage->debt, is_behind ? overdue_ns(shard, sweep) : 0);
         limit_writes(shard);
     }
 }

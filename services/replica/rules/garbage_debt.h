@@ -1,10 +1,14 @@
 /* garbage_debt.h - makes writes pay for reclaiming the garbage that they leave.
  *
  * No fixed share of the time keeps up with every rate of writes. So while garbage is waiting, each
- * write obliges the shard to reclaim twice what it will leave behind, outside any share. A backlog
- * thus shrinks as fast as it would otherwise grow, and one that no write adds to, as after a mass
- * expiry, takes nothing from the requests. Incremental garbage collectors are paced in the same way
- * (Baker, "List Processing in Real Time on a Serial Computer", 1978).
+ * write obliges the shard to reclaim what it will leave behind, outside any share. Incremental
+ * garbage collectors are paced in the same way (Baker, "List Processing in Real Time on a Serial
+ * Computer", 1978). A backlog that no write adds to, as after a mass expiry, takes nothing from the
+ * requests.
+ *
+ * A surcharge makes the backlog shrink. It follows the backlog's age, because a fixed one would
+ * oscillate: the few writes that get through leave little garbage, and a burst follows a lifetime
+ * later.
  *
  * The unit is a step: deleting an expired key, or collecting a tombstone. Only the shard's thread
  * may call these functions. */
@@ -14,20 +18,31 @@
 #include "base/clock.h"
 #include <stdbool.h>
 
-enum { DEBT_PER_STEP = 2 };
+/* The surcharge is in parts of a step, and reaches a whole one when garbage is this overdue. */
+enum { STEP_PARTS = 64 };
+#define FULL_SURCHARGE_NS (60 * NS_PER_S)
 /* Times the debt that limits writes. It is more than builds up while a stalled owner's rounds time
  * out, so that such a fault costs little. */
 enum { DEBT_PER_HALVING = 8 };
 
 struct garbage_debt {
     uint64_t steps;
+    uint32_t parts, surcharge;
     bool limits_writes;
 };
 
 /* A tombstone needs one step, and a key that expires needs two. Only clients' writes count, because
  * the sweep would otherwise be paid by its own deletions. */
 static inline void garbage_debt_note_write(struct garbage_debt *debt, bool is_deleted) {
-    debt->steps += is_deleted ? DEBT_PER_STEP : 2 * DEBT_PER_STEP;
+    debt->parts += (is_deleted ? 1 : 2) * (STEP_PARTS + debt->surcharge);
+    debt->steps += debt->parts / STEP_PARTS;
+    debt->parts %= STEP_PARTS;
+}
+
+/* The oldest garbage has been due for this long. */
+static inline void garbage_debt_note_backlog(struct garbage_debt *debt, uint64_t overdue_ns) {
+    debt->surcharge =
+        (uint32_t)(time_earlier(overdue_ns, FULL_SURCHARGE_NS) * STEP_PARTS / FULL_SURCHARGE_NS);
 }
 
 static inline void garbage_debt_pay(struct garbage_debt *debt, uint64_t steps) {

@@ -4,15 +4,30 @@
 
 static struct garbage_debt debt;
 
-Test(garbage_debt, a_write_pays_for_twice_the_steps_that_it_needs) {
+Test(garbage_debt, a_write_pays_for_the_steps_that_it_needs) {
     garbage_debt_note_write(&debt, true);
-    cr_expect_eq(debt.steps, 2);
+    cr_expect_eq(debt.steps, 1);
     garbage_debt_note_write(&debt, false);
-    cr_expect_eq(debt.steps, 6);
-    garbage_debt_forgive(&debt, 5);
-    cr_expect_eq(debt.steps, 5);
+    cr_expect_eq(debt.steps, 3);
+    garbage_debt_forgive(&debt, 2);
+    cr_expect_eq(debt.steps, 2);
     garbage_debt_pay(&debt, 7);
     cr_expect_eq(debt.steps, 0);
+}
+
+static uint64_t cost_of_100_deletions(uint64_t overdue_s) {
+    debt.steps = 0;
+    garbage_debt_note_backlog(&debt, overdue_s * NS_PER_S);
+    for (int i = 0; i < 100; i++) {
+        garbage_debt_note_write(&debt, true);
+    }
+    return debt.steps;
+}
+
+Test(garbage_debt, it_pays_up_to_twice_as_much_as_the_backlog_ages) {
+    cr_expect_eq(cost_of_100_deletions(15), 125);
+    cr_expect_eq(cost_of_100_deletions(3600), 200);
+    cr_expect_eq(cost_of_100_deletions(0), 100);
 }
 
 static uint64_t limit_at(uint64_t steps) {
