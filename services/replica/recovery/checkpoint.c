@@ -100,11 +100,7 @@ void checkpoint_step(struct henge_shard *shard) {
         checkpoint->epoch = shard->epoch;
         checkpoint->advertised = 0;
     }
-    const bool is_up = (continuity_awaits_up(&shard->continuity) || checkpoint->is_returning) &&
-                       fence_start_epoch(shard) != 0 && shard->epoch >= fence_start_epoch(shard) &&
-                       roster_is_up(shard->view, shard->self);
-    checkpoint->is_returning &= !(is_up && collect_has_heard_all(shard));
-    if (is_up && continuity_awaits_up(&shard->continuity)) {
+    if (continuity_awaits_up(&shard->continuity) && is_up_since_start(shard)) {
         floor_restore_serial(&shard->floor, continuity_note_up(&shard->continuity));
     }
     if (!task_is_scheduled(&checkpoint->task) && shard->is_open &&
@@ -144,10 +140,8 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_
     if (damage_count(&shard->storage.damage) > 0) {
         gap_inherit_damage(&shard->gap);
     }
-    shard->checkpoint = (struct checkpoint){.is_returning = is_inherited,
-                                            .first_floor = finite_floor(shard),
-                                            .run = runs.current,
-                                            .previous_run = runs.previous};
+    shard->checkpoint = (struct checkpoint){
+        .first_floor = finite_floor(shard), .run = runs.current, .previous_run = runs.previous};
     task_init(&shard->checkpoint.task, run);
 }
 

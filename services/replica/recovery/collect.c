@@ -282,6 +282,7 @@ static void walk(struct henge_shard *shard, struct task *task) {
             if (collection->is_ready) {
                 trust_note_all_lists(shard, collection->resets);
             }
+            collection->has_returned |= collection->is_done && is_up_since_start(shard);
             return;
         }
     }
@@ -301,10 +302,6 @@ void collect_end_epoch(struct henge_shard *shard) {
     collection->began_ns = shard->now_ns;
     collection->cursor = 0;
     collection->is_done = false;
-}
-
-bool collect_has_heard_all(const struct henge_shard *shard) {
-    return is_done(shard) && shard->collection.cursor == 0;
 }
 
 void collect_step(struct henge_shard *shard) {

@@ -40,6 +40,11 @@ void track_settled(struct henge_shard *shard, struct entry *entry,
 
 /* --- checkpoint.c --- */
 
+static inline bool is_up_since_start(const struct henge_shard *shard) {
+    return fence_start_epoch(shard) != 0 && shard->epoch >= fence_start_epoch(shard) &&
+           roster_is_up(shard->view, shard->self);
+}
+
 /* Takes the floor and the serial from the storage's state. If runs.previous is 0, the stamp is new
  * and both start at zero. */
 void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_runs runs);
@@ -61,7 +66,8 @@ void witness_receive(struct henge_shard *shard, uint32_t sender, const struct re
 bool witnesses_hear(struct henge_shard *shard, uint64_t hash);
 /* Returns whether the shard may use or send its records of this hash. If not, it soon will. */
 static inline bool may_reveal(struct henge_shard *shard, uint64_t hash) {
-    return !shard->checkpoint.is_returning || witnesses_hear(shard, hash);
+    return shard->collection.has_returned || !shard->continuity.is_inherited ||
+           witnesses_hear(shard, hash);
 }
 
 /* --- trust.c --- */
@@ -163,8 +169,6 @@ void collect_receive(struct henge_shard *shard, uint32_t sender, const struct re
 /* Call this before the shard switches to a view with another epoch. */
 void collect_end_epoch(struct henge_shard *shard);
 void collect_step(struct henge_shard *shard);
-/* Returns whether the other owners of this primary's keys have all answered, if they are up. */
-bool collect_has_heard_all(const struct henge_shard *shard);
 
 /* --- catch_up.c --- */
 

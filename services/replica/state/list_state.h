@@ -38,6 +38,7 @@ struct collection {
     uint64_t cursor;
     uint64_t authoritative_lists; /* that have arrived with no eviction since their request */
     bool is_ready, is_done;       /* for the ranges so far */
+    bool has_returned; /* it has been up and done since the start, so its storage is accepted */
 };
 
 struct settling {

@@ -13,7 +13,6 @@ struct checkpoint {
     uint64_t epoch;       /* in which it was advertised */
     uint32_t next_link;   /* to advertise it on */
     bool is_unsynced;     /* no sync has been requested since the last save */
-    bool is_returning;    /* it has inherited a storage that may yet be refused */
     uint64_t first_floor; /* the storage had every tombstone below it at the start */
 
     uint64_t closing_ns; /* since when a graceful stop has admitted no requests, or 0 */

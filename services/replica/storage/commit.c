@@ -17,7 +17,6 @@
 #include "services/replica/storage/commit.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/state/fence.h"
-#include "services/replica/storage/batch.h"
 #include "services/replica/storage/engine.h"
 #include "services/replica/tasks/tasks.h"
 

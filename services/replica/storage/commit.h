@@ -1,49 +1,11 @@
-/* commit.h - queues writes for the storage engine, and answers each once it is durable.
+/* commit.h - applies and syncs the batches of batch.h, and answers each write once it is durable.
  * Only the shard's thread may call these functions. */
 #ifndef SERVICES_REPLICA_STORAGE_COMMIT_H
 #define SERVICES_REPLICA_STORAGE_COMMIT_H
 
-#include "services/replica/network/answers.h"
-
-enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
+#include "services/replica/storage/batch.h"
 
 void commit_init(struct henge_shard *shard);
-/* Returns a batch that is applied after all earlier ones, or NULL if out of memory. Add to it
- * immediately, before any other call. A nonzero `epoch` is held until it has been applied. */
-struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);
-/* The same for background work, which is charged for the time that its records take to apply. */
-struct batch *commit_open_as(struct henge_shard *shard, enum batch_kind kind,
-                             enum task_class class);
-/* These copy their argument, and return false if out of memory. */
-bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
-bool commit_add_state(struct henge_shard *shard, struct batch *batch,
-                      const struct henge_storage_state *state);
-/* Call this for a listed record, unless it was added by commit_write. */
-void commit_note_listed(struct batch *batch, struct henge_record_version version);
-/* Queues the merge of a primary's record, and returns its batch, or NULL if out of memory. A small
- * record may overtake large ones. `shared`, unless it is NULL, contains the record's bytes. */
-struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
-                           const struct henge_record *record, struct shared_bytes *shared);
-/* Answers the respondent once the batch and those ahead of it are durable, or when the batch fails.
- * A batch is rejected instead of being applied if the deadlines of all its respondents have passed.
- * Returns false, and does not answer, if `batch` is NULL or out of memory. */
-bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
-/* Returns a batch that is answered once everything that a read could have seen so far is durable,
- * or when the storage fails before that. Returns NULL if out of memory. */
-struct batch *commit_unsynced(struct henge_shard *shard);
-static inline bool commit_confirm(struct henge_shard *shard, struct respondent respondent) {
-    return commit_wait(shard, commit_unsynced(shard), respondent);
-}
-/* Like commit_wait, but answers a new call. Returns NULL if out of memory. */
-struct call *commit_call(struct henge_shard *shard, struct batch *batch,
-                         void (*ended)(struct henge_shard *, void *, const struct answer *),
-                         void *owner);
-/* Takes a record out of the merge that will answer this call. Returns false if that merge is no
- * longer queued, or the call is NULL. */
-bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
-                     struct henge_record_version version);
-/* Queues a save of the last state, with the floor as of then. Returns NULL if out of memory. */
-struct batch *commit_save(struct henge_shard *shard, bool syncs);
 /* Saves the last state again, unless other writes are in flight. This tests the disk. */
 void commit_save_again(struct henge_shard *shard);
 bool commit_is_due(const struct henge_shard *shard);
