@@ -115,6 +115,11 @@ void rolled_back_refill(void) {
     stage_resume(stage.first);
     AWAIT(!stage_is_fetching(stage.second));
     stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */
+    RUN_UNTIL(model_status(stage.second).refill_epoch == 0, 5000);
+    if (model_status(stage.second).refill_epoch != 0) { /* its failure has set it aside first */
+        stage_resume(stage.second);
+        stage_resume(stage.third);
+    }
     AWAIT(model_status(stage.second).refill_epoch == 0);
     world_run(AUDIT_MS);
 }

@@ -208,6 +208,9 @@ void saturating_keys(void) {
     const uint64_t epoch = last_status_epoch();
     for (uint32_t tick = 0; tick < STEADY_MS / TICK_MS && count > 0; tick++) {
         struct member *client = tick / count % 2 == 0 ? stage.second : stage.third;
+        if (tick % (1000 / TICK_MS) == 0) { /* only a slow round raises a suspicion */
+            (void)clients_submit(stage.first, 0, keys[0], ACTION_PUT, 0);
+        }
         if (clients_have_few(client, keys[tick % count])) {
             (void)clients_submit(client, 0, keys[tick % count], ACTION_GET, 0);
         }
