@@ -141,7 +141,7 @@ def ring(program, directory):
         (member,) = cluster.members
         member.ask.write(VALUES)
         assert "disabled" in member.ask("cluster", "slots")
-        assert "cluster_enabled" not in member.info()
+        assert member.info()["cluster_enabled"] == 0
         expect_exit(cluster.add("kv-1", "zone-1"), "0", "KV_CLUSTER_PORT")
         member.kill()
         expect_exit(member, "0", "KV_CLUSTER_PORT")

@@ -182,8 +182,12 @@ def long_patterns(client):
                            ("*" + key[:10**5], [key]), ("*a?" * 10**4 + "*", [key])):
         assert within_cpu(client, 5, [("keys", pattern)]) == [found]
     slow = "*" + "a?" * 10**5 + "b*"
-    for reply in within_cpu(client, 20, [("keys", slow), ("scan", 0, "match", slow)]):
-        assert "limit" in reply, reply
+    assert "limit" in within_cpu(client, 10, [("keys", slow)])[0]
+    cursor = 0
+    while isinstance(reply := within_cpu(client, 10, [("scan", cursor, "match", slow)])[0], list):
+        cursor = reply[0]  # a page may end before the key
+        assert cursor != "0"
+    assert "limit" in reply, reply
     huge = "b" * (7 << 20)
     client("set", huge, 1)
     assert client("keys", "*[0-9]") == []
