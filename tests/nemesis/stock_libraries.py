@@ -1,7 +1,7 @@
 """Clients that use redis-py's Lock and the rate limiter of `limits`, over TLS.
 
 The lock is checked as in locks.py. Each of the limiter's keys may admit LIMIT requests in a window
-that outlasts the test. A new key is begun whenever the latest has refused a request, so that there
+longer than the test. A new key is begun whenever the latest has refused a request, so that there
 is always one near its limit, where a lost write would show."""
 import collections
 import contextlib

@@ -10,13 +10,13 @@
 #include "services/replica/background/background.h"
 #include "services/replica/background/reclaim.h"
 
-/* With all of the shard's time, this many keys are reclaimed at once. */
+/* With all of the shard's time, this many keys are reclaimed concurrently. */
 enum { WINDOW_KEYS = 1024 };
 /* A scan rests this long for each record, unless one in DENSE_RECORDS is garbage that is due. So
  * its cost follows what it finds, and up to that much garbage may remain. */
 enum { REST_NS_PER_RECORD = 25000, DENSE_RECORDS = 8 };
-/* While writes are limited, at least this many times as many keys are reclaimed at once as each set
- * of owners may have writes. */
+/* While writes are limited, each set of owners may have at most one in flight for this many keys
+ * that can be reclaimed concurrently. */
 enum { RECLAIMS_PER_WRITE = 32 };
 enum { PIECES_PER_STEP = 1024 };
 /* An idle shard lets keys become due for this long, so that they share a sync. */
