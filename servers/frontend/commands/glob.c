@@ -76,7 +76,9 @@ static bool extend_star(struct glob *glob, struct attempt *attempt) {
         attempt->star_end = text.size - literal.size;
     }
     const char *from = text.bytes + attempt->star_end;
-    const char *found = memmem(from, text.size - attempt->star_end, literal.bytes, literal.size);
+    const size_t rest = text.size - attempt->star_end;
+    /* Sanitizers make every search check all the rest, which would take quadratic time here. */
+    const char *found = literal.size == 0 ? from : memmem(from, rest, literal.bytes, literal.size);
     if (found == NULL) {
         return false;
     }
