@@ -209,7 +209,7 @@ static void keep(struct garbage_index *index, struct garbage_key *key, uint64_t 
 /* A key that has to wait must not occupy the reserve. */
 void garbage_index_return_key(struct garbage_index *index, struct garbage_key *key,
                               uint64_t due_ns) {
-    keep(index, key, due_ns, index->bytes <= index->bytes_max);
+    keep(index, key, due_ns != TIME_NEVER ? due_ns : key->due_ns, index->bytes <= index->bytes_max);
 }
 
 struct garbage_key *garbage_index_take_key(struct garbage_index *index, uint64_t now_ns) {
@@ -218,6 +218,7 @@ struct garbage_key *garbage_index_take_key(struct garbage_index *index, uint64_t
         pop(index);
         if (!key->is_superseded && key->due_ns <= now_ns) {
             key->is_taken = true;
+            key->due_ns = TIME_NEVER;
             return key;
         }
         keep(index, key, key->due_ns, true);
@@ -271,6 +272,8 @@ void garbage_index_add(struct garbage_index *index, const struct henge_record *r
                        uint64_t due_ns, uint64_t now_ns) {
     struct garbage_key *key = find(index, record);
     if (key != NULL && !henge_record_version_is_newer(record->version, key->version)) {
+        /* The taker may have removed the record just before a repair has brought it back. */
+        key->due_ns = key->is_taken ? time_earlier(key->due_ns, due_ns) : key->due_ns;
         return;
     }
     if (key != NULL && !key->is_taken && due_ns >= key->due_ns) {

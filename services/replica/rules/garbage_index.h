@@ -20,7 +20,7 @@ struct garbage_key {
     struct garbage_key *next_in_bucket;
     uint64_t hash;
     struct henge_record_version version;
-    uint64_t due_ns;
+    uint64_t due_ns; /* while it is taken: TIME_NEVER, unless it has been added again */
     uint32_t key_bytes : 29;
     bool is_deleted : 1;
     bool is_taken : 1;
@@ -46,7 +46,7 @@ void garbage_index_free(struct garbage_index *index);
 
 /* Lists the record's key if there is capacity for it, and otherwise marks its hash. The sooner a
  * key is due, the more of the capacity it may use, so long lifetimes cannot crowd out short ones.
- * It has no effect if the key is listed with this version or a newer one. */
+ * A key that is listed with this version or a newer one keeps its entry. */
 void garbage_index_add(struct garbage_index *index, const struct henge_record *record,
                        uint64_t due_ns, uint64_t now_ns);
 /* These hashes may have garbage from this time on. */
@@ -56,7 +56,7 @@ void garbage_index_mark(struct garbage_index *index, uint64_t first, uint64_t la
 void garbage_index_hasten(struct garbage_index *index);
 
 /* Takes the key that is due first, or returns NULL if none is due. It stays listed until it is
- * returned with its next due time, or with TIME_NEVER to free it. */
+ * returned with its next due time. TIME_NEVER frees it, unless it has been added meanwhile. */
 struct garbage_key *garbage_index_take_key(struct garbage_index *index, uint64_t now_ns);
 void garbage_index_return_key(struct garbage_index *index, struct garbage_key *key,
                               uint64_t due_ns);

@@ -73,6 +73,17 @@ Test(garbage_index, a_key_that_is_written_while_it_is_taken_is_listed_once) {
     cr_expect_eq(take(60), -1);
 }
 
+/* A repair can copy a tombstone back to an owner that has just removed it. */
+Test(garbage_index, a_record_that_returns_while_it_is_taken_is_due_again) {
+    add(1, 1, 5, 0);
+    struct garbage_key *taken = garbage_index_take_key(&garbage, 5 * NS_PER_S);
+    add(1, 1, 7, 6);
+    garbage_index_return_key(&garbage, taken, TIME_NEVER);
+    cr_expect_eq(take(6), -1);
+    cr_expect_eq(take(7), 1);
+    cr_expect_eq(take(60), -1);
+}
+
 Test(garbage_index, hastening_affects_only_tombstones) {
     add(0, 1, 10, 0);
     add(1, 1, 3600, 0);
