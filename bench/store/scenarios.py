@@ -338,9 +338,14 @@ def growth(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
         until(bed.cluster.problem, options.growth_seconds, 0.5)
         end = time.monotonic()
         gets, puts = (load.window(start, end) for load in loads)
+        # More processes on the same CPUs raise the latency even when nothing moves.
+        until(lambda: any(process.info()["drops_pending"] for process in bed.processes)
+              and "a member is still dropping ranges", options.growth_seconds, 0.5)
+        after = [window.percentile_ms(99) for window in measure_all(loads, 10 * options.seconds)]
     yield f"{options.gigabytes:g} GB", [
         Cell("puts/s", writes.rate), *compare_p99("get", idle[0], gets, 3),
-        *compare_p99("put", idle[1], puts, 3), Cell("join s", end - start, 1),
+        Cell("get after", after[0], 2), *compare_p99("put", idle[1], puts, 3),
+        Cell("put after", after[1], 2), Cell("join s", end - start, 1),
         *outcomes(gets, puts), *memory(bed)]
 
 
