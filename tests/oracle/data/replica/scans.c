@@ -245,12 +245,14 @@ enum henge_status scans_last_status(void) {
     return scanner.last_status;
 }
 
+/* The timeout of a random scan may be shorter than the round trips that a page needs. */
 static void finish_scan(void) {
     for (uint32_t ms = 0; (scanner.is_running || scanner.member != NULL) && failures == 0;
          ms += TICK_MS) {
         if (ms >= PATIENCE_MS) {
             fail(FAILURE_STUCK, "a scan of a healthy cluster does not end");
         }
+        scanner.scan.timeout_ms = DEFAULT_TIMEOUT_MS;
         world_run_ticks(1);
     }
 }
