@@ -111,6 +111,18 @@ static void note_success(struct client_operation *operation) {
     }
 }
 
+/* A flow that has lost operations in an earlier fault may still shed one during a burst (flows.c).
+ * Nothing else times an operation out long before its deadline. */
+static bool is_shed(const struct client_operation *operation, const struct henge_result *result) {
+    const bool is_early = result->outcome == HENGE_NOT_EXECUTED &&
+                          result->status == HENGE_TIMEOUT &&
+                          world.now_ms < operation->begun_ms + DEFAULT_TIMEOUT_MS / 10;
+    if (is_early) {
+        tally("flow control", "shed in a healthy cluster");
+    }
+    return is_early;
+}
+
 static void done(void *context, const struct henge_result *result) {
     static const char *const names[] = {"done", "not executed", "in doubt"};
     struct client_operation *operation = context;
@@ -121,7 +133,8 @@ static void done(void *context, const struct henge_result *result) {
         return;
     }
     if (is_done != (result->status == HENGE_OK) ||
-        (operation->must_succeed && !is_done && !expiry_excuses(operation, result->status)) ||
+        (operation->must_succeed && !is_done && !expiry_excuses(operation, result->status) &&
+         !is_shed(operation, result)) ||
         (result->outcome == HENGE_IN_DOUBT && operation->action <= ACTION_EXISTS)) {
         fail(FAILURE_OUTCOME, "operation %u, a %s of key %u on %s, is %s: %s", operation->id,
              action_names[operation->action], operation->key, member->name, names[result->outcome],
