@@ -83,26 +83,27 @@ static void use_cut_link(const struct trial *trial, uint32_t key) {
     }
 }
 
-static int64_t sum_clock_offsets(void) {
+/* After a jump of its clock, a primary compares it with those of the other owners, and waits for
+ * the victim to time out. Returns for how long no clock has jumped. Call this in each tick. */
+static uint64_t steady_clocks_ms(void) {
+    static int64_t last_sum_ms;
+    static uint64_t jumped_ms;
     int64_t sum_ms = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         sum_ms += world.members[i].clock_ahead_ms;
     }
-    return sum_ms;
+    jumped_ms = sum_ms != last_sum_ms ? world.now_ms : jumped_ms;
+    last_sum_ms = sum_ms;
+    return world.now_ms - jumped_ms;
 }
 
-/* After a jump of its clock, a primary compares it with those of the other owners, and waits for
- * the victim to time out. So each of the first few jumps extends the limit. */
 static void await_service(const struct trial *trial, uint64_t limit_ms) {
-    enum { JUMPS_MAX = 20, COMPARISON_MS = 3000 };
+    enum { COMPARISON_MS = 5000, JUMPING_MS_MAX = 60000 };
     const uint64_t start_ms = world.now_ms;
-    int64_t offsets_ms = sum_clock_offsets();
-    uint64_t jumps = 0;
     model.gateway = next_gateway(trial);
     for (uint32_t waiting = 1; waiting > 0 && failures == 0; world_run(TICK_MS)) {
         waiting = 0;
-        jumps += jumps < JUMPS_MAX && offsets_ms != sum_clock_offsets();
-        offsets_ms = sum_clock_offsets();
+        const uint64_t grace_ms = steady_clocks_ms() < COMPARISON_MS ? JUMPING_MS_MAX : 0;
         check_down_marks(trial);
         for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
             if (is_served(trial, key, start_ms)) {
@@ -113,7 +114,7 @@ static void await_service(const struct trial *trial, uint64_t limit_ms) {
                 use_cut_link(trial, key);
             }
             model.workload->submit(key, true);
-            if (world.now_ms - start_ms > limit_ms + jumps * COMPARISON_MS) {
+            if (world.now_ms - start_ms > limit_ms + grace_ms) {
                 fail(FAILURE_UNAVAILABLE, "key %u stays unavailable because of %s (%s)", key,
                      trial->victim->name, trial->name);
             }
