@@ -109,11 +109,14 @@ void commit_note_listed(struct batch *batch, struct henge_record_version version
     }
 }
 
-/* Returns the last queued batch that has no large write, or NULL. */
-static struct batch *last_small(const struct list_link *queued) {
+/* Returns the last queued batch that a small write may not overtake, or NULL. Overtaking a removal
+ * is the same as having arrived before it. Otherwise the collection of tombstones would split the
+ * queue into a call for every few records. */
+static struct batch *last_obstacle(const struct list_link *queued) {
     for (struct list_link *link = queued->previous; link != queued; link = link->previous) {
-        if (LIST_ITEM(link, struct batch, link)->large_bytes == 0) {
-            return LIST_ITEM(link, struct batch, link);
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        if (batch->large_bytes == 0 && batch->kind != BATCH_REMOVE) {
+            return batch;
         }
     }
     return NULL;
@@ -123,7 +126,7 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
                            const struct henge_record *record, struct shared_bytes *shared) {
     const size_t size = record->key_bytes + record->value_bytes;
     const bool is_large = size >= LARGE_WRITE_BYTES;
-    struct batch *batch = is_large ? NULL : last_small(&shard->commit.queued);
+    struct batch *batch = is_large ? NULL : last_obstacle(&shard->commit.queued);
     if (!fits(&shard->commit, batch, BATCH_MERGE)) {
         if ((batch = batch_create(shard, &shard->commit.queued)) == NULL) {
             return NULL;

@@ -40,7 +40,7 @@ bool commit_add_state(struct henge_shard *shard, struct batch *batch,
 /* Call this for a listed record, unless it was added by commit_write. */
 void commit_note_listed(struct batch *batch, struct henge_record_version version);
 /* Queues the merge of a primary's record, and returns its batch, or NULL if out of memory. A small
- * record may overtake large ones. `shared`, unless it is NULL, contains the record's bytes. */
+ * record may overtake large ones and removals. `shared`, unless it is NULL, contains its bytes. */
 struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
                            const struct henge_record *record, struct shared_bytes *shared);
 /* Answers the respondent once the batch and those ahead of it are durable, or when the batch fails.

@@ -1,6 +1,7 @@
 /* What reclaiming expired keys and tombstones costs, when it happens, and that it keeps up.
  * CMakeLists.txt names the mutants that these cases catch. */
 #include "services/replica/state/state.h"
+#include "services/replica/storage/batch.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"
 #include <inttypes.h>
@@ -138,6 +139,26 @@ Test(garbage, the_age_that_the_application_has_set_applies) {
     form_with_tombstones();
     replicas_run(UINT64_C(2) * MINUTE_MS);
     cr_expect_eq(records(), (uint64_t)MEMBERS * KEYS);
+}
+
+/* Each call waits for the last, so a slow engine would fall further and further behind. */
+Test(garbage, writes_and_removals_that_alternate_share_their_calls_to_the_engine) {
+    form(1);
+    struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
+    const struct list_link *queued = &shard->commit.queued;
+    REPLICAS_AWAIT(list_is_empty(queued));
+    for (uint32_t key = 0; key < KEYS; key++) {
+        const struct henge_record record = {.hash = henge_ring_hash(&key, sizeof(key)),
+                                            .version = {VERSION_MANAGED | 1, 1},
+                                            .key = &key,
+                                            .key_bytes = sizeof(key),
+                                            .is_deleted = true};
+        cr_assert_not_null(commit_write(shard, 0, &record, NULL));
+        cr_assert(commit_add(shard, commit_open(shard, BATCH_REMOVE, 0), &record));
+    }
+    cr_expect_eq(LIST_ITEM(queued->next, struct batch, link)->writes, KEYS);
+    cr_expect_eq(LIST_ITEM(queued->previous, struct batch, link)->kind, BATCH_REMOVE);
+    cr_expect_eq(queued->next->next, queued->previous);
 }
 
 Test(garbage, a_hold_keeps_tombstones) {
