@@ -441,11 +441,10 @@ static void check_quiescence(void) {
     for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         check_identical(key);
     }
-    /* A tombstone that its primary has already forgotten takes a repair to be collected. With the
-     * default age, one that seems an hour old and has to wait is retried after ten minutes. */
-    const uint32_t age_ms = replica_settings.tombstone_age_s * 1000;
-    const uint32_t limit_ms =
-        age_ms != 0 ? age_ms / 5 * 6 + 1000 + SKEW_MS_MAX / REPAIRS_MAX : 4 * PATIENCE_MS;
+    /* A tombstone that its primary has already forgotten takes a repair to be collected. One that
+     * cannot be collected early, as on an idle shard whose clock is behind, stays for an hour. */
+    const uint32_t age_s = replica_settings.tombstone_age_s;
+    const uint32_t limit_ms = (age_s != 0 ? age_s : 3600) * 1200 + 1000 + SKEW_MS_MAX / REPAIRS_MAX;
     for (uint32_t i = 0; i < REPAIRS_MAX && !await(has_no_tombstones, limit_ms); i++) {
         repair_all();
     }
