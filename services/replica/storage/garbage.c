@@ -69,11 +69,13 @@ void garbage_note_merge(struct henge_shard *shard, const struct henge_record *re
     }
 }
 
+/* Reclaiming what the scan finds may fail again, and cause the next one. */
 void garbage_mark_all(struct henge_shard *shard) {
-    garbage_index_mark(&shard->garbage.index, 0, UINT64_MAX, shard_steady_ns(shard));
+    garbage_index_mark(&shard->garbage.index, 0, UINT64_MAX,
+                       shard_steady_ns(shard) + OVERDUE_DELAY_NS);
 }
 
 void garbage_hasten(struct henge_shard *shard) {
     garbage_index_hasten(&shard->garbage.index);
-    garbage_mark_all(shard);
+    garbage_index_mark(&shard->garbage.index, 0, UINT64_MAX, shard_steady_ns(shard));
 }

@@ -161,6 +161,19 @@ Test(garbage, writes_and_removals_that_alternate_share_their_calls_to_the_engine
     cr_expect_eq(queued->next->next, queued->previous);
 }
 
+/* Each failed write may have rolled removals back, which only a scan shows. */
+Test(garbage, a_full_disk_is_not_scanned_continuously) {
+    form(1);
+    execute(HENGE_OP_PUT, 0, KEYS, 1000);
+    struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
+    shard->garbage.index.bytes_max = 0;
+    table_of(0)->is_full = true;
+    const uint64_t before = table_of(0)->scanned;
+    replicas_run(10000);
+    cr_expect_gt(table_of(0)->scanned, before);
+    cr_expect_leq(table_of(0)->scanned - before, 2 * 10 * KEYS);
+}
+
 Test(garbage, a_hold_keeps_tombstones) {
     form_with_tombstones();
     change(HENGE_CHANGE_HOLD);
