@@ -36,11 +36,12 @@ if(TARGET example_kv_unfenced)
             ARGUMENTS ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${engines} --stock-libraries TIMEOUT 900)
         henge_waits(80 nemesis_stock_libraries)
     endif()
-    if(HENGE_SANITIZE STREQUAL "")
-        # Stops at the first violation, which usually takes one or two episodes.
+    if(HENGE_SANITIZE STREQUAL "" AND HENGE_LONG_TESTS)
+        # Stops at the first violation. That depends on a race, and can take over ten episodes on a
+        # busy machine. CI finds the same bug in the oracle, as REPLICA_NOT_FENCED.
         henge_integration_test(nemesis_finds_missing_fencing SCRIPT run.py
             ARGUMENTS $<TARGET_FILE:example_kv_unfenced> --fault firewall
-                --seconds 400 --expect-violation TIMEOUT 900)
+                --seconds 2400 --expect-violation TIMEOUT 3000)
         henge_waits(60 nemesis_finds_missing_fencing)
     endif()
 endif()

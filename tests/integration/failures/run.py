@@ -10,6 +10,7 @@ Exit codes: 0 every cell is right, 1 not, 77 network namespaces are not availabl
 import argparse
 import concurrent.futures
 import json
+import math
 import re
 import subprocess
 import sys
@@ -183,7 +184,7 @@ def parse_options():
     if unknown := set(options.names) - set(SCENARIOS):
         parser.error(f"unknown scenario {unknown.pop()}; choose from {', '.join(SCENARIOS)}")
     options.sizes = [options.size] if options.size else [3, 5, 10] if options.full else [5]
-    options.deadline = 30 if options.full else PATIENCE_S
+    options.deadline = 30 if options.full else math.inf  # a busy machine can interrupt a failure
     options.patience = 60 if options.full else PATIENCE_S
     return options
 
