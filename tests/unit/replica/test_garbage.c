@@ -171,7 +171,7 @@ Test(garbage, a_full_disk_is_not_scanned_continuously) {
     const uint64_t before = table_of(0)->scanned;
     replicas_run(10000);
     cr_expect_gt(table_of(0)->scanned, before);
-    cr_expect_leq(table_of(0)->scanned - before, 2 * 10 * KEYS);
+    cr_expect_leq(table_of(0)->scanned - before, UINT64_C(20) * KEYS); /* twice a second */
 }
 
 Test(garbage, a_hold_keeps_tombstones) {
