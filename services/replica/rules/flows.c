@@ -29,10 +29,11 @@ enum { DECAY = 8 };                  /* each interval replaces 1 / DECAY of the 
  * flows that share a bottleneck converge on equal shares, as in FAST TCP (Wei et al., 2006). */
 enum { SPARE_OPERATIONS = 16 };
 /* The spare operations of many flows could add up to more than the cluster completes in time. So a
- * slow flow also counts the work of the whole shard, and a member's shards share this many. */
+ * slow flow also counts the work of the whole shard, and a member's shards share this many. Even
+ * those can be too many, so each timeout halves a shard's, and each success restores one. */
 enum { MEMBER_SPARE_OPERATIONS = 64 };
-/* That lapses after this many times its latency, or stuck flows could keep it from being measured
- * again. */
+/* Stuck flows could keep a slow one from being measured again. So it gets a probe after this many
+ * times its latency. A shard has one probe in flight, or they would renew the overload together. */
 enum { SLOW_LATENCIES = 4 };
 
 /* A limit rises by this fraction of the time since the loss that caused it. */
@@ -43,7 +44,8 @@ enum { FUTILE_INTERVALS = 4 };
 
 void flows_init(struct flows *flows, uint64_t unit_bytes, uint32_t shards) {
     *flows = (struct flows){.unit_bytes = unit_bytes,
-                            .spare_operations = MEMBER_SPARE_OPERATIONS / shards};
+                            .spare_operations = MEMBER_SPARE_OPERATIONS / shards,
+                            .spare_operations_max = MEMBER_SPARE_OPERATIONS / shards};
 }
 
 static uint64_t since(uint64_t now_ns, uint64_t then_ns) {
@@ -113,13 +115,19 @@ static bool is_flow_over(const struct flows *flows, uint64_t now_ns, const struc
 /* Applies to a flow that has recently exceeded the limit, even if it has drained since. */
 static bool is_shard_over(const struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
                           const struct flow *flow, uint64_t outstanding, uint64_t limit_ns) {
-    if (flow->last_latency_ns <= limit_ns || MUTANT(FLOWS_NOT_SUMMED) ||
-        since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns) {
+    if (flow->last_latency_ns <= limit_ns || MUTANT(FLOWS_NOT_SUMMED)) {
         return false;
     }
     const uint64_t burst = is_shedding(flow, now_ns, limit_ns) ? 0 : burst_of(flow, outstanding);
     return exceeds(flows, now_ns, &flows->all, budgets->of[BUDGET_SUBMITTED].used - burst,
                    flows->spare_operations, limit_ns);
+}
+
+/* An operation that was admitted may still have failed to start. */
+static bool may_probe(const struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                      const struct flow *flow) {
+    return (flows->probe.bytes == 0 || budget_held(budgets, flows->probe) == 0) &&
+           since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns;
 }
 
 static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
@@ -139,21 +147,29 @@ enum henge_status flow_check(struct flows *flows, const struct budgets *budgets,
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
     }
-    if (delay_ns < limit_ns &&
-        (is_flow_over(flows, now_ns, flow, outstanding, flow->latency_ns, delay_ns) ||
-         is_shard_over(flows, budgets, now_ns, flow, outstanding, delay_ns))) {
+    const bool misses_delay =
+        delay_ns < limit_ns && is_shard_over(flows, budgets, now_ns, flow, outstanding, delay_ns);
+    const bool misses_limit =
+        is_shard_over(flows, budgets, now_ns, flow, outstanding, limit_ns / 2);
+    const bool is_probe = (misses_delay || misses_limit) && may_probe(flows, budgets, now_ns, flow);
+    if ((misses_delay && !is_probe) ||
+        (delay_ns < limit_ns &&
+         is_flow_over(flows, now_ns, flow, outstanding, flow->latency_ns, delay_ns))) {
         return shed(flow, now_ns, delay_ns);
     }
     /* A flow that completes nothing may be waiting for one long sync, behind which any amount of
      * work could pile up. It may also be waiting for a failover, so that counts only here. */
     const uint64_t stalled_ns = outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
-    if (is_flow_over(flows, now_ns, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
-                     limit_ns) ||
-        is_shard_over(flows, budgets, now_ns, flow, outstanding, limit_ns / 2)) {
+    if ((misses_limit && !is_probe) ||
+        is_flow_over(flows, now_ns, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
+                     limit_ns)) {
         return shed(flow, now_ns, limit_ns);
     }
     if (!budget_admits(budgets, charge)) {
         return HENGE_FULL;
+    }
+    if (is_probe) {
+        flows->probe = charge;
     }
     admit(flow, now_ns, outstanding);
     admit(&flows->all, now_ns, budgets->of[BUDGET_SUBMITTED].used);
@@ -218,6 +234,12 @@ void flow_note_end(struct flows *flows, const struct budgets *budgets, uint64_t 
     ASSERT(budget_held(budgets, charge) >= charge.bytes);
     if (status == HENGE_TIMEOUT && had_whole_timeout) {
         flow->timed_out_ns = now_ns;
+        flows->spare_operations /= 2;
+    } else if (status == HENGE_OK && flows->spare_operations < flows->spare_operations_max) {
+        flows->spare_operations++;
+    }
+    if (flows->probe.user == charge.user) {
+        flows->probe.bytes = 0;
     }
     note_end(flow, now_ns, submitted_ns, charge.bytes, status,
              budget_held(budgets, charge) == charge.bytes);

@@ -45,7 +45,8 @@ struct flow {
 
 struct flows {
     uint64_t unit_bytes; /* the least that an operation is charged, which limits their number */
-    uint32_t spare_operations; /* of `all` */
+    uint32_t spare_operations, spare_operations_max; /* of `all` */
+    struct charge probe;                             /* empty once its flow has been measured */
     struct flow of[BUDGET_USERS], all;
 };
 

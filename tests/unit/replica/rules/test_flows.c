@@ -33,14 +33,19 @@ static uint32_t offer(uint32_t flow, uint32_t count, uint64_t delay_ns) {
     return admitted;
 }
 
-/* Ends an operation of flow 0 in each millisecond. */
-static void complete(uint32_t count, uint64_t latency_ns, enum henge_status status) {
+/* Ends an operation in each millisecond. */
+static void complete_in(uint32_t flow, uint32_t count, uint64_t latency_ns,
+                        enum henge_status status) {
     for (uint32_t i = 0; i < count; i++) {
-        struct charge charge = charge_for(0);
+        struct charge charge = charge_for(flow);
         now_ns += NS_PER_MS;
         flow_note_end(&flows, &budgets, now_ns, charge, now_ns - latency_ns, status, true);
         budget_release(&budgets, &charge);
     }
+}
+
+static void complete(uint32_t count, uint64_t latency_ns, enum henge_status status) {
+    complete_in(0, count, latency_ns, status);
 }
 
 /* For an operation of flow 0 with a timeout of a second. */
@@ -85,6 +90,53 @@ Test(flows, a_slow_flow_counts_the_work_of_the_whole_shard_for_a_while) {
     cr_expect_eq(check(0, LIMIT_NS), HENGE_BUSY);
     now_ns += NS_PER_S;
     cr_expect_eq(check(0, LIMIT_NS), HENGE_OK);
+}
+
+Test(flows, slow_flows_are_probed_one_at_a_time) {
+    (void)offer(2, MANY, LIMIT_NS);
+    for (uint32_t flow = 0; flow < 2; flow++) {
+        (void)offer(flow, 1, LIMIT_NS);
+        complete_in(flow, 1, 2 * LIMIT_NS, HENGE_OK);
+    }
+    now_ns += NS_PER_S;
+    cr_expect_eq(offer(0, MANY, LIMIT_NS), 1);
+    cr_expect_eq(check(1, LIMIT_NS), HENGE_BUSY);
+    complete(1, NS_PER_MS, HENGE_OK);
+    cr_expect_eq(offer(1, MANY, LIMIT_NS), 1);
+    now_ns += NS_PER_S;
+    cr_expect_eq(offer(0, MANY, LIMIT_NS), MANY, "its probe was fast");
+}
+
+Test(flows, a_probe_that_never_started_does_not_block_the_others) {
+    (void)offer(2, MANY, LIMIT_NS);
+    for (uint32_t flow = 0; flow < 2; flow++) {
+        (void)offer(flow, 1, LIMIT_NS);
+        complete_in(flow, 1, 2 * LIMIT_NS, HENGE_OK);
+    }
+    now_ns += NS_PER_S;
+    cr_assert_eq(check(0, LIMIT_NS), HENGE_OK);
+    cr_expect_eq(check(1, LIMIT_NS), HENGE_OK);
+}
+
+/* Returns how many operations a shard takes if each is for another slow flow. */
+static uint32_t offer_to_all(uint32_t count) {
+    uint32_t admitted = 0;
+    for (uint32_t flow = 0; flow < count; flow++) {
+        admitted += offer(flow, 1, LIMIT_NS);
+    }
+    return admitted;
+}
+
+Test(flows, timeouts_take_the_spare_operations_away_and_successes_restore_them) {
+    enum { FLOWS = 40 };
+    cr_assert_eq(offer_to_all(FLOWS), FLOWS);
+    now_ns += 100 * NS_PER_S;
+    for (uint32_t flow = 0; flow < FLOWS; flow++) {
+        complete_in(flow, 1, 100 * NS_PER_S, flow == 0 ? HENGE_OK : HENGE_TIMEOUT);
+    }
+    cr_expect_eq(offer_to_all(FLOWS), 1);
+    complete(1, 100 * NS_PER_S, HENGE_OK);
+    cr_expect_eq(offer_to_all(FLOWS), 2);
 }
 
 Test(flows, a_timeout_sets_a_limit_that_rises_again) {
