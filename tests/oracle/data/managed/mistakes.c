@@ -189,7 +189,7 @@ bool mistakes_are_survived(void) {
     struct member *member = pick_owner(NULL);
     if (only_selects("crash_loop", kind == 0)) {
         crash_repeatedly(member);
-    } else if (only_selects("rollback", kind <= 6) && world.parameters.replicas > 1) {
+    } else if (only_selects("rollback", kind <= 6) && managed_faults_may_lose_data(member)) {
         return survives_rollback(member);
     }
     return failures == 0;
