@@ -82,15 +82,30 @@ static bool move_to_front(struct henge_messenger *messenger, struct connection *
     return true;
 }
 
+/* Within a large message, a read ends with a record, so that no part of one has to be moved.
+ * Returns the offset of that end, or 0 if even the first record does not fit. */
+static uint32_t end_of_whole_records(const struct connection *connection) {
+    const uint32_t full_bytes = RECORD_HEADER_BYTES + RECORD_TEXT_MAX +
+                                (uint32_t)seal_session_tag_bytes(&connection->session);
+    const uint32_t records = (connection->in_capacity - connection->in_start) / full_bytes;
+    const uint32_t end = connection->in_start + records * full_bytes;
+    return connection->large != NULL && end > connection->in_end ? end : 0;
+}
+
 bool input_read(struct henge_messenger *messenger, struct connection *connection) {
     if (connection->is_reading || connection->state == CONNECTION_CLOSING) {
         return true;
     }
-    if (!move_to_front(messenger, connection, capacity_wanted(messenger, connection))) {
+    const uint32_t capacity = capacity_wanted(messenger, connection);
+    const bool may_stay = capacity == connection->in_capacity &&
+                          connection->in_start < connection->in_end &&
+                          end_of_whole_records(connection) != 0;
+    if (!may_stay && !move_to_front(messenger, connection, capacity)) {
         return false;
     }
+    const uint32_t end = capacity == INPUT_BYTES ? end_of_whole_records(connection) : 0;
     connection->is_reading = true;
     stream_read(messenger->transport, connection->stream, connection->in + connection->in_end,
-                connection->in_capacity - connection->in_end);
+                (end != 0 ? end : capacity) - connection->in_end);
     return true;
 }

@@ -39,6 +39,7 @@
 #include "base/caller_struct.h"
 #include "base/clock.h"
 #include "base/heap.h"
+#include "base/inlining.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "services/messenger/extensions.h"
@@ -67,11 +68,6 @@ enum {
     INPUT_SHARED_BYTES = 8 << 20,
     INPUT_BYTES_MIN = 2 * 1024
 };
-
-/* A small message costs about 20 ns, half of which would be call overhead. The per-message path is
- * therefore flattened into one function, with the slow paths kept out of line. */
-#define HOT_PATH __attribute__((flatten))
-#define SLOW_PATH __attribute__((noinline))
 
 enum connection_state {
     CONNECTION_CONNECTING = 0,
