@@ -23,6 +23,11 @@ struct shared_bytes *shared_bytes_create(struct memory *memory, size_t capacity,
 /* Adds a holder, and returns `shared`. */
 struct shared_bytes *shared_bytes_hold(struct memory *memory, struct shared_bytes *shared,
                                        enum henge_memory_tag tag);
+/* Returns whether the caller is the only holder, who may then change the bytes. */
+static inline bool shared_bytes_is_exclusive(const struct shared_bytes *shared) {
+    /* Acquire: pairs with shared_bytes_release. */
+    return atomic_load_explicit(&shared->holders, memory_order_acquire) == 1;
+}
 /* The last holder frees the buffer. NULL is ignored. */
 void shared_bytes_release(struct memory *memory, struct shared_bytes *shared,
                           enum henge_memory_tag tag);

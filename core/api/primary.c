@@ -1,5 +1,6 @@
 /* core/api/primary.c - the functions of henge/primary.h. */
 #include "henge/primary.h"
+#include "base/inlining.h"
 #include "base/mutant.h"
 #include "core/node/view.h"
 #include "core/record/quorum.h"
@@ -59,14 +60,19 @@ enum henge_status henge_view_admit_fetch(const struct henge_view *view, uint64_t
                : HENGE_STALE;
 }
 
+/* Returns quorum->count if the slot is not a replica. */
+static uint32_t index_of(const struct henge_quorum *quorum, uint32_t slot) {
+    uint32_t index = 0;
+    while (index < quorum->count && quorum->slots[index] != slot) {
+        index++;
+    }
+    return index;
+}
+
 /* Returns the slot's bit in the quorum's masks, or 0 if it is not a replica. */
 static uint16_t bit_of(const struct henge_quorum *quorum, uint32_t slot) {
-    for (uint32_t i = 0; i < quorum->count; i++) {
-        if (quorum->slots[i] == slot) {
-            return (uint16_t)(1U << i);
-        }
-    }
-    return 0;
+    const uint32_t index = index_of(quorum, slot);
+    return index < quorum->count ? (uint16_t)(1U << index) : 0;
 }
 
 static void add_owners(const struct henge_view *view, uint64_t hash, enum henge_ring_which which,
@@ -79,19 +85,19 @@ static void add_owners(const struct henge_view *view, uint64_t hash, enum henge_
     uint32_t counted = 0;
     for (uint32_t i = 0; i < route.owners_count; i++) {
         const uint16_t slot = route.owners[i].slot;
-        if (bit_of(quorum, slot) == 0) {
-            quorum->slots[quorum->count++] = slot;
-        }
+        const uint32_t index = which == HENGE_RING_CURRENT ? i : index_of(quorum, slot);
+        quorum->slots[index] = slot;
+        quorum->count += index == quorum->count;
         if (has_data(view->topology, slot) || MUTANT(EMPTY_DISK_VOTES)) {
-            quorum->voters[which] |= bit_of(quorum, slot);
+            quorum->voters[which] |= (uint16_t)(1U << index);
         }
         counted += !MUTANT(DOWN_OWNERS_NOT_COUNTED) || henge_view_is_up(view, slot);
     }
     quorum->needed[which] = (uint16_t)quorum_majority(counted);
 }
 
-enum henge_status henge_quorum_begin(const struct henge_view *view, uint64_t hash,
-                                     struct henge_quorum *quorum_out) {
+HOT_PATH enum henge_status henge_quorum_begin(const struct henge_view *view, uint64_t hash,
+                                              struct henge_quorum *quorum_out) {
     uint64_t since_epoch;
     if (henge_view_primary(view, hash, &since_epoch) != view->self_slot) {
         return HENGE_STALE;
@@ -122,15 +128,22 @@ bool henge_quorum_require(struct henge_quorum *quorum, uint32_t slot) {
     return bit != 0;
 }
 
-static bool is_quorum(const struct henge_quorum *quorum, unsigned replicas) {
-    return (replicas & quorum->required) == quorum->required &&
-           __builtin_popcount(replicas & quorum->voters[HENGE_RING_CURRENT]) >=
-               quorum->needed[HENGE_RING_CURRENT] &&
-           __builtin_popcount(replicas & quorum->voters[HENGE_RING_NEXT]) >=
-               quorum->needed[HENGE_RING_NEXT];
+/* Baseline x86-64 would call a function to count bits, and a majority has few. */
+static bool has_bits(unsigned bits, unsigned count) {
+    for (; count > 0 && bits != 0; count--) {
+        bits &= bits - 1;
+    }
+    return count == 0;
 }
 
-bool henge_quorum_add(struct henge_quorum *quorum, uint32_t slot) {
+static bool is_quorum(const struct henge_quorum *quorum, unsigned replicas) {
+    return (replicas & quorum->required) == quorum->required &&
+           has_bits(replicas & quorum->voters[HENGE_RING_CURRENT],
+                    quorum->needed[HENGE_RING_CURRENT]) &&
+           has_bits(replicas & quorum->voters[HENGE_RING_NEXT], quorum->needed[HENGE_RING_NEXT]);
+}
+
+HOT_PATH bool henge_quorum_add(struct henge_quorum *quorum, uint32_t slot) {
     quorum->added |= bit_of(quorum, slot);
     return is_quorum(quorum, quorum->added);
 }

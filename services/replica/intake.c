@@ -68,7 +68,7 @@ static const void *copy_to(uint8_t *place, const void *bytes, size_t count) {
 
 static void deliver(struct henge_shard *shard, struct submission *submission) {
     mailbox_post(&shard->handoff.submissions, &submission->mail);
-    messenger_wake(shard->messenger);
+    shard_notify(shard);
 }
 
 static enum henge_status post(struct henge_replica *replica, struct henge_operation operation,

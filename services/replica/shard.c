@@ -472,7 +472,10 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
     shard->next_ns = TIME_NEVER;
     shard->submitted_ns = 0;
     henge_watchdog_progress(shard->watchdog);
+    atomic_store_explicit(&shard->handoff.is_polling, 1, memory_order_relaxed);
     work(shard, shard->polled_ns > previous_ns + PAUSE_NS);
+    /* Pairs with shard_notify, and must precede has_work. */
+    (void)atomic_exchange_explicit(&shard->handoff.is_polling, 0, memory_order_acq_rel);
     storage_watch(shard);
     henge_watchdog_progress(shard->watchdog); /* the thread is not blocked in a sync */
     plan_next_poll(shard);

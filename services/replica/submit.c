@@ -63,6 +63,10 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
 }
 
 bool operation_copy(const struct henge_operation *given, struct henge_operation *operation_out) {
+    if (given->size_bytes == sizeof(*given)) {
+        *operation_out = *given;
+        return true;
+    }
     *operation_out = (struct henge_operation){.size_bytes = sizeof(*operation_out)};
     if (!caller_struct_has_size(given, FIRST_BYTES)) {
         return false;
@@ -97,9 +101,9 @@ bool terms_read(const struct henge_operation *operation, const struct henge_term
     return !terms_have_expiry(terms_out) || operation->kind == HENGE_OP_PUT;
 }
 
-enum henge_status operation_start(struct henge_shard *shard,
-                                  const struct henge_operation *operation,
-                                  const struct henge_terms *terms) {
+HOT_PATH enum henge_status operation_start(struct henge_shard *shard,
+                                           const struct henge_operation *operation,
+                                           const struct henge_terms *terms) {
     if (shard->is_closed) {
         return HENGE_STOPPED;
     }
@@ -114,8 +118,8 @@ enum henge_status operation_start(struct henge_shard *shard,
     return status;
 }
 
-enum henge_status henge_shard_submit(struct henge_shard *shard,
-                                     const struct henge_operation *given) {
+HOT_PATH enum henge_status henge_shard_submit(struct henge_shard *shard,
+                                              const struct henge_operation *given) {
     struct henge_operation operation;
     if (!operation_read(shard->replica, given, &operation)) {
         return HENGE_INVALID;

@@ -25,7 +25,7 @@ enum { REVIEW_DIVISOR = 8 };
 static bool has_quorum_in_sight(struct henge_shard *shard, const struct henge_quorum *quorum) {
     struct henge_quorum trial = *quorum;
     for (uint32_t i = 0; i < trial.count; i++) {
-        if (peer_at(shard, trial.slots[i])->shards == 0 && trial.slots[i] != shard->self &&
+        if (trial.slots[i] != shard->self && peer_at(shard, trial.slots[i])->shards == 0 &&
             henge_quorum_fail(&trial, trial.slots[i])) {
             return false;
         }
@@ -62,9 +62,10 @@ static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
 }
 
 /* Fails the operations that have expired, that their senders should redirect to another member, or
- * that the primary's release lacks. */
-static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
+ * that the primary's release lacks. Returns whether any operation has completed. */
+static bool fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
+    bool has_completed = false;
     for (struct operation *operation = queue->first;; operation = operation->next) {
         const uint64_t lead_ns = operation_is_read(operation) ? 0 : queue->lead_ns;
         if (operation_has_expired(operation, shard->now_ns + lead_ns)) {
@@ -74,13 +75,15 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
         } else if (!is_own && !forward_is_supported(shard, queue->primary, operation)) {
             operation_fail(shard, queue, operation, false, HENGE_UNSUPPORTED);
         }
+        has_completed |= operation->is_completed;
         if (operation == last) {
-            return;
+            return has_completed;
         }
     }
 }
 
 static void begin(struct henge_shard *shard, struct queue *queue) {
+    const bool is_first_attempt = queue->began_ns == 0;
     queue->primary = henge_view_primary(shard->view, queue->hash, &queue->token);
     queue->lead_ns = queue->epoch == shard->epoch ? queue->lead_ns : 0;
     queue->epoch = shard->epoch;
@@ -88,8 +91,8 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
     queue->obsolete_ns = 0;
     const bool is_own = queue->primary == shard->self && shard_has(shard, queue->hash);
     if (!queue->is_in_doubt) {
-        fail_unwanted(shard, queue, is_own);
-        if (!queue_prune(shard, queue) || !queue_unhold(shard, queue)) {
+        const bool needs_pruning = fail_unwanted(shard, queue, is_own) || !is_first_attempt;
+        if ((needs_pruning && !queue_prune(shard, queue)) || !queue_unhold(shard, queue)) {
             return;
         }
     }

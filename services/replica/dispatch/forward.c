@@ -97,7 +97,8 @@ void forward_abandon(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static void forwarded(struct henge_shard *shard, void *owner, const struct answer *answer) {
+HOT_PATH static void forwarded(struct henge_shard *shard, void *owner,
+                               const struct answer *answer) {
     struct queue *queue = owner;
     queue->forward = NULL;
     if (answer->status == ANSWER_DONE) {
@@ -236,7 +237,7 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue, s
     return call;
 }
 
-void forward_begin(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void forward_begin(struct henge_shard *shard, struct queue *queue) {
     const struct batch_summary batch =
         choose_batch(queue, forward_is_fenced(shard, queue->primary));
     const size_t bytes =
@@ -332,7 +333,7 @@ static void add_result(struct origin *origin, const struct henge_result *result,
     }
 }
 
-static void collect(void *origin, const struct henge_result *result) {
+HOT_PATH static void collect(void *origin, const struct henge_result *result) {
     add_result(origin, result, false);
 }
 
@@ -418,8 +419,8 @@ static void enqueue(struct henge_shard *shard, const struct request *request, ui
     }
 }
 
-void forward_receive(struct henge_shard *shard, const struct request *request,
-                     struct respondent respondent) {
+HOT_PATH void forward_receive(struct henge_shard *shard, const struct request *request,
+                              struct respondent respondent) {
     struct henge_record first;
     const uint32_t count = count_operations(request, &first);
     const uint64_t hash = count > 0 ? routing_hash(shard, &first) : 0;

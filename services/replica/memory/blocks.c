@@ -5,27 +5,13 @@
 
 /* The free lists hold at most this fraction of the limit. They are disabled under ASan, where they
  * would hide a use after free. */
-#if SANITIZER_ADDRESS
-#define RECYCLED_BYTES_MAX(blocks) 0
-#else
-#define RECYCLED_BYTES_MAX(blocks) ((blocks)->bytes_max / 16)
-#endif
-
-/* Returns BLOCK_CLASSES or more for a size that is not recycled. */
-static unsigned class_of(size_t bytes) {
-    return bytes <= BLOCK_BYTES_MIN
-               ? 0
-               : (unsigned)(64 - __builtin_clzll((bytes - 1) / BLOCK_BYTES_MIN));
-}
-
-size_t blocks_rounded(size_t bytes) {
-    const unsigned size_class = class_of(bytes);
-    return size_class < BLOCK_CLASSES ? (size_t)BLOCK_BYTES_MIN << size_class : bytes;
-}
+enum { RECYCLED_DIVISOR = 16 };
 
 void blocks_init(struct blocks *blocks, const struct henge_allocator *allocator,
                  uint64_t bytes_max) {
-    *blocks = (struct blocks){.bytes_max = bytes_max};
+    *blocks = (struct blocks){.bytes_max = bytes_max,
+                              .recycled_bytes_left =
+                                  SANITIZER_ADDRESS ? 0 : bytes_max / RECYCLED_DIVISOR};
     memory_init(&blocks->memory, allocator);
 }
 
@@ -43,17 +29,7 @@ static bool has_space(const struct blocks *blocks, size_t bytes) {
     return blocks_held(blocks) + bytes <= blocks->bytes_max;
 }
 
-void *blocks_alloc(struct blocks *blocks, size_t bytes) {
-    const unsigned size_class = class_of(bytes);
-    bytes = blocks_rounded(bytes);
-    if (size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
-        blocks->recycled[size_class] != NULL) {
-        void *block = blocks->recycled[size_class];
-        blocks->recycled[size_class] = *(void **)block;
-        blocks_prefetch(blocks->recycled[size_class], bytes);
-        blocks->recycled_bytes -= bytes;
-        return block;
-    }
+void *blocks_create(struct blocks *blocks, size_t bytes) {
     if (!has_space(blocks, bytes)) {
         return NULL;
     }
@@ -64,15 +40,8 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes) {
     return shared != NULL ? shared->bytes : NULL;
 }
 
-void blocks_release(struct blocks *blocks, void *block, size_t bytes) {
-    const unsigned size_class = class_of(bytes);
-    bytes = blocks_rounded(bytes);
-    if (block != NULL && size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
-        blocks->recycled_bytes + bytes <= RECYCLED_BYTES_MAX(blocks)) {
-        *(void **)block = blocks->recycled[size_class];
-        blocks->recycled[size_class] = block;
-        blocks->recycled_bytes += bytes;
-    } else if (bytes < BLOCK_SHARED_BYTES_MIN) {
+void blocks_destroy(struct blocks *blocks, void *block, size_t bytes) {
+    if (bytes < BLOCK_SHARED_BYTES_MIN) {
         memory_release(&blocks->memory, block, bytes, HENGE_MEMORY_CORE);
     } else {
         shared_bytes_release(&blocks->memory, blocks_shared(block, bytes), HENGE_MEMORY_CORE);
@@ -90,24 +59,18 @@ bool byte_buffer_hold(struct blocks *blocks, struct byte_buffer *buffer,
     return true;
 }
 
-uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, size_t more) {
-    const size_t size = buffer->size + more;
-    if (size > buffer->capacity || buffer->bytes == NULL) {
-        const size_t grown = buffer->capacity + buffer->capacity / 2;
-        const size_t capacity = blocks_rounded(size > grown ? size : grown);
-        uint8_t *bytes = blocks_alloc(blocks, capacity);
-        if (bytes == NULL) {
-            return NULL;
-        }
-        if (buffer->bytes != NULL) {
-            memcpy(bytes, buffer->bytes, buffer->size);
-            blocks_release(blocks, buffer->bytes, buffer->capacity);
-        }
-        buffer->bytes = bytes;
-        buffer->capacity = capacity;
+bool byte_buffer_grow(struct blocks *blocks, struct byte_buffer *buffer, size_t size) {
+    const size_t grown = buffer->capacity + buffer->capacity / 2;
+    const size_t capacity = blocks_rounded(size > grown ? size : grown);
+    uint8_t *bytes = blocks_alloc(blocks, capacity);
+    if (bytes == NULL) {
+        return false;
     }
-    buffer->size = size;
-    return buffer->bytes + size - more;
+    memcpy(bytes, buffer->bytes, buffer->size);
+    blocks_release(blocks, buffer->bytes, buffer->capacity);
+    buffer->bytes = bytes;
+    buffer->capacity = capacity;
+    return true;
 }
 
 bool byte_buffer_append(struct blocks *blocks, struct byte_buffer *buffer, const void *bytes,

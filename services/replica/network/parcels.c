@@ -121,7 +121,7 @@ void parcels_post(struct henge_shard *shard) {
     list_init(&shard->parcels.staged);
     for (uint32_t i = 0; i < shard->replica->options.shards; i++) {
         if (has_mail[i]) {
-            messenger_wake(shard->replica->shards[i]->messenger);
+            shard_notify(shard->replica->shards[i]);
         }
     }
 }

@@ -12,7 +12,7 @@
 
 #include "services/replica/network/peers.h"
 
-enum { PARCEL_BYTES = 512 };
+enum { PARCEL_BYTES = 1024 }; /* a body that does not fit costs an allocation */
 
 /* What the shard that receives a parcel does with its request. */
 struct errand {

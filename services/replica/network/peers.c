@@ -9,8 +9,8 @@
  * otherwise bring a deleted key back. An empty answer means that the request's outcome is unknown.
  * The rejection of a WRITE whose `next` is 1 promises that it was not admitted.
  *
- * A shard's thread still copies a value when it is submitted, forwarded or given a version. Each
- * copy of 16 MiB delays its other operations by a few milliseconds. */
+ * A shard's thread copies a large value when it is submitted, sent and received. Each copy of
+ * 16 MiB delays its other operations by a few milliseconds. */
 #include "services/replica/network/peers.h"
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
@@ -45,8 +45,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     return peer;
 }
 
-__attribute__((noinline)) static const struct peer *peer_refresh(struct henge_shard *shard,
-                                                                 uint32_t slot) {
+const struct peer *peer_refresh(struct henge_shard *shard, uint32_t slot) {
     static const struct peer none = {.involved = {UINT64_MAX, UINT64_MAX}};
     struct peers *peers = &shard->peers;
     while (slot >= peers->slots_capacity) {
@@ -61,14 +60,6 @@ __attribute__((noinline)) static const struct peer *peer_refresh(struct henge_sh
     peers->by_slot[slot] = peer_look_up(shard, slot);
     peers->by_slot[slot].involved = involved;
     return &peers->by_slot[slot];
-}
-
-/* Each operation calls this about ten times, so it is kept small enough to be inlined. */
-const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
-    const struct peers *peers = &shard->peers;
-    return slot < peers->slots_capacity && peers->by_slot[slot].view_number == shard->view->number
-               ? &peers->by_slot[slot]
-               : peer_refresh(shard, slot);
 }
 
 void peer_note_involved(struct henge_shard *shard, uint32_t slot,
@@ -143,11 +134,10 @@ struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t ind
         return NULL;
     }
     const uint32_t *found = map_find(&shard->peers.link_index, key);
-    return found != NULL ? shard->peers.links[*found] : link_create(shard, key, slot, index);
-}
-
-struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash) {
-    return link_at(shard, slot, lane_index(hash, peer_at(shard, slot)->shards));
+    struct peer_link *link =
+        found != NULL ? shard->peers.links[*found] : link_create(shard, key, slot, index);
+    shard->peers.by_slot[slot].recent_link = link;
+    return link;
 }
 
 static void link_unblock(struct henge_shard *shard, struct peer_link *link) {

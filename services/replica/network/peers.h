@@ -17,6 +17,7 @@ struct peer {
     bool is_hung;             /* according to its own report */
     bool loses_replies;       /* it reports that its large packets to this member are dropped */
     enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
+    struct peer_link *recent_link; /* spares most calls of link_for their search */
     /* This shard's latest version when the member last acknowledged one of its writes, or when
      * peer_note_involved was called. Unlike the other fields, it outlives the view. */
     struct henge_record_version involved;
@@ -100,7 +101,14 @@ static inline uint64_t deadline_of(const struct henge_shard *shard, const struct
 }
 
 void links_init(struct henge_shard *shard);
-const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+/* For peer_at. */
+const struct peer *peer_refresh(struct henge_shard *shard, uint32_t slot);
+static inline const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
+    const struct peers *peers = &shard->peers;
+    return slot < peers->slots_capacity && peers->by_slot[slot].view_number == shard->view->number
+               ? &peers->by_slot[slot]
+               : peer_refresh(shard, slot);
+}
 /* The member may have writes up to this version that another owner lacks: see outage.h. */
 void peer_note_involved(struct henge_shard *shard, uint32_t slot,
                         struct henge_record_version version);
@@ -114,7 +122,13 @@ static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
 /* Returns NULL if the member has no such shard, or if out of memory. */
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Like link_at, for the shard that stores this hash. */
-struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash);
+static inline struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash) {
+    const struct peer *peer = peer_at(shard, slot);
+    const uint32_t index = lane_index(hash, peer->shards);
+    return peer->recent_link != NULL && peer->recent_link->index == index
+               ? peer->recent_link
+               : link_at(shard, slot, index);
+}
 
 /* Creates a call to be used as a respondent. Returns NULL if out of memory. */
 struct call *call_create(struct henge_shard *shard,

@@ -101,10 +101,8 @@ static enum list_grade grade_for(struct henge_shard *shard, uint32_t slot, uint6
     return trust_grade_list(link, token);
 }
 
-bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash) {
-    if (quorum->since_epoch <= shard->readiness.epoch || MUTANT(READY_WITHOUT_LISTS)) {
-        return true;
-    }
+SLOW_PATH static bool has_lists_for(struct henge_shard *shard, const struct henge_quorum *quorum,
+                                    uint64_t hash) {
     /* A member that is being refilled lacks settled records, which are in no list. */
     const struct topology_member *self = roster_at(shard->view, shard->self);
     if (self == NULL || member_is_empty(self)) {
@@ -119,8 +117,13 @@ bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, 
     return trust_has_lists(shard, *quorum, grades);
 }
 
-enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
-                    const struct henge_record *copy) {
+bool is_ready_for(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash) {
+    return quorum->since_epoch <= shard->readiness.epoch || MUTANT(READY_WITHOUT_LISTS) ||
+           has_lists_for(shard, quorum, hash);
+}
+
+HOT_PATH enum trust trust_of(struct henge_shard *shard, const struct henge_quorum *quorum,
+                             const struct henge_record *copy) {
     const struct entry *entry = unsettled_find(&shard->unsettled, copy);
     const bool is_absent = copy->version.high == 0 && copy->version.low == 0;
     const bool is_committed = is_committed_here(shard, entry, copy->version, quorum->since_epoch);

@@ -343,7 +343,8 @@ static void shorten_batch(struct queue *queue, struct operation *last) {
     queue->batch_last = last;
 }
 
-enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
+SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct queue *queue,
+                                       struct value *value_out) {
     struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
     const bool expires = has_expired(&batch, batch.value.expires_ms);
     if (expires) {
@@ -389,4 +390,21 @@ enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct v
            : rewrites             ? EFFECT_REWRITE
            : changes              ? EFFECT_TOMBSTONE
                                   : EFFECT_NONE;
+}
+
+/* The most common batch is a single get of a value that does not expire. */
+HOT_PATH enum effect batch_apply(struct henge_shard *shard, struct queue *queue,
+                                 struct value *value_out) {
+    struct operation *get = queue->first;
+    if (get->kind != HENGE_OP_GET || get->terms != NULL || !is_single_request(queue)) {
+        return apply_all(shard, queue, value_out);
+    }
+    const struct value value = value_in(&queue->base);
+    if (value.expires_ms != 0 || check_limits(shard, queue, get) != HENGE_OK) {
+        return apply_all(shard, queue, value_out);
+    }
+    get->result = (struct henge_result){
+        .existed = value.bytes != NULL, .value = value.bytes, .value_bytes = value.size};
+    *value_out = value;
+    return EFFECT_NONE;
 }

@@ -67,7 +67,7 @@ static struct call *send_request(struct henge_shard *shard, struct peer_link *ta
     return call_send(shard, target, &request, answered, duration_ms != 0 ? &target->lease : NULL);
 }
 
-static void renew(struct henge_shard *shard, struct peer_link *target) {
+SLOW_PATH static void renew(struct henge_shard *shard, struct peer_link *target) {
     const struct leases *leases = &shard->leases;
     struct lease *lease = &target->lease;
     lease->asked_ns = leases->now_ns;
@@ -85,22 +85,20 @@ bool leases_cover(struct henge_shard *shard, const struct henge_quorum *quorum, 
     if (leases->now_ns == 0) {
         leases->now_ns = lease_clock_ns(shard->replica);
     }
-    /* This member needs no lease from itself, because the shard has the view pinned. */
     struct henge_quorum promised = *quorum;
-    bool is_covered = false;
     for (uint32_t i = 0; i < quorum->count; i++) {
         const uint32_t slot = quorum->slots[i];
         struct peer_link *target = slot != shard->self ? link_for(shard, slot, hash) : NULL;
         if (target != NULL && leases->now_ns >= target->lease.renew_ns) {
             renew(shard, target);
         }
-        if (!is_covered && (slot == shard->self ||
-                            (target != NULL && leases->now_ns < target->lease.trusted_ns))) {
-            is_covered = henge_quorum_add(&promised, slot) ||
-                         (target != NULL && MUTANT(LEASE_WITHOUT_QUORUM));
+        if (target != NULL && leases->now_ns < target->lease.trusted_ns) {
+            promised.added |= (uint16_t)(1U << i);
         }
     }
-    return is_covered;
+    /* This member needs no lease from itself, because the shard has the view pinned. */
+    return (promised.added != 0 && MUTANT(LEASE_WITHOUT_QUORUM)) ||
+           henge_quorum_add(&promised, shard->self);
 }
 
 static void release(struct henge_shard *shard, struct peer_link *target, uint64_t now_ns) {

@@ -69,7 +69,8 @@ static size_t held_bytes(const struct queue *queue) {
     return bytes;
 }
 
-static void start(struct henge_shard *shard, struct queue *queue, struct round_options options) {
+SLOW_PATH static void start(struct henge_shard *shard, struct queue *queue,
+                            struct round_options options) {
     if (options.kind != REQUEST_WRITE && !reserve(shard, queue, held_bytes(queue))) {
         return;
     }
@@ -116,7 +117,7 @@ static void first_write_ended(struct henge_shard *shard, void *owner, struct rou
     write_ended(shard, queue, result);
 }
 
-static void send_write(struct henge_shard *shard, struct queue *queue, bool is_first) {
+SLOW_PATH static void send_write(struct henge_shard *shard, struct queue *queue, bool is_first) {
     COUNT(shard, write_rounds, 1);
     start(shard, queue,
           (struct round_options){.kind = REQUEST_WRITE,
@@ -144,8 +145,8 @@ static struct henge_record_version stored_version(struct henge_shard *shard, str
     return version;
 }
 
-static void write_version(struct henge_shard *shard, struct queue *queue, struct value value,
-                          bool changes) {
+SLOW_PATH static void write_version(struct henge_shard *shard, struct queue *queue,
+                                    struct value value, bool changes) {
     if (!value.is_new && MUTANT(EXPIRY_LOST_BY_REWRITE)) {
         value.expires_ms = 0;
     }
@@ -167,7 +168,6 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
                                         .value = value.bytes,
                                         .value_bytes = value.size,
                                         .is_deleted = value.bytes == NULL};
-    const uint64_t expiry = htole64(value.expires_ms);
     const size_t expiry_bytes = value.expires_ms != 0 ? EXPIRY_BYTES : 0;
     const size_t bytes = wire_record_bytes(queue->key_bytes, value.size + expiry_bytes);
     struct byte_buffer write = {0};
@@ -179,7 +179,7 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
         (!queue->is_in_doubt && (shard->is_stopping || handover_is_deposed(shard) ||
                                  space_delays_write(shard, &record))) ||
-        !wire_put_record_with(&shard->blocks, &write, &record, &expiry, expiry_bytes)) {
+        !queue_put_record(shard, queue, &write, &record, value.expires_ms)) {
         queue_retry(shard, queue);
         return;
     }
@@ -208,8 +208,8 @@ static bool is_from_the_future(const struct queue *queue, const struct byte_buff
 }
 
 /* Asks the owners how their versions compare with that of `known`. */
-static void read_versions(struct henge_shard *shard, struct queue *queue,
-                          const struct byte_buffer *known, struct round_options options) {
+SLOW_PATH static void read_versions(struct henge_shard *shard, struct queue *queue,
+                                    const struct byte_buffer *known, struct round_options options) {
     const struct henge_record key = {.version = record_in(known).version,
                                      .key = queue->key,
                                      .key_bytes = queue->key_bytes,
@@ -367,7 +367,7 @@ static void choose_base(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
+HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     struct queue *queue = call->owner;
     /* Rule 2: a failure of the storage may have rolled the copy back. */
     const bool is_outdated =
@@ -381,7 +381,7 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
         queue->wanted_bytes =
             (uint32_t)time_later(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
         queue_retry(shard, queue);
-    } else if (!turns_end_loads(shard, queue, call->is_incomplete)) {
+    } else if (!is_single_request(queue) && !turns_end_loads(shard, queue, call->is_incomplete)) {
         queue_advance(shard, queue);
     } else if (may_have_lost_newer(shard, queue, call)) {
         read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
@@ -404,6 +404,10 @@ static void doubt_read_ended(struct henge_shard *shard, void *owner, struct roun
     }
 }
 
+SLOW_PATH static void write_without_base(struct henge_shard *shard, struct queue *queue) {
+    execute_on_own_copy(shard, queue, false);
+}
+
 static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) {
     const struct operation *first = queue->first;
     return first->kind == HENGE_OP_PUT && !first->is_completed &&
@@ -412,7 +416,7 @@ static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) 
            check_limits(shard, queue, first) == HENGE_OK;
 }
 
-void primary_begin(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void primary_begin(struct henge_shard *shard, struct queue *queue) {
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
     if (!admit_write(shard, queue) ||
@@ -429,7 +433,7 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
                           (struct round_options){.ended = doubt_read_ended});
         }
     } else if (needs_no_base(shard, queue)) {
-        execute_on_own_copy(shard, queue, false);
+        write_without_base(shard, queue);
     } else if (queue_admit(shard, queue, load_charge())) {
         const struct get get = {.reserved_bytes = queue->charge.bytes, .charge = load_charge()};
         queue->state = QUEUE_LOADING;

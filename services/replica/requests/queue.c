@@ -77,13 +77,15 @@ static struct queue *queue_for(struct henge_shard *shard, uint16_t index,
     struct queue *queue = MUTANT(ROUNDS_OVERLAP) ? NULL : find(*bucket, key, is_part);
     if (queue == NULL &&
         (queue = blocks_alloc(&shard->blocks, sizeof(*queue) + key->key_bytes)) != NULL) {
-        *queue = (struct queue){.next_in_bucket = *bucket,
-                                .hash = key->hash,
-                                .bucket = index,
-                                .is_part = is_part,
-                                .expiry_ns = TIME_NEVER,
-                                .since_ns = time_later(shard->now_ns, shard->submitted_ns),
-                                .key_bytes = key->key_bytes};
+        /* With a size that is not constant, GCC calls memset instead of its own slower loop. */
+        memset(queue, 0, sizeof(*queue) + key->key_bytes);
+        queue->next_in_bucket = *bucket;
+        queue->hash = key->hash;
+        queue->bucket = index;
+        queue->is_part = is_part;
+        queue->expiry_ns = TIME_NEVER;
+        queue->since_ns = time_later(shard->now_ns, shard->submitted_ns);
+        queue->key_bytes = key->key_bytes;
         memcpy(queue->key, key->key, key->key_bytes);
         *bucket = queue;
         shard->queues.count++;
@@ -121,34 +123,99 @@ static size_t block_bytes(size_t argument_bytes, bool has_terms) {
                      : sizeof(struct operation) + argument_bytes;
 }
 
-struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
-                                 const struct henge_operation *given,
-                                 const struct henge_terms *terms, uint64_t cutoff_ns) {
-    const size_t size = block_bytes(given->value_bytes, terms != NULL);
+/* A large put's value has a block of its own, in its place within the record to be written. */
+static size_t record_capacity(size_t key_bytes, size_t value_bytes) {
+    return wire_record_bytes(key_bytes, value_bytes + EXPIRY_BYTES);
+}
+
+static uint8_t *record_of(const struct operation *operation) {
+    return operation->argument != operation->bytes
+               ? operation->argument - operation->queue->key_bytes - WIRE_RECORD_HEADER_BYTES
+               : NULL;
+}
+
+static void operation_free(struct henge_shard *shard, struct operation *operation) {
+    uint8_t *record = record_of(operation);
+    if (record != NULL) {
+        blocks_release(&shard->blocks, record,
+                       record_capacity(operation->queue->key_bytes, operation->argument_bytes));
+    }
+    byte_buffer_free(&shard->blocks, &operation->value);
+    byte_buffer_free(&shard->blocks, &operation->reply);
+    blocks_release(
+        &shard->blocks, operation,
+        block_bytes(record != NULL ? 0 : operation->argument_bytes, operation->terms != NULL));
+}
+
+/* Returns the block that has this value in place, unless an earlier attempt still shares it. */
+static struct shared_bytes *block_with(const struct queue *queue,
+                                       const struct henge_record *record) {
+    BATCH_FOR_EACH(operation, queue) {
+        if (operation->argument == record->value && record_of(operation) != NULL) {
+            struct shared_bytes *shared =
+                blocks_shared(record_of(operation), operation->argument_bytes);
+            return shared_bytes_is_exclusive(shared) ? shared : NULL;
+        }
+    }
+    return NULL;
+}
+
+bool queue_put_record(struct henge_shard *shard, const struct queue *queue,
+                      struct byte_buffer *buffer, const struct henge_record *record,
+                      uint64_t expires_ms) {
+    const uint64_t expiry = htole64(expires_ms);
+    const size_t expiry_bytes = expires_ms != 0 ? EXPIRY_BYTES : 0;
+    struct shared_bytes *shared =
+        record->value_bytes >= BLOCK_SHARED_BYTES_MIN ? block_with(queue, record) : NULL;
+    if (shared == NULL) {
+        return wire_put_record_with(&shard->blocks, buffer, record, &expiry, expiry_bytes);
+    }
+    if (!byte_buffer_hold(&shard->blocks, buffer, shared)) {
+        return false;
+    }
+    buffer->size = wire_record_bytes(record->key_bytes, record->value_bytes + expiry_bytes);
+    memcpy(buffer->bytes + WIRE_RECORD_HEADER_BYTES, record->key, record->key_bytes);
+    wire_frame_record(buffer->bytes, record, &expiry, expiry_bytes);
+    return true;
+}
+
+HOT_PATH struct operation *queue_add_with(struct henge_shard *shard, uint64_t hash,
+                                          const struct henge_operation *given,
+                                          const struct henge_terms *terms, uint64_t cutoff_ns) {
+    const bool is_large =
+        given->value_bytes >= BLOCK_SHARED_BYTES_MIN && given->kind == HENGE_OP_PUT;
+    const size_t inline_bytes = is_large ? 0 : given->value_bytes;
+    const size_t size = block_bytes(inline_bytes, terms != NULL);
+    const size_t capacity = record_capacity(given->key_bytes, given->value_bytes);
     const struct henge_record key = {hash, .key = given->key, .key_bytes = given->key_bytes};
     const uint16_t bucket = bucket_of(shard, &key);
     __builtin_prefetch(&shard->queues.buckets[bucket]);
-    struct operation *operation = blocks_alloc(&shard->blocks, size);
+    uint8_t *record = is_large ? blocks_alloc(&shard->blocks, capacity) : NULL;
+    struct operation *operation =
+        is_large && record == NULL ? NULL : blocks_alloc(&shard->blocks, size);
     struct queue *queue =
         operation != NULL ? queue_for(shard, bucket, &key, given->kind == OP_PART) : NULL;
     if (queue == NULL) {
         blocks_release(&shard->blocks, operation, size);
+        blocks_release(&shard->blocks, record, capacity);
         return NULL;
     }
-    *operation = (struct operation){.queue = queue,
-                                    .kind = given->kind,
-                                    .command = given->command,
-                                    .cutoff_ns = cutoff_ns,
-                                    .deadline_ns = cutoff_ns,
-                                    .arrived_ns = time_later(shard->now_ns, shard->submitted_ns),
-                                    .done = given->done,
-                                    .context = given->context,
-                                    .argument_bytes = given->value_bytes};
+    *operation = (struct operation){
+        .queue = queue,
+        .kind = given->kind,
+        .command = given->command,
+        .cutoff_ns = cutoff_ns,
+        .deadline_ns = cutoff_ns,
+        .arrived_ns = time_later(shard->now_ns, shard->submitted_ns),
+        .done = given->done,
+        .context = given->context,
+        .argument = is_large ? record + WIRE_RECORD_HEADER_BYTES + key.key_bytes : operation->bytes,
+        .argument_bytes = given->value_bytes};
     if (given->value_bytes > 0) {
         memcpy(operation->argument, given->value, given->value_bytes);
     }
     if (terms != NULL) {
-        operation->terms = (void *)((uint8_t *)operation + terms_offset(given->value_bytes));
+        operation->terms = (void *)((uint8_t *)operation + terms_offset(inline_bytes));
         *operation->terms = (struct terms){.given = *terms};
     }
     *(queue->first == NULL ? &queue->first : &queue->last->next) = operation;
@@ -232,22 +299,24 @@ static void report(struct henge_shard *shard, struct operation *operation,
     operation->done(operation->context, result);
 }
 
-void operation_complete(struct henge_shard *shard, struct operation *operation,
-                        const struct henge_result *result) {
-    const struct henge_result doubt = {HENGE_IN_DOUBT, .status = HENGE_GONE};
+SLOW_PATH static void report_superseded(struct henge_shard *shard, struct operation *first,
+                                        const struct henge_result *result) {
+    for (; first != NULL && first->is_superseded; first = first->next) {
+        report(shard, first, result);
+    }
+}
+
+HOT_PATH void operation_complete(struct henge_shard *shard, struct operation *operation,
+                                 const struct henge_result *result) {
+    static const struct henge_result doubt = {HENGE_IN_DOUBT, .status = HENGE_GONE};
     blocks_prefetch(operation, sizeof(*operation));
     blocks_prefetch(result->value, result->value_bytes);
     __builtin_prefetch(operation->context);
     __builtin_prefetch(&shard->queues.buckets[operation->queue->bucket]); /* for queue_free */
-    if (operation->is_superseded) {
-        report(shard, operation, &doubt);
-        return;
+    if (!operation->is_superseded && operation->next != NULL) {
+        report_superseded(shard, operation->next, result->outcome == HENGE_DONE ? result : &doubt);
     }
-    for (struct operation *earlier = operation->next; earlier != NULL && earlier->is_superseded;
-         earlier = earlier->next) {
-        report(shard, earlier, result->outcome == HENGE_DONE ? result : &doubt);
-    }
-    report(shard, operation, result);
+    report(shard, operation, operation->is_superseded ? &doubt : result);
 }
 
 void operation_fail(struct henge_shard *shard, const struct queue *queue,
@@ -283,9 +352,7 @@ void queue_release(struct henge_shard *shard, struct queue *queue) {
     byte_buffer_free(&shard->blocks, &queue->write);
     byte_buffer_free(&shard->blocks, &queue->question);
     budget_release(&shard->budgets, &queue->charge);
-    if (queue->write_charge.bytes > 0) {
-        budget_release(&shard->budgets, &queue->write_charge);
-    }
+    budget_release(&shard->budgets, &queue->write_charge);
 }
 
 void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
@@ -299,10 +366,7 @@ void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
             continue;
         }
         *link = operation->next;
-        byte_buffer_free(&shard->blocks, &operation->value);
-        byte_buffer_free(&shard->blocks, &operation->reply);
-        blocks_release(&shard->blocks, operation,
-                       block_bytes(operation->argument_bytes, operation->terms != NULL));
+        operation_free(shard, operation);
     }
 }
 
@@ -319,7 +383,7 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue) {
     return true;
 }
 
-void queue_advance(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void queue_advance(struct henge_shard *shard, struct queue *queue) {
     if (queue_prune(shard, queue)) {
         queue->state = QUEUE_SCHEDULED;
         queue->wanted_bytes = queue->awaited.bytes = 0;

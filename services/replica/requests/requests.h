@@ -147,8 +147,9 @@ struct operation {
     struct henge_result result;      /* the result, if that write commits */
     struct byte_buffer value, reply; /* from the update function */
     struct terms *terms;             /* NULL if it has none */
+    uint8_t *argument;               /* in `bytes`, unless it is the value of a large put */
     size_t argument_bytes;
-    uint8_t argument[];
+    uint8_t bytes[];
 };
 
 enum queue_state {
@@ -230,6 +231,12 @@ static inline bool operation_is_read(const struct operation *operation) {
     return !operation_traits(operation->kind).may_write;
 }
 
+/* Returns whether the batch is just one pending operation, and that is no background work. */
+static inline bool is_single_request(const struct queue *queue) {
+    return queue->first == queue->batch_last && queue->first->duty == DUTY_NONE &&
+           !queue->first->is_completed;
+}
+
 static inline bool batch_may_write(const struct queue *queue) {
     BATCH_FOR_EACH(operation, queue) {
         if (!operation_is_read(operation)) {
@@ -259,6 +266,11 @@ static inline struct operation *queue_add(struct henge_shard *shard, uint64_t ha
                                           const struct henge_operation *given, uint64_t cutoff_ns) {
     return queue_add_with(shard, hash, given, NULL, cutoff_ns);
 }
+/* Puts a record of the queue's key in an empty buffer, which may then only be freed. The value of
+ * a large put in the batch is usually not copied. Returns false if out of memory. */
+bool queue_put_record(struct henge_shard *shard, const struct queue *queue,
+                      struct byte_buffer *buffer, const struct henge_record *record,
+                      uint64_t expires_ms);
 /* Returns whether the key has operations. */
 bool queue_exists(struct henge_shard *shard, const struct henge_record *key);
 /* Calls `done`, unless it has already been called. */
@@ -295,7 +307,12 @@ struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_wri
 void queue_retry(struct henge_shard *shard, struct queue *queue);
 /* Returns true if the budget admits the charge. Otherwise ends the attempt, and the next one starts
  * once it does. The batch must not be in doubt. */
-bool queue_admit(struct henge_shard *shard, struct queue *queue, struct charge charge);
+bool queue_admit_in_line(struct henge_shard *shard, struct queue *queue, struct charge charge);
+static inline bool queue_admit(struct henge_shard *shard, struct queue *queue,
+                               struct charge charge) {
+    return (!shard->queues.has_blocked && budget_admits(&shard->budgets, charge)) ||
+           queue_admit_in_line(shard, queue, charge);
+}
 /* Like queue_admit, and raises the attempt's charge to this one. */
 bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge charge);
 /* Returns true if the key's flow admits the operations that are held. Otherwise they wait. */

@@ -25,7 +25,8 @@ void queue_retry(struct henge_shard *shard, struct queue *queue) {
     queue->state = QUEUE_WAITING;
 }
 
-bool queue_admit(struct henge_shard *shard, struct queue *queue, struct charge charge) {
+SLOW_PATH bool queue_admit_in_line(struct henge_shard *shard, struct queue *queue,
+                                   struct charge charge) {
     struct list_link *line = &shard->queues.blocked[charge.budget * BUDGET_USERS + charge.user];
     const bool has_waited = queue->awaited.bytes != 0;
     if (budget_admits(&shard->budgets, charge) &&

@@ -113,10 +113,13 @@ static inline struct charge budget_take(struct budgets *budgets, struct charge c
 
 /* Empties the charge. */
 static inline void budget_release(struct budgets *budgets, struct charge *charge) {
+    if (charge->bytes == 0) {
+        return;
+    }
     budgets->of[charge->budget].used -= charge->bytes;
     budgets->of[charge->budget].used_by_small -= charge_is_small(*charge) ? charge->bytes : 0;
     budgets->of[charge->budget].by_user[charge->user] -= charge->bytes;
-    budgets->has_released |= charge->bytes > 0;
+    budgets->has_released = true;
     charge->bytes = 0;
 }
 

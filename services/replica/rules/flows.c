@@ -21,6 +21,7 @@
  * reads that are mixed with many small ones, and they may time out as not executed. */
 #include "services/replica/rules/flows.h"
 #include "base/assert.h"
+#include "base/inlining.h"
 #include "base/mutant.h"
 
 #define INTERVAL_NS (10 * NS_PER_MS) /* the shortest, unless the flow drains */
@@ -139,14 +140,12 @@ static void admit(struct flow *flow, uint64_t now_ns, uint64_t outstanding) {
     flow->interval.admitted++;
 }
 
-enum henge_status flow_check(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
-                             struct charge charge, uint64_t limit_ns, uint64_t delay_ns) {
+/* Returns HENGE_OK or HENGE_BUSY. */
+SLOW_PATH static enum henge_status check_limits(struct flows *flows, const struct budgets *budgets,
+                                                uint64_t now_ns, struct charge charge,
+                                                uint64_t limit_ns, uint64_t delay_ns) {
     struct flow *flow = &flows->of[charge.user];
     const uint64_t outstanding = budget_held(budgets, charge);
-    if (flow->burst_ns != now_ns) {
-        flow->burst_ns = now_ns;
-        flow->before_burst = outstanding;
-    }
     const bool misses_delay =
         delay_ns < limit_ns && is_shard_over(flows, budgets, now_ns, flow, outstanding, delay_ns);
     const bool misses_limit =
@@ -165,11 +164,26 @@ enum henge_status flow_check(struct flows *flows, const struct budgets *budgets,
                      limit_ns)) {
         return shed(flow, now_ns, limit_ns);
     }
-    if (!budget_admits(budgets, charge)) {
-        return HENGE_FULL;
-    }
     if (is_probe) {
         flows->probe = charge;
+    }
+    return HENGE_OK;
+}
+
+enum henge_status flow_check(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                             struct charge charge, uint64_t limit_ns, uint64_t delay_ns) {
+    struct flow *flow = &flows->of[charge.user];
+    const uint64_t outstanding = budget_held(budgets, charge);
+    if (flow->burst_ns != now_ns) {
+        flow->burst_ns = now_ns;
+        flow->before_burst = outstanding;
+    }
+    if (time_earlier(limit_ns, delay_ns) != TIME_NEVER &&
+        check_limits(flows, budgets, now_ns, charge, limit_ns, delay_ns) != HENGE_OK) {
+        return HENGE_BUSY;
+    }
+    if (!budget_admits(budgets, charge)) {
+        return HENGE_FULL;
     }
     admit(flow, now_ns, outstanding);
     admit(&flows->all, now_ns, budgets->of[BUDGET_SUBMITTED].used);
@@ -178,7 +192,7 @@ enum henge_status flow_check(struct flows *flows, const struct budgets *budgets,
 
 /* --- Measuring --- */
 
-static void interval_end(struct flow *flow, uint64_t now_ns) {
+SLOW_PATH static void interval_end(struct flow *flow, uint64_t now_ns) {
     const struct interval *interval = &flow->interval;
     if (interval->done_ns != 0) {
         flow->latency_ns = interval->done_ns;
@@ -227,9 +241,9 @@ static void note_end(struct flow *flow, uint64_t now_ns, uint64_t submitted_ns, 
     }
 }
 
-void flow_note_end(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
-                   struct charge charge, uint64_t submitted_ns, enum henge_status status,
-                   bool had_whole_timeout) {
+HOT_PATH void flow_note_end(struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
+                            struct charge charge, uint64_t submitted_ns, enum henge_status status,
+                            bool had_whole_timeout) {
     struct flow *flow = &flows->of[charge.user];
     ASSERT(budget_held(budgets, charge) >= charge.bytes);
     if (status == HENGE_TIMEOUT && had_whole_timeout) {

@@ -21,6 +21,7 @@
  * after a write, such as a checkpoint that flushes many megabytes in one sync, so an engine should
  * keep such steps small. */
 #include "services/replica/rules/throttle.h"
+#include "base/inlining.h"
 
 #define WINDOW_NS (100 * NS_PER_MS)
 enum { WINDOW_SAMPLES_MIN = 16 };
@@ -89,7 +90,8 @@ static void learn(struct baseline *baseline, struct baseline window, double weig
     baseline->per_s += weight * (window.per_s - baseline->per_s);
 }
 
-static void adjust(struct throttle *throttle, uint64_t now_ns, struct latencies *latencies) {
+SLOW_PATH static void adjust(struct throttle *throttle, uint64_t now_ns,
+                             struct latencies *latencies) {
     struct baseline *baseline = &latencies->baseline;
     const double samples = latencies->samples, share = throttle_share(throttle, now_ns);
     const struct baseline window = {tail_level(latencies), (double)latencies->total_ns / samples,

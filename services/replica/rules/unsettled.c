@@ -90,7 +90,8 @@ static bool table_reserve(struct unsettled *list) {
 
 /* --- Finding entries --- */
 
-struct entry *unsettled_find(const struct unsettled *list, const struct henge_record *key) {
+HOT_PATH struct entry *unsettled_find(const struct unsettled *list,
+                                      const struct henge_record *key) {
     struct entry *entry = first_of(list, entry_id(list, key, 0));
     while (entry != NULL &&
            (entry->hash != key->hash || !record_has_key(key, entry->key, entry->key_bytes))) {

@@ -38,13 +38,6 @@ void fence_switch(struct henge_shard *shard, const struct henge_view *view) {
     shard->self = henge_view_self(view);
 }
 
-uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch) {
-    if (epoch != 0) {
-        ++*(epoch == shard->epoch ? &shard->fence.holds : &shard->fence.previous_holds);
-    }
-    return epoch;
-}
-
 void fence_release(struct henge_shard *shard, uint64_t hold) {
     struct fence *fence = &shard->fence;
     if (hold == 0) {

@@ -11,7 +11,12 @@
 const struct henge_view *fence_next_view(struct henge_shard *shard);
 /* Takes over the pin of that view. */
 void fence_switch(struct henge_shard *shard, const struct henge_view *view);
-uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
+static inline uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch) {
+    if (epoch != 0) {
+        ++*(epoch == shard->epoch ? &shard->fence.holds : &shard->fence.previous_holds);
+    }
+    return epoch;
+}
 void fence_release(struct henge_shard *shard, uint64_t hold);
 /* Holds the current epoch, and keeps admitting writes under it until fence_end_handover. */
 uint64_t fence_begin_handover(struct henge_shard *shard);

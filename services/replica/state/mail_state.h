@@ -18,6 +18,7 @@ struct parcels {
 
 /* Any thread may write to this. */
 struct handoff {
+    _Atomic uint32_t is_polling; /* see shard_notify */
     struct mailbox parcels;
     struct memory bodies; /* that are too large for the parcels on their way to this shard */
 

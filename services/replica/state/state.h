@@ -424,6 +424,15 @@ static inline uint64_t shard_steady_ns(const struct henge_shard *shard) {
     return shard->now_ns + shard->wall_offset_ns;
 }
 
+/* Any thread. Call this after posting to one of the shard's mailboxes. A shard that is being polled
+ * needs no wake-up, because it looks at them once more after it has cleared the flag. Both sides
+ * use a read-modify-write, so whichever comes second sees what the other has done. */
+static inline void shard_notify(struct henge_shard *shard) {
+    if (atomic_fetch_or_explicit(&shard->handoff.is_polling, 0, memory_order_acq_rel) == 0) {
+        messenger_wake(shard->messenger);
+    }
+}
+
 /* Any thread. */
 static inline void replica_wake_all(const struct henge_replica *replica) {
     for (uint32_t i = 0; i < replica->options.shards; i++) {

@@ -8,10 +8,19 @@ enum {
     LARGE_WRITE_BYTES = 1 << 20
 };
 
+void batch_release_lenders(struct henge_shard *shard, struct batch *batch) {
+    struct byte_buffer *lenders = (void *)batch->lenders.bytes;
+    for (size_t i = 0; i < batch->lenders.size / sizeof(*lenders); i++) {
+        byte_buffer_free(&shard->blocks, &lenders[i]);
+    }
+    byte_buffer_free(&shard->blocks, &batch->lenders);
+    batch->lent_bytes = 0;
+}
+
 void batch_free(struct henge_shard *shard, struct batch *batch) {
     byte_buffer_free(&shard->blocks, &batch->records);
     byte_buffer_free(&shard->blocks, &batch->bytes);
-    byte_buffer_free(&shard->blocks, &batch->lender);
+    batch_release_lenders(shard, batch);
     byte_buffer_free(&shard->blocks, &batch->respondents);
     blocks_release(&shard->blocks, batch, sizeof(*batch));
 }
@@ -54,7 +63,7 @@ static bool fits(const struct commit *commit, const struct batch *batch, enum ba
     const uint64_t bytes_max = time_earlier(BATCH_BYTES, commit->limit.bytes_max / 4);
     return batch != NULL && (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
                              (batch->kind == kind && kind != BATCH_SAVE &&
-                              batch->large_bytes == 0 && batch->bytes.size < bytes_max));
+                              batch->large_bytes == 0 && batch_bytes(batch) < bytes_max));
 }
 
 static void batch_use(struct henge_shard *shard, struct batch *batch, enum batch_kind kind,
@@ -93,14 +102,31 @@ bool commit_add(struct henge_shard *shard, struct batch *batch, const struct hen
     if (bytes == NULL) {
         return false;
     }
-    if (!byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))) {
+    struct henge_record *copy =
+        (void *)byte_buffer_extend(&shard->blocks, &batch->records, sizeof(*copy));
+    if (copy == NULL) {
         batch->bytes.size -= size;
         return false;
     }
+    *copy = *record;
+    copy->key = copy->value = NULL;
     struct bytes_writer writer = bytes_writer_of(bytes, size);
     bytes_put(&writer, record->key, record->key_bytes);
     bytes_put(&writer, record->value, record->value_bytes);
     return true;
+}
+
+/* Adds a record whose bytes are in `shared`. */
+static bool borrow(struct henge_shard *shard, struct batch *batch,
+                   const struct henge_record *record, struct shared_bytes *shared) {
+    struct byte_buffer lender = {0};
+    if (!byte_buffer_hold(&shard->blocks, &lender, shared) ||
+        !byte_buffer_append(&shard->blocks, &batch->lenders, &lender, sizeof(lender))) {
+        byte_buffer_free(&shard->blocks, &lender);
+        return false;
+    }
+    batch->lent_bytes += record->key_bytes + record->value_bytes;
+    return byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record));
 }
 
 void commit_note_listed(struct batch *batch, struct henge_record_version version) {
@@ -137,13 +163,10 @@ struct batch *commit_write(struct henge_shard *shard, uint64_t epoch,
     batch_use(shard, batch, BATCH_MERGE, epoch);
     commit_note_listed(batch, record->version);
     batch->writes++;
-    if (!is_large || shared == NULL) {
-        return commit_add(shard, batch, record) ? batch : NULL;
-    }
-    return byte_buffer_hold(&shard->blocks, &batch->lender, shared) &&
-                   byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))
-               ? batch
-               : NULL;
+    const bool is_added = size >= BLOCK_SHARED_BYTES_MIN && shared != NULL
+                              ? borrow(shard, batch, record, shared)
+                              : commit_add(shard, batch, record);
+    return is_added ? batch : NULL;
 }
 
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
@@ -224,10 +247,11 @@ bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_
         const struct henge_record *records = (const void *)batch->records.bytes;
         const size_t count = will_answer(batch, call) ? batch->records.size / sizeof(*records) : 0;
         for (size_t i = 0, at = 0; i < count; i++) {
-            const size_t size = records[i].key_bytes + records[i].value_bytes;
+            const size_t size =
+                records[i].key == NULL ? records[i].key_bytes + records[i].value_bytes : 0;
             if (records[i].hash == hash &&
                 memcmp(&records[i].version, &version, sizeof(version)) == 0) {
-                if (batch->lender.bytes == NULL) {
+                if (size > 0) {
                     cut(&batch->bytes, at, size);
                 }
                 cut(&batch->records, i * sizeof(*records), sizeof(*records));

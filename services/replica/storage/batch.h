@@ -21,9 +21,12 @@ struct batch {
     enum task_class class;      /* of the records that are copied or purged, if it has any */
     uint32_t writes;            /* the records from commit_write */
     enum henge_status status;   /* a sync has failed while the batch was being applied */
-    struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
-    struct byte_buffer bytes;   /* their keys and values, or the state */
-    struct byte_buffer lender;  /* or the buffer to which its large record points */
+    struct byte_buffer records; /* struct henge_record */
+    /* The state, or the keys and values that were copied. Their records have no pointers until the
+     * batch is applied. */
+    struct byte_buffer bytes;
+    struct byte_buffer lenders; /* a struct byte_buffer for each record that was not copied */
+    size_t lent_bytes;          /* of those keys and values */
     struct byte_buffer respondents;
 };
 
@@ -68,6 +71,10 @@ struct batch *commit_save(struct henge_shard *shard, bool syncs);
 
 /* Appends an empty batch to one of the lists in struct commit. Returns NULL if out of memory. */
 struct batch *batch_create(struct henge_shard *shard, struct list_link *list);
+void batch_release_lenders(struct henge_shard *shard, struct batch *batch);
+static inline size_t batch_bytes(const struct batch *batch) {
+    return batch->bytes.size + batch->lent_bytes;
+}
 void batch_free(struct henge_shard *shard, struct batch *batch);
 
 #endif

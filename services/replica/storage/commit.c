@@ -46,6 +46,7 @@ static void answer_all(struct henge_shard *shard, struct list_link *list,
         }
         if (commit->spare_count < SPARE_BATCHES && batch->large_bytes == 0 &&
             batch->bytes.capacity + batch->records.capacity <= SPARE_BYTES) {
+            batch_release_lenders(shard, batch);
             list_insert_last(&commit->spare, &batch->link);
             commit->spare_count++;
         } else {
@@ -115,12 +116,14 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
     struct henge_record *records = (void *)batch->records.bytes;
     const size_t count = batch->records.size / sizeof(*records);
     const uint8_t *at = batch->bytes.bytes;
-    for (size_t i = 0; i < count && batch->lender.bytes == NULL; i++) {
-        records[i].key = at;
-        records[i].value = at + records[i].key_bytes;
-        at += records[i].key_bytes + records[i].value_bytes;
+    for (size_t i = 0; i < count; i++) {
+        if (records[i].key == NULL) {
+            records[i].key = at;
+            records[i].value = at + records[i].key_bytes;
+            at += records[i].key_bytes + records[i].value_bytes;
+        }
     }
-    shard->commit.limit.applied_bytes += batch->large_bytes == 0 ? batch->bytes.size : 0;
+    shard->commit.limit.applied_bytes += batch->large_bytes == 0 ? batch_bytes(batch) : 0;
     if (batch->kind == BATCH_SAVE) {
         floor_save_began(&shard->floor, (void *)batch->bytes.bytes);
     } else {

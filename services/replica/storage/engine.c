@@ -54,7 +54,7 @@ static struct hash_range range_of(const struct henge_storage_call *call) {
                                         : NO_HASHES;
 }
 
-void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
+SLOW_PATH void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
     struct storage *storage = &shard->storage;
     const struct henge_storage *engine = &storage->engine;
     call->status = HENGE_OK;
@@ -93,9 +93,10 @@ void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
     }
 }
 
-struct henge_storage_call *storage_get_with(struct henge_shard *shard,
-                                            const struct henge_record *key, struct get get,
-                                            uint64_t epoch, storage_ended *ended, void *owner) {
+HOT_PATH struct henge_storage_call *storage_get_with(struct henge_shard *shard,
+                                                     const struct henge_record *key, struct get get,
+                                                     uint64_t epoch, storage_ended *ended,
+                                                     void *owner) {
     struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
     if (call != NULL) {
         memcpy(call->bytes, key->key, key->key_bytes);
@@ -131,7 +132,8 @@ static bool stop_with(struct henge_storage_call *call, enum henge_status status)
     return false;
 }
 
-static bool yield_to_scan(struct henge_storage_call *call, const struct henge_record *record) {
+SLOW_PATH static bool yield_to_scan(struct henge_storage_call *call,
+                                    const struct henge_record *record) {
     const enum henge_status status =
         listing_yield(call->listing, &call->shard->blocks, &call->output, record);
     return status == HENGE_OK || stop_with(call, status == HENGE_STOPPED ? HENGE_OK : status);
@@ -158,7 +160,8 @@ static bool yield_to_get(struct henge_storage_call *call, struct henge_record re
                      wire_put_record(blocks, &call->output, &record) ? HENGE_OK : HENGE_NO_MEMORY);
 }
 
-bool henge_storage_yield(struct henge_storage_call *call, const struct henge_record *record) {
+HOT_PATH bool henge_storage_yield(struct henge_storage_call *call,
+                                  const struct henge_record *record) {
     if (call_handler_of(call) != NULL) {
         return call_handler_of(call)->yield(call, record);
     }
@@ -204,7 +207,7 @@ void henge_storage_done(struct henge_storage_call *call, enum henge_status statu
         return;
     }
     mailbox_post(&shard->storage.completed_elsewhere, &call->mail);
-    messenger_wake(shard->messenger);
+    shard_notify(shard);
 }
 
 /* --- Completing --- */
@@ -220,7 +223,8 @@ static void collect(struct storage *storage) {
     }
 }
 
-static void report_error(struct henge_shard *shard, const struct henge_storage_call *call) {
+SLOW_PATH static void report_error(struct henge_shard *shard,
+                                   const struct henge_storage_call *call) {
     static const char *const names[] = {"get",   "scan",  "sync",   "write",
                                         "write", "write", "discard"};
     const char *cause =
@@ -256,7 +260,7 @@ static void probe(struct henge_shard *shard, struct task *task) {
     }
 }
 
-static void probe_begin(struct henge_shard *shard, const struct henge_record *key) {
+SLOW_PATH static void probe_begin(struct henge_shard *shard, const struct henge_record *key) {
     struct storage *storage = &shard->storage;
     if (storage->unreadable.bytes == NULL &&
         byte_buffer_append(&shard->blocks, &storage->unreadable, key->key, key->key_bytes)) {
@@ -266,7 +270,7 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
 }
 
 /* The task is in shard.c. */
-static void write_probe_begin(struct henge_shard *shard) {
+SLOW_PATH static void write_probe_begin(struct henge_shard *shard) {
     struct storage *storage = &shard->storage;
     if (!task_is_scheduled(&storage->write_probe)) {
         task_schedule(shard, &storage->write_probe, shard->now_ns + PROBE_NS);
@@ -384,7 +388,7 @@ static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
 
 /* A call that has overlapped a discard may have found what that one erases, so its report is
  * ignored. The engine repeats it if the damage is still there. */
-static void take_report(struct henge_shard *shard, struct henge_storage_call *call) {
+SLOW_PATH static void take_report(struct henge_shard *shard, struct henge_storage_call *call) {
     struct storage *storage = &shard->storage;
     if (storage->discard == DISCARD_NONE && call->discard_steps != storage->discard_steps) {
         repeat(shard, call);
@@ -404,8 +408,8 @@ static void take_report(struct henge_shard *shard, struct henge_storage_call *ca
 }
 
 /* `discard` is NULL if the engine was never asked. */
-static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard,
-                        enum henge_status status) {
+SLOW_PATH static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard,
+                                  enum henge_status status) {
     struct storage *storage = &shard->storage;
     struct list_link parked;
     storage->discard = DISCARD_NONE;
@@ -427,7 +431,7 @@ static bool has_damage_work(const struct storage *storage) {
                                     : file->is_outdated || storage->discard == DISCARD_SAVING;
 }
 
-static void save_damage(struct henge_shard *shard) {
+SLOW_PATH static void save_damage(struct henge_shard *shard) {
     struct storage *storage = &shard->storage;
     struct damage_file *file = &storage->damage_file;
     if (!damage_file_step(&shard->blocks, file, &storage->damage, shard_offloading(shard)) ||
@@ -443,7 +447,7 @@ static void save_damage(struct henge_shard *shard) {
 
 /* --- Polling --- */
 
-bool storage_complete(struct henge_shard *shard) {
+HOT_PATH bool storage_complete(struct henge_shard *shard) {
     struct list_link completed;
     collect(&shard->storage);
     list_take_all(&shard->storage.completed, &completed);

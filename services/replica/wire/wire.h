@@ -106,26 +106,62 @@ static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {
     return (WIRE_RECORD_HEADER_BYTES + key_bytes + value_bytes + 7) & ~(size_t)7;
 }
 
+struct wire_record_header {
+    uint64_t high, low;
+    uint32_t key_bytes, value_bytes;
+};
+
+_Static_assert(sizeof(struct wire_record_header) == WIRE_RECORD_HEADER_BYTES, "it has no padding");
+
+/* Writes all of a record but its key and its value, which `tail` follows. */
+static inline void wire_frame_record(uint8_t *bytes, const struct henge_record *record,
+                                     const void *tail, size_t tail_bytes) {
+    const size_t value_bytes = record->is_deleted ? 0 : record->value_bytes;
+    const struct wire_record_header header = {
+        htole64(record->version.high), htole64(record->version.low),
+        htole32((uint32_t)record->key_bytes),
+        htole32(record->is_deleted ? UINT32_MAX : (uint32_t)(value_bytes + tail_bytes))};
+    size_t at = sizeof(header) + record->key_bytes + value_bytes;
+    memcpy(bytes, &header, sizeof(header));
+    if (tail_bytes > 0) {
+        memcpy(bytes + at, tail, tail_bytes);
+    }
+    for (at += tail_bytes; at % 8 != 0; at++) {
+        bytes[at] = 0;
+    }
+}
+
 /* Like wire_put_record, and appends `tail` to the value. A tombstone must have none. */
 static inline bool wire_put_record_with(struct blocks *blocks, struct byte_buffer *buffer,
                                         const struct henge_record *record, const void *tail,
                                         size_t tail_bytes) {
     const size_t value_bytes = record->is_deleted ? 0 : record->value_bytes;
-    const size_t size = wire_record_bytes(record->key_bytes, value_bytes + tail_bytes);
-    uint8_t *bytes = byte_buffer_extend(blocks, buffer, size);
+    uint8_t *bytes = byte_buffer_extend(
+        blocks, buffer, wire_record_bytes(record->key_bytes, value_bytes + tail_bytes));
     if (bytes == NULL) {
         return false;
     }
-    struct bytes_writer writer = bytes_writer_of(bytes, size);
-    memset(bytes + size - 8, 0, 8);
-    bytes_put_u64(&writer, record->version.high);
-    bytes_put_u64(&writer, record->version.low);
-    bytes_put_u32(&writer, (uint32_t)record->key_bytes);
-    bytes_put_u32(&writer, record->is_deleted ? UINT32_MAX : (uint32_t)(value_bytes + tail_bytes));
-    bytes_put(&writer, record->key, record->key_bytes);
-    bytes_put(&writer, record->value, value_bytes);
-    bytes_put(&writer, tail, tail_bytes);
+    if (record->key_bytes > 0) {
+        memcpy(bytes + WIRE_RECORD_HEADER_BYTES, record->key, record->key_bytes);
+    }
+    if (value_bytes > 0) {
+        memcpy(bytes + WIRE_RECORD_HEADER_BYTES + record->key_bytes, record->value, value_bytes);
+    }
+    wire_frame_record(bytes, record, tail, tail_bytes);
     return true;
+}
+
+/* Decodes a record's header. The caller checks that the rest is there. */
+static inline struct henge_record wire_record_at(const uint8_t *bytes) {
+    struct wire_record_header header;
+    memcpy(&header, bytes, sizeof(header));
+    const bool is_deleted = header.value_bytes == UINT32_MAX;
+    return (struct henge_record){.version = {le64toh(header.high), le64toh(header.low)},
+                                 .key = bytes + sizeof(header),
+                                 .key_bytes = le32toh(header.key_bytes),
+                                 .value = bytes + sizeof(header) + le32toh(header.key_bytes),
+                                 .value_bytes = is_deleted ? 0 : le32toh(header.value_bytes),
+                                 .is_deleted = is_deleted};
 }
 
 /* Returns false if out of memory. The hash is not sent. */
@@ -136,30 +172,24 @@ static inline bool wire_put_record(struct blocks *blocks, struct byte_buffer *bu
 
 /* Returns false at the end, or if the record is truncated. The hash is left 0. */
 static inline bool wire_get_record(struct bytes_reader *reader, struct henge_record *record_out) {
-    struct henge_record record = {.hash = 0};
-    record.version.high = bytes_get_u64(reader);
-    record.version.low = bytes_get_u64(reader);
-    record.key_bytes = bytes_get_u32(reader);
-    const uint32_t value_bytes = bytes_get_u32(reader);
-    record.is_deleted = value_bytes == UINT32_MAX;
-    record.value_bytes = record.is_deleted ? 0 : value_bytes;
-    const uint8_t *bytes = bytes_get(
-        reader, wire_record_bytes(record.key_bytes, record.value_bytes) - WIRE_RECORD_HEADER_BYTES);
+    const uint8_t *bytes = bytes_get(reader, WIRE_RECORD_HEADER_BYTES);
     if (reader->failed) {
         return false;
     }
-    record.key = bytes;
-    record.value = bytes + record.key_bytes;
+    const struct henge_record record = wire_record_at(bytes);
+    (void)bytes_get(reader, wire_record_bytes(record.key_bytes, record.value_bytes) -
+                                WIRE_RECORD_HEADER_BYTES);
+    if (reader->failed) {
+        return false;
+    }
     *record_out = record;
     return true;
 }
 
-/* Reads the record that a buffer holds. An empty buffer gives a tombstone of version zero. */
+/* Reads the whole record that a buffer holds. An empty buffer gives a tombstone of version zero. */
 static inline struct henge_record record_in(const struct byte_buffer *buffer) {
-    struct bytes_reader reader = bytes_reader_of(buffer->bytes, buffer->size);
-    struct henge_record record = {.is_deleted = true};
-    (void)wire_get_record(&reader, &record);
-    return record;
+    return buffer->size > 0 ? wire_record_at(buffer->bytes)
+                            : (struct henge_record){.is_deleted = true};
 }
 
 /* The page that a COMPARE or COPY refers to. Their bodies start with it:

@@ -137,3 +137,45 @@ Test(large_values, that_arrive_late_do_not_outlive_a_deletion) {
     replicas_run(UINT64_C(2) * TRANSFER_MS);
     REPLICAS_AWAIT(replicas_count(0) + replicas_count(1) + replicas_count(2) == 0);
 }
+
+/* --- Values that are not copied --- */
+
+static void expect_stored(uint32_t key, size_t bytes, uint8_t filler) {
+    memset(value, filler, bytes);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct henge_record *record;
+        REPLICAS_AWAIT((record = replicas_find(i, &key, sizeof(key))) != NULL &&
+                       record->value_bytes == bytes);
+        cr_expect_arr_eq(record->value, value, bytes, "key %u on member %u", key, i);
+    }
+}
+
+Test(large_values, share_a_merge_with_small_ones) {
+    static const size_t sizes[] = {8, 65535, 65536, 1, 100001, 0, 1000000, 3};
+    enum { COUNT = sizeof(sizes) / sizeof(sizes[0]) };
+    struct outcome outcomes[COUNT] = {0};
+    uint32_t keys[COUNT];
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint8_t i = 0; i < COUNT; i++) {
+        memset(value, i + 1, sizes[i]);
+        keys[i] = next_key();
+        submit(HENGE_OP_PUT, keys[i], sizes[i], TIMEOUT_MS, &outcomes[i]);
+    }
+    for (uint8_t i = 0; i < COUNT; i++) {
+        REPLICAS_AWAIT(outcomes[i].has_ended);
+        cr_assert_eq(outcomes[i].outcome, HENGE_DONE);
+        expect_stored(keys[i], sizes[i], i + 1);
+    }
+}
+
+Test(large_values, are_replaced_by_a_later_put_of_their_batch) {
+    struct outcome outcomes[2] = {0};
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    const uint32_t key = next_key();
+    for (uint8_t i = 0; i < 2; i++) {
+        memset(value, i + 1, 200000);
+        submit(HENGE_OP_PUT, key, 200000 - i, TIMEOUT_MS, &outcomes[i]);
+    }
+    REPLICAS_AWAIT(outcomes[1].has_ended);
+    expect_stored(key, 200000 - 1, 2);
+}
