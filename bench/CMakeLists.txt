@@ -109,6 +109,11 @@ list(TRANSFORM counted PREPEND LINKER:--wrap=)
 henge_bench(replica/replica LINK henge_static henge_stores_static Threads::Threads)
 target_sources(bench_replica PRIVATE replica/calls.c)
 target_link_options(bench_replica PRIVATE ${counted})
+# For bench/replica/costs, which also runs it with the library of another build.
+add_executable(bench_costs EXCLUDE_FROM_ALL replica/calls.c replica/replica.c)
+target_link_libraries(bench_costs PRIVATE bench_report henge_shared henge_stores_shared)
+target_compile_definitions(bench_costs PRIVATE BENCH_UNDER_VALGRIND)
+target_link_options(bench_costs PRIVATE ${counted})
 if(HENGE_SANITIZE STREQUAL "thread") # for bench/replica/sharing
     add_executable(bench_sharing EXCLUDE_FROM_ALL replica/calls.c replica/lines.c replica/replica.c)
     set_source_files_properties(replica/lines.c PROPERTIES

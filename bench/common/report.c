@@ -9,7 +9,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-enum { MACHINE_BYTES = 160, NUMBERS_MAX = 4, FIRST_NUMBER = 256 };
+enum { MACHINE_BYTES = 160, NUMBERS_MAX = 8, FIRST_NUMBER = 256 };
 
 static int pinned_cpu = -1;
 

@@ -16,21 +16,24 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { KEYS = 1 << 14, KEY_BYTES = 16, VALUE_BYTES = 256, ROUNDS_MAX = 99, START_MS = 60000 };
-enum { WARM_UP_MS = 300, WAIT_MS = 10, CACHE_LINE_BYTES = 128 };
+enum { KEYS = 1 << 14, KEY_BYTES = 16, VALUE_BYTES_MAX = 1 << 20, WORKERS_MAX = 16 };
+enum { ROUNDS_MAX = 99, START_MS = 60000, WAIT_MS = 10, CACHE_LINE_BYTES = 128 };
 
 static const char help[] =
-    "usage: bench_replica [--rounds N] [--ms N] [--in-flight N] [--json]\n"
-    "Measures replicated writes of 256 bytes among three members on loopback, unencrypted, whose\n"
-    "storage does nothing. Each shard has a thread, and keeps --in-flight (256) writes open on keys\n"
-    "of which it is the primary. Rounds (3) of --ms (1000) alternate between one and two shards.\n"
-    "Shard i of every member runs on CPU i.\n"
-    "CPU time includes the kernel's, and is that of the whole process, divided by three.\n";
+    "usage: bench_replica [gets] [--rounds N] [--ms N] [--in-flight N] [--shards N]\n"
+    "                     [--value-bytes N] [--lease-ms N] [--json]\n"
+    "Measures replicated writes of --value-bytes (256) among three members on loopback, unencrypted,\n"
+    "whose storage does nothing. Each shard has a thread, and keeps --in-flight (256) writes open on\n"
+    "keys of which it is the primary. Rounds (3) of --ms (1000) alternate between one shard and\n"
+    "--shards (2). Shard i of every member runs on CPU i, or shares one if there are too few.\n"
+    "CPU time includes the kernel's, and is that of the whole process, divided by three.\n"
+    "With `gets`, it measures reads, and the rounds alternate between keys of the submitting shard\n"
+    "and keys of any shard of its member. CPU time is then not divided.\n";
 
 enum phase { WARMING_UP, MEASURING, DONE };
 
 struct counts {
-    uint64_t writes, allocations, locks;
+    uint64_t operations, allocations, locks;
 };
 
 struct worker {
@@ -39,13 +42,18 @@ struct worker {
     pthread_t thread;
     size_t member, index;
     size_t in_flight, keys_count, next_key;
-    uint64_t writes;
+    uint64_t operations;
     struct counts measured;
     char keys[KEYS][KEY_BYTES + 1];
 };
 
-static struct worker workers[MEMBERS][SHARDS_MAX];
-static size_t shards, in_flight_max = 256;
+static struct worker workers[MEMBERS][WORKERS_MAX];
+static bool reads;
+static size_t in_flight_max = 256, value_bytes = 256, lease_ms;
+static char value[VALUE_BYTES_MAX];
+/* These two describe the current round. */
+static size_t shards;
+static bool uses_any_shard;
 static _Atomic enum phase phase;
 static atomic_size_t workers_ready;
 
@@ -70,7 +78,13 @@ static void complete(void *context, struct henge_storage_call *call) {
 }
 
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
-    (void)key;
+    struct henge_record record = *key;
+    record.version = (struct henge_record_version){1, 1};
+    record.value = value;
+    record.value_bytes = value_bytes;
+    if (reads) {
+        (void)henge_storage_yield(call, &record);
+    }
     complete(context, call);
 }
 
@@ -95,11 +109,12 @@ static void save(void *context, struct henge_storage_call *call,
 
 /* --- A shard's thread --- */
 
-static void written(void *context, const struct henge_result *result) {
+static void completed(void *context, const struct henge_result *result) {
     struct worker *worker = context;
-    check(result->outcome == HENGE_DONE, "a write has failed");
+    check(result->outcome == HENGE_DONE, "an operation has failed");
+    check(!reads || result->value_bytes == value_bytes, "a get has returned a wrong value");
     worker->in_flight--;
-    worker->writes++;
+    worker->operations++;
 }
 
 /* Finds no keys until there is a topology. */
@@ -109,27 +124,27 @@ static void choose_keys(struct worker *worker, struct henge_reader *reader) {
     for (unsigned i = 0; henge_view_epoch(view) > 0 && i < 64 * KEYS && worker->keys_count < KEYS;
          i++) {
         char *key = worker->keys[worker->keys_count];
-        snprintf(key, KEY_BYTES + 1, "key:%012u", i);
+        snprintf(key, KEY_BYTES + 1, "key:%02zu%010u", worker->index % WORKERS_MAX, i);
         const uint64_t hash = henge_ring_hash(key, KEY_BYTES);
-        worker->keys_count += henge_view_primary(view, hash, NULL) == henge_view_self(view) &&
-                              henge_shard_of(hash, (uint32_t)shards) == worker->index;
+        worker->keys_count +=
+            henge_view_primary(view, hash, NULL) == henge_view_self(view) &&
+            (uses_any_shard || henge_shard_of(hash, (uint32_t)shards) == worker->index);
     }
     henge_reader_end(reader);
 }
 
 static void step(struct worker *worker) {
-    static const char value[VALUE_BYTES];
     for (; worker->keys_count > 0 && worker->in_flight < in_flight_max; worker->in_flight++) {
-        const struct henge_operation put = {
-            .size_bytes = sizeof(put),
-            .kind = HENGE_OP_PUT,
+        const struct henge_operation operation = {
+            .size_bytes = sizeof(operation),
+            .kind = reads ? HENGE_OP_GET : HENGE_OP_PUT,
             .key = worker->keys[worker->next_key++ % worker->keys_count],
             .key_bytes = KEY_BYTES,
             .value = value,
-            .value_bytes = sizeof(value),
-            .done = written,
+            .value_bytes = value_bytes,
+            .done = completed,
             .context = worker};
-        check(henge_shard_submit(worker->shard, &put) == HENGE_OK, "a write was rejected");
+        check(henge_shard_submit(worker->shard, &operation) == HENGE_OK, "a submission has failed");
     }
     const uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
     uint64_t next_ns;
@@ -146,6 +161,7 @@ static void pin_to_allowed_cpu(size_t index) {
     cpu_set_t allowed, own;
     CPU_ZERO(&own);
     check(sched_getaffinity(0, sizeof(allowed), &allowed) == 0, "cannot list the CPUs");
+    index %= (size_t)CPU_COUNT(&allowed);
     for (size_t cpu = 0, seen = 0; cpu < CPU_SETSIZE && seen <= index; cpu++) {
         if (CPU_ISSET(cpu, &allowed)) {
             CPU_ZERO(&own);
@@ -156,12 +172,19 @@ static void pin_to_allowed_cpu(size_t index) {
     check(sched_setaffinity(0, sizeof(own), &own) == 0, "cannot pin a thread");
 }
 
+/* bench/replica/costs counts the instructions in the function of this name. */
+__attribute__((noinline)) static void measure_worker(struct worker *worker) {
+    while (atomic_load(&phase) == MEASURING) {
+        step(worker);
+    }
+}
+
 static void *run_worker(void *context) {
     struct worker *worker = context;
     struct henge_reader *reader;
     pin_to_allowed_cpu(worker->index);
     check(henge_reader_create(worker->node, "bench", &reader) == HENGE_OK, "no reader is free");
-    while (worker->writes == 0) {
+    while (worker->operations == 0) {
         choose_keys(worker, reader);
         step(worker);
     }
@@ -170,15 +193,15 @@ static void *run_worker(void *context) {
     while (atomic_load(&phase) == WARMING_UP) {
         step(worker);
     }
-    const struct counts before = {worker->writes, probes_allocations, probes_locks};
-    lines_begin(worker->member, worker->index);
-    while (atomic_load(&phase) == MEASURING) {
-        step(worker);
+    const struct counts before = {worker->operations, probes_allocations, probes_locks};
+    if (shards <= SHARDS_MAX) {
+        lines_begin(worker->member, worker->index);
     }
+    measure_worker(worker);
     lines_end();
     worker->measured =
-        (struct counts){worker->writes - before.writes, probes_allocations - before.allocations,
-                        probes_locks - before.locks};
+        (struct counts){worker->operations - before.operations,
+                        probes_allocations - before.allocations, probes_locks - before.locks};
     return NULL;
 }
 
@@ -192,7 +215,10 @@ static struct henge_replica *start_member(size_t member, const char *directory) 
                                           .remove = discard,
                                           .save = save,
                                           .sync = complete};
-    const struct henge_storage storages[SHARDS_MAX] = {storage, storage};
+    struct henge_storage storages[WORKERS_MAX];
+    for (size_t i = 0; i < shards; i++) {
+        storages[i] = storage;
+    }
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology)};
     const struct henge_replica_options options = {.size_bytes = sizeof(options),
@@ -213,6 +239,11 @@ static struct henge_replica *start_member(size_t member, const char *directory) 
     snprintf(config.data_dir, sizeof(config.data_dir), "%s/m%zu", directory, member);
     snprintf(config.topology_store, sizeof(config.topology_store), "file://%s/topology", directory);
     config.topology_init_members = MEMBERS;
+#ifdef BENCH_UNDER_VALGRIND /* where a thread that waits in io_uring stops all others */
+    config.transport = HENGE_TRANSPORT_EPOLL;
+#endif
+    config.topology_lease_ms = (uint32_t)lease_ms;
+    config.readers_max += 3 * WORKERS_MAX;
     check(mkdir(config.data_dir, 0700) == 0 &&
               henge_config_set(&config, "bind", "127.0.0.1:0", reason, sizeof(reason)) ==
                   HENGE_OK &&
@@ -241,7 +272,18 @@ static int remove_file(const char *path, const struct stat *info, int type, stru
     return remove(path);
 }
 
-enum { CPU, RATE, ALLOCATIONS, LOCKS, METRICS, ROWS = METRICS * SHARDS_MAX };
+enum { CPU, RATE, ALLOCATIONS, LOCKS, OPERATIONS, WITH_WARM_UP, BARRIERS, METRICS };
+enum { VARIANTS_MAX = 2 };
+
+static uint64_t count_barriers(struct henge_replica *const replicas[MEMBERS]) {
+    uint64_t barriers = 0;
+    for (size_t member = 0; member < MEMBERS; member++) {
+        struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
+        henge_replica_stats(replicas[member], &stats);
+        barriers += stats.barrier_rounds;
+    }
+    return barriers;
+}
 
 static void run_round(size_t ms, double samples[METRICS][ROUNDS_MAX], size_t round) {
     char directory[] = "/tmp/bench_replica.XXXXXX";
@@ -257,16 +299,19 @@ static void run_round(size_t ms, double samples[METRICS][ROUNDS_MAX], size_t rou
         check(waited_ms < START_MS, "the cluster has not formed");
         (void)poll(NULL, 0, WAIT_MS);
     }
-    (void)poll(NULL, 0, WARM_UP_MS);
+    (void)poll(NULL, 0, (int)ms / 2);
+    const uint64_t earlier_barriers = count_barriers(replicas);
     const uint64_t start_cpu_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
     atomic_store(&phase, MEASURING);
     (void)poll(NULL, 0, (int)ms);
     atomic_store(&phase, DONE);
     const uint64_t cpu_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID) - start_cpu_ns;
+    const uint64_t barriers = count_barriers(replicas) - earlier_barriers;
     for (size_t i = 0; i < MEMBERS * shards; i++) {
         const struct worker *worker = &workers[i / shards][i % shards];
         pthread_join(worker->thread, NULL);
-        total.writes += worker->measured.writes;
+        total.operations += worker->measured.operations;
+        samples[WITH_WARM_UP][round] += (double)worker->operations;
         total.allocations += worker->measured.allocations;
         total.locks += worker->measured.locks;
     }
@@ -275,47 +320,67 @@ static void run_round(size_t ms, double samples[METRICS][ROUNDS_MAX], size_t rou
         henge_close(workers[member][0].node, 0);
     }
     (void)nftw(directory, remove_file, 8, FTW_DEPTH | FTW_PHYS); /* NOLINT(concurrency-mt-unsafe) */
-    check(total.writes > 0, "no write has completed; raise --ms");
-    if (shards > 1) {
-        lines_report(total.writes);
+    check(total.operations > 0, "no operation has completed; raise --ms");
+    if (shards == SHARDS_MAX) {
+        lines_report(total.operations);
     }
-    const double writes = (double)total.writes;
-    samples[CPU][round] = (double)cpu_ns / MEMBERS / writes;
-    samples[RATE][round] = writes / (double)ms;
-    samples[ALLOCATIONS][round] = (double)total.allocations * 1e6 / writes;
-    samples[LOCKS][round] = (double)total.locks * 1e6 / writes;
+    const double operations = (double)total.operations;
+    samples[CPU][round] = (double)cpu_ns / (reads ? 1 : MEMBERS) / operations;
+    samples[RATE][round] = operations / (double)ms;
+    samples[ALLOCATIONS][round] = (double)total.allocations * 1e6 / operations;
+    samples[LOCKS][round] = (double)total.locks * 1e6 / operations;
+    samples[BARRIERS][round] = (double)barriers * 1e6 / operations;
+    samples[OPERATIONS][round] = operations;
+}
+
+static void print_results(double samples[VARIANTS_MAX][METRICS][ROUNDS_MAX], size_t variants,
+                          size_t rounds, bool json) {
+    static const char *const names[METRICS][3] = {
+        {"CPU per write, on each member", "CPU per get", "ns"},
+        {"writes", "gets", "1000/s"},
+        {"allocations per million writes", "allocations per million gets", "calls"},
+        {"locks per million writes", "locks per million gets", "calls"},
+        {"writes per round", "gets per round", "calls"},
+        {"writes with the warm-up", "gets with the warm-up", "calls"},
+        {"barriers per million writes", "barriers per million gets", "rounds"}};
+    struct report_row rows[METRICS * VARIANTS_MAX];
+    for (size_t i = 0; i < METRICS * variants; i++) {
+        const size_t metric = i / variants, variant = i % variants;
+        rows[i] = (struct report_row){
+            .name = names[metric][reads], .n = variant > 0 ? shards : 1, .unit = names[metric][2]};
+        report_set_samples(&rows[i], samples[variant][metric], rounds);
+    }
+    if (variants > 1) {
+        rows[1].reference = reads ? "the key's shard" : "one shard";
+        rows[1].reference_value = rows[0].value;
+        rows[1].ratio = REPORT_TIMES_AS_LONG;
+    }
+    report_print("replica", reads ? "shards per key" : "shards", rows, METRICS * variants, json);
 }
 
 int main(int argc, char **argv) {
-    static const char *const names[METRICS][2] = {{"CPU per write, on each member", "ns"},
-                                                  {"writes", "1000/s"},
-                                                  {"allocations per million writes", "calls"},
-                                                  {"locks per million writes", "calls"}};
-    static double samples[SHARDS_MAX][METRICS][ROUNDS_MAX];
-    size_t rounds = 3, ms = 1000;
+    static double samples[VARIANTS_MAX][METRICS][ROUNDS_MAX];
+    size_t rounds = 3, ms = 1000, shards_max = SHARDS_MAX;
     bool json = false;
     const struct report_number numbers[] = {{"rounds", &rounds, ROUNDS_MAX},
                                             {"ms", &ms, 60000},
                                             {"in-flight", &in_flight_max, KEYS},
+                                            {"shards", &shards_max, WORKERS_MAX},
+                                            {"value-bytes", &value_bytes, VALUE_BYTES_MAX},
+                                            {"lease-ms", &lease_ms, 1000},
                                             {0}};
-    const int code = report_options(argc, argv, "replica", help, numbers, &json);
+    reads = argc > 1 && strcmp(argv[1], "gets") == 0;
+    const int code = report_options(argc - reads, argv + reads, "replica", help, numbers, &json);
     if (code >= 0) {
         return code;
     }
-    for (size_t i = 0; i < rounds * SHARDS_MAX; i++) {
-        shards = i % SHARDS_MAX + 1;
-        run_round(ms, samples[shards - 1], i / SHARDS_MAX);
+    const size_t variants = shards_max > 1 ? VARIANTS_MAX : 1;
+    for (size_t i = 0; i < rounds * variants; i++) {
+        const size_t variant = i % variants;
+        shards = reads || variant > 0 ? shards_max : 1;
+        uses_any_shard = reads && variant > 0;
+        run_round(ms, samples[variant], i / variants);
     }
-    struct report_row rows[ROWS];
-    for (size_t i = 0; i < ROWS; i++) {
-        const size_t metric = i / SHARDS_MAX;
-        rows[i] = (struct report_row){
-            .name = names[metric][0], .n = i % SHARDS_MAX + 1, .unit = names[metric][1]};
-        report_set_samples(&rows[i], samples[i % SHARDS_MAX][metric], rounds);
-    }
-    rows[1].reference = "one shard";
-    rows[1].reference_value = rows[0].value;
-    rows[1].ratio = REPORT_TIMES_AS_LONG;
-    report_print("replica", "shards", rows, ROWS, json);
+    print_results(samples, variants, rounds, json);
     return 0;
 }
