@@ -33,14 +33,16 @@ static void add_write(rocksdb_writebatch_t *batch, const struct dataset *dataset
     const size_t sizes[] = {sizeof(header), dataset->value_bytes};
     const char *const key = update.key.bytes;
     const size_t key_bytes = sizeof(update.key);
-    rocksdb_writebatch_put(batch, key, key_bytes, parts[0], sizes[0]);
-    update.key.bytes[0] = RECORD;
+    if (is_split(&header)) {
+        rocksdb_writebatch_put(batch, key, key_bytes, parts[0], sizes[0]);
+        update.key.bytes[0] = RECORD;
+    }
     rocksdb_writebatch_putv(batch, 1, &key, &key_bytes, 2, parts, sizes);
 }
 
 uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
     const uint64_t end_ns = clock_monotonic_ns() + load->duration_ms * NS_PER_MS;
-    const struct storage_totals totals = totals_of(dataset);
+    const struct stored_totals totals = totals_of(dataset);
     struct update *writes = allocate(load->batch * sizeof(*writes));
     rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
@@ -88,7 +90,7 @@ static void *read_keys(void *context) {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     for (uint64_t draw = 0; draw % 64 != 0 || clock_monotonic_ns() < reader->end_ns; draw++) {
         const uint64_t number = hash64_pair(reader->seed, draw) % dataset->keys;
-        const struct stored_key key = stored_key_of(dataset, RECORD, number);
+        const struct stored_key key = stored_key_of(dataset, space_of_values(dataset), number);
         char *error = NULL;
         if (hash_of((struct slice){key.bytes, sizeof(key)}) / width == reader->load->part) {
             rocksdb_pinnableslice_t *found =

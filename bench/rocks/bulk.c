@@ -33,7 +33,7 @@ static int compare(const void *one, const void *other) {
 static uint64_t write_table(struct run *run, rocksdb_sstfilewriter_t *writer, uint64_t next) {
     const struct dataset *dataset = run->dataset;
     const struct header header = header_of(dataset, 1);
-    const size_t value_bytes = run->space == RECORD ? dataset->value_bytes : 0;
+    const size_t value_bytes = run->space == space_of_values(dataset) ? dataset->value_bytes : 0;
     char *entry = allocate(sizeof(header) + value_bytes), *error = NULL;
     uint64_t bytes = 0;
     memcpy(entry, &header, sizeof(header));
@@ -84,7 +84,9 @@ static uint64_t ingest_level(struct dataset *dataset, const struct sorted_key *k
     struct run records = {dataset, keys, stride, .space = RECORD};
     pthread_t thread;
     const bool is_parallel = pthread_create(&thread, NULL, ingest_run, &index) == 0;
-    ingest_run(&records);
+    if (space_of_values(dataset) == RECORD) {
+        ingest_run(&records);
+    }
     if (is_parallel) {
         pthread_join(thread, NULL);
     } else {
@@ -117,7 +119,7 @@ void bulk_load(struct dataset *dataset) {
         stride *= SAMPLING;
     }
     free(keys);
-    const struct storage_totals totals = totals_of(dataset);
+    const struct stored_totals totals = totals_of(dataset);
     put_synced(dataset, TOTALS_KEY, &totals, sizeof(totals));
 }
 

@@ -36,12 +36,18 @@ static inline struct stored_key stored_key_of(const struct dataset *dataset, cha
 
 /* The version is one that a primary could have written in the first epoch. */
 static inline struct header header_of(const struct dataset *dataset, uint64_t sequence) {
-    return (struct header){{UINT64_C(1) << 63 | 1, sequence}, dataset->value_bytes, false};
+    return header_create(&(struct henge_record){.version = {UINT64_C(1) << 63 | 1, sequence},
+                                                .value_bytes = dataset->value_bytes});
 }
 
-static inline struct storage_totals totals_of(const struct dataset *dataset) {
-    return (struct storage_totals){dataset->keys,
-                                   dataset->keys * (KEY_BYTES + dataset->value_bytes)};
+/* Returns the key space that has the values. */
+static inline char space_of_values(const struct dataset *dataset) {
+    return dataset->value_bytes > INLINE_BYTES_MAX ? RECORD : INDEX;
+}
+
+static inline struct stored_totals totals_of(const struct dataset *dataset) {
+    return (struct stored_totals){
+        .totals = {dataset->keys, dataset->keys * (KEY_BYTES + dataset->value_bytes)}};
 }
 
 /* Takes an error of RocksDB, which may be NULL. */

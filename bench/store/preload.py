@@ -25,7 +25,7 @@ class Original:
 
     def __post_init__(self) -> None:
         self.hash = "slots" if self.uses_slots else "ring"
-        self.directory = self.parent / f"tables-{self.hash}-{self.keys}x{self.value_bytes}"
+        self.directory = self.parent / f"records-{self.hash}-{self.keys}x{self.value_bytes}"
 
     def command(self, verb: str, *directories: object) -> list[str]:
         assert self.program.is_file(), f"{self.program} is missing; build the target bench_rocks"

@@ -1,6 +1,8 @@
 /* batch.c - see batch.h. */
 #include "servers/rocks/batch.h"
 
+#include "servers/rocks/scan.h"
+
 #include <stdlib.h>
 
 enum { PREFETCHED_RECORDS = 4 };
@@ -38,7 +40,7 @@ static int compare(const void *one, const void *other) {
 }
 
 void batch_begin(struct batch *batch, const struct henge_record *records, size_t count,
-                 bool removes) {
+                 bool removes, uint64_t stored_keys) {
     const size_t pointer_bytes = sizeof(const struct henge_record *);
     const struct henge_record **sorted =
         (const struct henge_record **)allocate((count + 1) * pointer_bytes);
@@ -53,7 +55,7 @@ void batch_begin(struct batch *batch, const struct henge_record *records, size_t
     }
     batch->records = sorted;
     batch->removes = removes;
-    batch->is_scan_due = !removes && sizes_begin_write(&batch->sizes, batch->totals.keys, count);
+    batch->is_scan_due = !removes && sizes_begin_write(&batch->sizes, stored_keys, count);
 }
 
 const struct henge_record *batch_next(const struct batch *batch) {
@@ -65,11 +67,25 @@ void batch_end(struct batch *batch) {
     free((void *)batch->records);
     batch->records = NULL;
     batch->next = batch->count = 0;
+    batch->change = (struct storage_totals){0};
 }
 
 /* --- The cache of sizes --- */
+/* A write must also know whether the old record is split. Those have their sizes shifted. */
+enum { SPLIT_SIZES = INLINE_BYTES_MAX + 1 - SIZE_OF_TOMBSTONE };
+
 static int64_t size_of(const struct header *header) {
-    return header->is_deleted ? SIZE_OF_TOMBSTONE : (int64_t)header->value_bytes;
+    return ((header->flags & IS_DELETED) != 0 ? SIZE_OF_TOMBSTONE : (int64_t)header->value_bytes) +
+           (is_split(header) ? SPLIT_SIZES : 0);
+}
+
+/* The version is zero, which is older than any. */
+static struct header header_of_size(int64_t size) {
+    const bool is_inline = size <= INLINE_BYTES_MAX;
+    size -= is_inline ? 0 : SPLIT_SIZES;
+    return (struct header){.value_bytes = size > 0 ? (uint32_t)size : 0,
+                           .flags = (size == SIZE_OF_TOMBSTONE ? IS_DELETED : 0U) |
+                                    (is_inline ? IS_INLINE : 0U)};
 }
 
 static struct slice key_of(const struct henge_record *record) {
@@ -78,14 +94,11 @@ static struct slice key_of(const struct henge_record *record) {
 
 /* Returns false if the scan should pause. */
 static bool visit(struct sizes *sizes, const rocksdb_iterator_t *iterator) {
-    struct slice key, entry;
+    const struct slice key = key_at(iterator);
     struct header header;
-    key.bytes = rocksdb_iter_key(iterator, &key.size);
-    entry.bytes = rocksdb_iter_value(iterator, &entry.size);
-    if (key.size < PREFIX_BYTES || entry.size != sizeof(header)) {
+    if (key.size < PREFIX_BYTES || !header_decode(entry_at(iterator), &header)) {
         return true; /* a lookup reports it */
     }
-    memcpy(&header, entry.bytes, sizeof(header));
     return sizes_visit(sizes, hash_of(key),
                        (struct slice){key.bytes + PREFIX_BYTES, key.size - PREFIX_BYTES},
                        size_of(&header));
@@ -110,31 +123,41 @@ void batch_scan_if_due(struct batch *batch, rocksdb_t *db) {
 }
 
 /* --- Adding --- */
-static void put_record(struct batch *batch, const struct henge_record *record) {
-    const struct header header = {.version = record->version,
-                                  .value_bytes =
-                                      record->is_deleted ? 0 : (uint32_t)record->value_bytes,
-                                  .is_deleted = record->is_deleted};
-    char *key = key_create(INDEX, record);
-    const char *const parts[] = {(const char *)&header, record->value}, *const key_part = key;
-    const size_t sizes[] = {sizeof(header), header.value_bytes};
-    const size_t key_bytes = PREFIX_BYTES + record->key_bytes;
-    rocksdb_writebatch_put(batch->entries, key, key_bytes, parts[0], sizes[0]);
-    key[0] = RECORD;
-    rocksdb_writebatch_putv(batch->entries, 1, &key_part, &key_bytes, sizes[1] > 0 ? 2 : 1, parts,
-                            sizes);
+static void put_entry(struct batch *batch, char space, const struct henge_record *record,
+                      const struct header *header, size_t value_bytes) {
+    const struct prefix prefix = prefix_of(space, record->hash);
+    const char *const key[] = {prefix.bytes, record->key};
+    const char *const entry[] = {(const char *)header, record->value};
+    const size_t key_sizes[] = {PREFIX_BYTES, record->key_bytes};
+    const size_t entry_sizes[] = {sizeof(*header), value_bytes};
+    rocksdb_writebatch_putv(batch->entries, record->key_bytes > 0 ? 2 : 1, key, key_sizes,
+                            value_bytes > 0 ? 2 : 1, entry, entry_sizes);
+}
+
+static void delete_entry(struct batch *batch, char space, const struct henge_record *record) {
+    char *key = key_create(space, record);
+    rocksdb_writebatch_delete(batch->entries, key, PREFIX_BYTES + record->key_bytes);
     free(key);
-    count_record(&batch->totals, record->key_bytes, &header, 1);
+}
+
+static void put_record(struct batch *batch, const struct henge_record *record, bool was_split) {
+    const struct header header = header_create(record);
+    put_entry(batch, INDEX, record, &header, is_split(&header) ? 0 : header.value_bytes);
+    if (is_split(&header)) {
+        put_entry(batch, RECORD, record, &header, header.value_bytes);
+    } else if (was_split) {
+        delete_entry(batch, RECORD, record);
+    }
+    count_record(&batch->change, record->key_bytes, &header, 1);
     sizes_note(&batch->sizes, record->hash, key_of(record), size_of(&header));
     reads_note_write(batch->reads, record->hash, header.value_bytes);
 }
 
-static void erase_record(struct batch *batch, const struct henge_record *record) {
-    char *key = key_create(INDEX, record);
-    rocksdb_writebatch_delete(batch->entries, key, PREFIX_BYTES + record->key_bytes);
-    key[0] = RECORD;
-    rocksdb_writebatch_delete(batch->entries, key, PREFIX_BYTES + record->key_bytes);
-    free(key);
+static void erase_record(struct batch *batch, const struct henge_record *record, bool was_split) {
+    delete_entry(batch, INDEX, record);
+    if (was_split) {
+        delete_entry(batch, RECORD, record);
+    }
     sizes_note(&batch->sizes, record->hash, key_of(record), SIZE_UNKNOWN);
 }
 
@@ -148,10 +171,10 @@ static void add(struct batch *batch, const struct header *old) {
         return;
     }
     if (old != NULL) {
-        count_record(&batch->totals, record->key_bytes, old, -1);
+        count_record(&batch->change, record->key_bytes, old, -1);
         space_note_garbage(batch->space, record->key_bytes + old->value_bytes);
     }
-    (batch->removes ? erase_record : put_record)(batch, record);
+    (batch->removes ? erase_record : put_record)(batch, record, old != NULL && is_split(old));
 }
 
 void batch_add(struct batch *batch, const struct header *old) {
@@ -169,9 +192,9 @@ bool batch_add_blindly(struct batch *batch) {
     const int64_t size = !batch->removes && record->is_newest
                              ? sizes_find(&batch->sizes, record->hash, key_of(record))
                              : SIZE_UNKNOWN;
-    if (size != SIZE_UNKNOWN) { /* the version is zero, which is older than any */
-        add(batch, &(struct header){.value_bytes = size > 0 ? (uint32_t)size : 0,
-                                    .is_deleted = size == SIZE_OF_TOMBSTONE});
+    if (size != SIZE_UNKNOWN) {
+        const struct header old = header_of_size(size);
+        add(batch, &old);
     }
     return size != SIZE_UNKNOWN;
 }

@@ -11,10 +11,9 @@
 
 struct batch {
     rocksdb_writebatch_t *entries;
-    /* As they will be once the write has succeeded. */
-    struct storage_totals totals;
-    struct sizes sizes;
-    bool is_scan_due; /* for `sizes`; the worker leaves that to a reader */
+    struct storage_totals change; /* of the totals */
+    struct sizes sizes;           /* as they will be once the write has succeeded */
+    bool is_scan_due;             /* for `sizes`; the worker leaves that to a reader */
     bool removes;
     const struct henge_record **records; /* sorted */
     size_t next, count;
@@ -26,7 +25,7 @@ void batch_open(struct batch *batch, struct reads *reads, struct space *space, s
 void batch_close(struct batch *batch);
 
 void batch_begin(struct batch *batch, const struct henge_record *records, size_t count,
-                 bool removes);
+                 bool removes, uint64_t stored_keys);
 void batch_scan_if_due(struct batch *batch, rocksdb_t *db); /* before the first record is added */
 const struct henge_record *batch_next(const struct batch *batch); /* NULL after the last */
 /* Adds the next record. `old` is the header that the index has for its key, or NULL. */

@@ -1,6 +1,8 @@
 /* damage.c - see damage.h. */
 #include "servers/rocks/damage.h"
 
+#include "servers/rocks/scan.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -81,14 +83,11 @@ static char *walk_keys(rocksdb_t *db, struct walk *walk, struct slice begin, str
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
     rocksdb_iter_seek(iterator, begin.bytes, begin.size);
     for (; end.size > 0 && rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
-        struct slice key, entry;
+        const struct slice key = key_at(iterator);
         struct header header;
-        key.bytes = rocksdb_iter_key(iterator, &key.size);
-        entry.bytes = rocksdb_iter_value(iterator, &entry.size);
-        if (key.size >= PREFIX_BYTES && entry.size >= sizeof(header)) {
+        if (key.size >= PREFIX_BYTES && header_decode(entry_at(iterator), &header)) {
             walk->space = key.bytes[0];
             walk->hash = hash_of(key);
-            memcpy(&header, entry.bytes, sizeof(header));
             if (walk->visit != NULL) {
                 walk->visit(walk->context, key, &header);
             }
@@ -172,11 +171,12 @@ static bool seek_fails_with(rocksdb_t *db, struct slice key, const char *expecte
 }
 
 /* A table starts with its data blocks. The others are read when it is opened, so they fail a seek
- * to any of its keys. An unreadable block may be the first one whatever its offset. */
+ * to any of its keys. A data block fails the seek to the first key whatever its offset, if it is
+ * unreadable or those before it have been emptied. */
 static bool is_data_block(rocksdb_t *db, const char *error, const struct block *block) {
     const struct bounds bounds = bounds_of(db, block->table);
     const bool is_data = block->offset == 0 || !seek_fails_with(db, bounds.first, error) ||
-                         (block->is_unreadable && !seek_fails_with(db, bounds.last, error));
+                         !seek_fails_with(db, bounds.last, error);
     rocksdb_livefiles_destroy(bounds.tables);
     return is_data;
 }
@@ -304,7 +304,9 @@ enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struc
     char *error = walk_range(db, &walk, space, near);
     error = error != NULL ? error : read_table(db, table, &walk);
     const enum henge_status status = first_extent(db, &walk, error, &extent);
-    *range_out = is_empty(extent.records) ? extent.index : extent.records;
+    *range_out = is_empty(extent.records) ? extent.index
+                 : is_empty(extent.index) ? extent.records
+                                          : (struct range){0, UINT64_MAX};
     return status;
 }
 
@@ -324,6 +326,11 @@ static bool is_enclosed(rocksdb_t *db, struct extent extent) {
     return has_start && (records.last == UINT64_MAX || can_seek(db, RECORD, records.last + 1));
 }
 
+static struct range intersection_of(struct range one, struct range other) {
+    return (struct range){one.first > other.first ? one.first : other.first,
+                          one.last < other.last ? one.last : other.last};
+}
+
 enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out) {
     static const char spaces[] = {RECORD, INDEX};
     for (size_t i = 0; i < sizeof(spaces); i++) {
@@ -333,14 +340,14 @@ enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *
             continue;
         }
         const enum henge_status status = first_extent(db, &walk, error, extent_out);
-        struct range *records = &extent_out->records;
-        if (status != HENGE_OK || is_empty(*records)) {
+        if (status != HENGE_OK) {
             return status;
         }
-        records->first = records->first > range.first ? records->first : range.first;
-        records->last = records->last < range.last ? records->last : range.last;
+        extent_out->index = intersection_of(extent_out->index, range);
+        extent_out->records = intersection_of(extent_out->records, range);
         /* Otherwise the next read that fails reports a range that fits. */
-        if (!is_empty(*records) && is_enclosed(db, *extent_out)) {
+        if (!(is_empty(extent_out->index) && is_empty(extent_out->records)) &&
+            is_enclosed(db, *extent_out)) {
             return HENGE_OK;
         }
     }
@@ -364,11 +371,63 @@ static void index_record(void *batch, struct slice key, const struct header *hea
     rocksdb_writebatch_putv(batch, 2, parts, sizes, 1, &value, &value_bytes);
 }
 
-enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch) {
+struct census {
+    struct storage_totals change; /* if the split records are erased */
+    bool has_inline;
+};
+
+static void count_entry(void *context, struct slice key, const struct header *header) {
+    struct census *census = context;
+    if (is_split(header)) {
+        count_record(&census->change, key.size - PREFIX_BYTES, header, -1);
+    } else {
+        census->has_inline = true;
+    }
+}
+
+static void delete_if_split(void *batch, struct slice key, const struct header *header) {
+    if (is_split(header)) {
+        rocksdb_writebatch_delete(batch, key.bytes, key.size);
+    }
+}
+
+static bool visit_index(rocksdb_t *db, struct range range, struct walk walk) {
+    char *error = walk_range(db, &walk, INDEX, range);
+    const bool is_ok = error == NULL;
+    rocksdb_free(error);
+    return is_ok;
+}
+
+/* Deletes the headers of split records. If the index is damaged there too, it loses all entries. */
+static struct loss unindex(rocksdb_t *db, struct range range, rocksdb_writebatch_t *batch) {
+    struct census census = {0};
+    const bool is_readable =
+        visit_index(db, range, (struct walk){.visit = count_entry, .context = &census}) &&
+        (!census.has_inline ||
+         visit_index(db, range, (struct walk){.visit = delete_if_split, .context = batch}));
+    if (!is_readable || !census.has_inline) {
+        delete_range(batch, INDEX, range);
+    }
+    return (struct loss){census.change, is_readable};
+}
+
+/* The part of the index that is intact, but refers to damaged records. */
+static struct range orphaned_range(struct extent extent) {
+    if (is_empty(extent.index)) {
+        return extent.records;
+    }
+    return extent.index.first > 0
+               ? intersection_of(extent.records, (struct range){0, extent.index.first - 1})
+               : NO_RANGE;
+}
+
+enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch,
+                               struct loss *loss_out) {
     struct walk walk = {.visit = index_record, .context = batch};
     delete_range(batch, RECORD, extent.records);
-    delete_range(batch, INDEX, extent.records);
     delete_range(batch, INDEX, extent.index);
+    *loss_out = unindex(db, orphaned_range(extent), batch);
+    loss_out->is_counted &= is_empty(extent.index);
     return status_of(walk_range(db, &walk, RECORD, rebuilt_range(extent)));
 }
 
@@ -446,17 +505,4 @@ enum henge_status damage_blank(const struct database *database, struct extent ex
         (walk.space == INDEX ? &left.index : &left.records)->first = walk.hash;
     }
     return status != HENGE_OK ? status : log_error("Corruption: a table has too many bad blocks");
-}
-
-static void count_entry(void *totals, struct slice key, const struct header *header) {
-    count_record(totals, key.size - PREFIX_BYTES, header, 1);
-}
-
-bool damage_count(rocksdb_t *db, struct range range, struct storage_totals *totals_out) {
-    struct walk walk = {.visit = count_entry, .context = totals_out};
-    *totals_out = (struct storage_totals){0};
-    char *error = walk_range(db, &walk, INDEX, range);
-    const bool is_ok = error == NULL;
-    rocksdb_free(error);
-    return is_ok;
 }

@@ -4,9 +4,10 @@
  * that table fails, even after the keys have been deleted.
  *
  * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. Healing
- * deletes the records between them, which hides their earlier versions in other tables too, and
- * rebuilds that part of the index from the records. Once that is synced, it overwrites the block
- * with an empty one. After a crash in between, the block is simply found again.
+ * deletes the entries between them, which hides their earlier versions in other tables too. A block
+ * of the index loses only inline records, because the other entries are rebuilt from the split
+ * records, and a block of those spares the inline ones. Once that is synced, it overwrites the
+ * block with an empty one. After a crash in between, the block is simply found again.
  *
  * A block that the disk cannot read counts as corrupt too. Its unreadable pages are overwritten
  * with zeros first, so that the disk replaces them. The block then fails its checksum. */
@@ -27,9 +28,15 @@ static inline bool is_empty(struct range range) {
 }
 
 /* The hashes that a run of corrupt blocks may hold. Both are set if it crosses from the end of the
- * index to the start of the records. */
+ * index to the start of the records. It is then reported as one range that has all hashes. */
 struct extent {
     struct range index, records;
+};
+
+/* What healing erases. */
+struct loss {
+    struct storage_totals change; /* of the totals */
+    bool is_counted;              /* otherwise it erases more than that */
 };
 
 /* A block that has failed its checksum, or cannot be read. */
@@ -52,10 +59,8 @@ enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struc
 enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out);
 /* Adds the writes that replace the extent's entries to `batch`. They include neither the state nor
  * the totals, which the caller must rewrite, because they share a block with the last records. */
-enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch);
+enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch,
+                               struct loss *loss_out);
 /* Empties the extent's corrupt blocks. The batch must be synced, and earlier reads finished. */
 enum henge_status damage_blank(const struct database *database, struct extent extent);
-
-/* Adds up a range of the index. Returns false if it is unreadable. */
-bool damage_count(rocksdb_t *db, struct range range, struct storage_totals *totals_out);
 #endif

@@ -314,6 +314,22 @@ void database_close(struct database *database) {
     free(database->directory);
 }
 
+bool database_load(const struct database *database, const char *key, void *out, size_t bytes,
+                   size_t older_bytes) {
+    char *error = NULL;
+    size_t size = 0;
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    char *found = rocksdb_get(database->db, options, key, strlen(key), &size, &error);
+    rocksdb_readoptions_destroy(options);
+    const enum henge_status status =
+        found != NULL && size != bytes && size != older_bytes ? malformed() : status_of(error);
+    if (found != NULL && status == HENGE_OK) {
+        memcpy(out, found, size);
+    }
+    rocksdb_free(found);
+    return status == HENGE_OK;
+}
+
 /* --- Reopening --- */
 static bool keep_if_open(struct database *database) {
     if (database->db == NULL) {

@@ -1,10 +1,14 @@
 /* format.h - how a shard's records are stored in RocksDB.
  *
  *     Key             Value
- *     'r' hash key    header, value    the record, for gets
- *     'i' hash key    header           an index, so that scans and merges read no values
+ *     'i' hash key    header, value    the index: an *inline* record, which is small,
+ *                     header           or the header of a *split* record
+ *     'r' hash key    header, value    a split record, whose value scans and merges need not read
  *     's'             struct henge_storage_state
- *     't'             struct storage_totals
+ *     't'             struct stored_totals
+ *
+ * A key has an entry in 'r' exactly while its record is split. Releases up to 0.3.0 split every
+ * record, and each stays so until it is overwritten.
  *
  * The hash is big-endian, so that keys sort by it. The structs are in the host's byte order. Each
  * write is one atomic batch, which keeps the index and the totals consistent with the records. */
@@ -21,16 +25,47 @@ enum { RECORD = 'r', INDEX = 'i', PREFIX_BYTES = 1 + sizeof(uint64_t) };
 #define STATE_KEY "s"
 #define TOTALS_KEY "t"
 
+/* Writing a second entry costs about as much as the first, but scans read all inline values. */
+enum { INLINE_BYTES_MAX = 512 };
+enum { IS_DELETED = 1, IS_INLINE = 2 };
+
 struct header {
     struct henge_record_version version;
     uint32_t value_bytes;
-    uint32_t is_deleted;
+    uint32_t flags;
 };
 
 struct storage_totals {
     uint64_t keys;  /* excluding tombstones */
     uint64_t bytes; /* of all keys and values, before compression */
 };
+
+/* Releases up to 0.3.0 store only the totals. They reject this longer entry, which keeps them from
+ * misreading inline records. */
+struct stored_totals {
+    struct storage_totals totals;
+    uint64_t losses; /* writes that have erased records without subtracting them */
+};
+
+static inline struct header header_create(const struct henge_record *record) {
+    const uint32_t value_bytes = record->is_deleted ? 0 : (uint32_t)record->value_bytes;
+    return (struct header){record->version, value_bytes,
+                           (record->is_deleted ? IS_DELETED : 0U) |
+                               (value_bytes <= INLINE_BYTES_MAX ? IS_INLINE : 0U)};
+}
+
+/* Returns false if the entry is malformed. */
+static inline bool header_decode(struct slice entry, struct header *header_out) {
+    if (entry.size < sizeof(*header_out)) {
+        return false;
+    }
+    memcpy(header_out, entry.bytes, sizeof(*header_out));
+    return header_out->flags <= (IS_DELETED | IS_INLINE);
+}
+
+static inline bool is_split(const struct header *header) {
+    return (header->flags & IS_INLINE) == 0;
+}
 
 struct prefix {
     char bytes[PREFIX_BYTES];
@@ -66,10 +101,22 @@ static inline uint64_t hash_of(struct slice key) {
     return be64toh(sortable);
 }
 
+/* `entry` starts with this header. */
+static inline struct henge_record record_decode(struct slice key, struct slice entry,
+                                                const struct header *header) {
+    return (struct henge_record){.hash = hash_of(key),
+                                 .version = header->version,
+                                 .key = key.bytes + PREFIX_BYTES,
+                                 .key_bytes = key.size - PREFIX_BYTES,
+                                 .value = entry.bytes + sizeof(*header),
+                                 .value_bytes = entry.size - sizeof(*header),
+                                 .is_deleted = (header->flags & IS_DELETED) != 0};
+}
+
 /* Adds a record to the totals, or subtracts it if `sign` is -1. */
 static inline void count_record(struct storage_totals *totals, size_t key_bytes,
                                 const struct header *header, int sign) {
-    totals->keys += header->is_deleted ? 0 : (uint64_t)sign;
+    totals->keys += (header->flags & IS_DELETED) != 0 ? 0 : (uint64_t)sign;
     totals->bytes += (uint64_t)sign * (key_bytes + header->value_bytes);
 }
 #endif

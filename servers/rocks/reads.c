@@ -3,6 +3,7 @@
 
 #include "servers/frontend/support/log.h"
 #include "servers/rocks/damage.h"
+#include "servers/rocks/scan.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -15,22 +16,9 @@ enum { BLOCK_CACHE_TIER = 1 }; /* RocksDB's kBlockCacheTier, which includes the 
 enum { SCORE_MAX = 256, SCORE_TO_SKIP = 128, SAMPLED_GETS = 16, QUICK_READ_NS = 50000 };
 enum { QUICK_MISS = 1, HIT = -1, SLOW_MISS = -4 };
 
-/* Decodes an entry of the records or the index. Returns false if it is malformed. */
-static bool decode(struct slice key, struct slice entry, struct henge_record *record_out) {
-    struct header header;
-    if (key.size < PREFIX_BYTES || entry.size < sizeof(header)) {
-        return false;
-    }
-    memcpy(&header, entry.bytes, sizeof(header));
-    *record_out = (struct henge_record){.hash = hash_of(key),
-                                        .version = header.version,
-                                        .key = key.bytes + PREFIX_BYTES,
-                                        .key_bytes = key.size - PREFIX_BYTES,
-                                        .value = entry.bytes + sizeof(header),
-                                        .value_bytes = entry.size - sizeof(header),
-                                        .is_deleted = header.is_deleted != 0};
-    return true;
-}
+/* A get begins in the key space in which the recent ones have found their records. If it needs the
+ * other one too, a write may have changed the layout in between, so it can go back and forth. */
+enum { SPLIT_GETS_MAX = 16, LOOKUPS_MAX = 64 };
 
 /* --- Errors --- */
 bool take_damage(char *error, uint64_t *table_out) {
@@ -87,11 +75,15 @@ void reads_note_write(struct reads *reads, uint64_t hash, size_t bytes) {
     }
 }
 
-static void add_to_score(struct reads *reads, int change) {
-    const int score = atomic_load_explicit(&reads->cheap_misses, memory_order_relaxed) + change;
-    if (score >= 0 && score <= SCORE_MAX) {
-        atomic_store_explicit(&reads->cheap_misses, score, memory_order_relaxed);
+static void add_within(_Atomic int *score, int change, int most) {
+    const int sum = atomic_load_explicit(score, memory_order_relaxed) + change;
+    if (sum >= 0 && sum <= most) {
+        atomic_store_explicit(score, sum, memory_order_relaxed);
     }
+}
+
+static void add_to_score(struct reads *reads, int change) {
+    add_within(&reads->cheap_misses, change, SCORE_MAX);
 }
 
 static uint64_t clock_ns(void) {
@@ -102,13 +94,14 @@ static uint64_t clock_ns(void) {
 
 static enum henge_status run_missed_get(const struct job *job);
 
-/* Releases the database. On the worker, it hands the job over unless it is quick. */
-static enum henge_status look_up(const struct job *job, bool is_worker) {
+/* Returns HENGE_NOT_FOUND if the record has to be looked for in the other key space. On the worker,
+ * it hands the job over unless it is quick. */
+static enum henge_status look_up_entry(const struct job *job, struct slice key, bool is_worker) {
     struct reads *reads = job->context;
-    char *bytes = key_create(RECORD, job->key), *error = NULL;
-    const struct slice key = {bytes, PREFIX_BYTES + job->key->key_bytes};
+    const char space = key.bytes[0];
+    char *error = NULL;
     struct slice entry = {0};
-    struct henge_record record;
+    struct header header;
     enum henge_status status = HENGE_OK;
     rocksdb_pinnableslice_t *found =
         rocksdb_get_pinned(reads->database->db, is_worker ? reads->in_memory : reads->anywhere,
@@ -121,18 +114,41 @@ static enum henge_status look_up(const struct job *job, bool is_worker) {
         status = helper_submit(&reads->readers,
                                (struct job){run_missed_get, reads, job->call, .key = job->key});
     } else if (error != NULL) {
-        status = reads_fail(reads, job->call, RECORD, job->key->hash, error);
-    } else if (found != NULL && decode(key, entry, &record)) {
-        henge_storage_yield(job->call, &record);
-    } else if (found != NULL) {
+        status = reads_fail(reads, job->call, space, job->key->hash, error);
+    } else if (found == NULL) {
+        status = space == RECORD ? HENGE_NOT_FOUND : HENGE_OK;
+    } else if (!header_decode(entry, &header)) {
         status = malformed();
+    } else if (space == INDEX && is_split(&header)) {
+        status = HENGE_NOT_FOUND;
+    } else {
+        const struct henge_record record = record_decode(key, entry, &header);
+        henge_storage_yield(job->call, &record);
     }
     if (found != NULL) {
         rocksdb_pinnableslice_destroy(found);
     }
+    return status;
+}
+
+/* Releases the database. */
+static enum henge_status look_up(const struct job *job, bool is_worker) {
+    struct reads *reads = job->context;
+    const bool expects_split =
+        atomic_load_explicit(&reads->split_gets, memory_order_relaxed) > SPLIT_GETS_MAX / 2;
+    char *bytes = key_create(expects_split ? RECORD : INDEX, job->key);
+    const struct slice key = {bytes, PREFIX_BYTES + job->key->key_bytes};
+    enum henge_status status = look_up_entry(job, key, is_worker);
+    for (int i = 1; status == HENGE_NOT_FOUND && i < LOOKUPS_MAX; i++) {
+        bytes[0] = bytes[0] == INDEX ? RECORD : INDEX;
+        status = look_up_entry(job, key, is_worker);
+    }
+    if (status == HENGE_OK) {
+        add_within(&reads->split_gets, bytes[0] == RECORD ? 1 : -1, SPLIT_GETS_MAX);
+    }
     database_release(reads->database);
     free(bytes);
-    return status;
+    return status == HENGE_NOT_FOUND ? malformed() : status;
 }
 
 static enum henge_status run_get(const struct job *job) {
@@ -169,79 +185,14 @@ void reads_get(struct reads *reads, struct henge_storage_call *call,
 }
 
 /* --- Scans --- */
-rocksdb_iterator_t *index_open(rocksdb_t *db, uint64_t first, uint64_t last, struct prefix *buffer,
-                               rocksdb_readoptions_t **options_out) {
-    const struct slice end = prefix_after(INDEX, last, buffer);
-    rocksdb_readoptions_t *options = *options_out = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(options, false); /* keep the hot blocks in the cache */
-    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
-    rocksdb_iter_seek(iterator, prefix_of(INDEX, first).bytes, PREFIX_BYTES);
-    return iterator;
-}
-
-/* RocksDB keeps pointers to the bounds, so the caller frees them after the iterator. */
-static rocksdb_iterator_t *group_open(rocksdb_t *db, const struct job *job, char *bounds_out[2],
-                                      struct prefix *buffer, rocksdb_readoptions_t **options_out) {
-    const struct henge_group_range *range = job->range;
-    const struct henge_record from = {range->hash, .key = range->from,
-                                      .key_bytes = range->from_bytes};
-    const struct henge_record until = {range->hash, .key = range->until,
-                                       .key_bytes = range->until_bytes};
-    bounds_out[0] = key_create(job->space, &from);
-    bounds_out[1] = key_create(job->space, &until);
-    const struct slice end = until.key_bytes > 0
-                                 ? (struct slice){bounds_out[1], PREFIX_BYTES + until.key_bytes}
-                                 : prefix_after(job->space, range->hash, buffer);
-    rocksdb_readoptions_t *options = *options_out = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_iterate_lower_bound(options, bounds_out[0],
-                                                PREFIX_BYTES + from.key_bytes);
-    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, options);
-    (range->is_reverse ? rocksdb_iter_seek_to_last : rocksdb_iter_seek_to_first)(iterator);
-    return iterator;
-}
-
-/* Advances job->first as it goes. */
-static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct job *job) {
-    const bool is_reverse = job->range != NULL && job->range->is_reverse;
-    for (; rocksdb_iter_valid(iterator);
-         (is_reverse ? rocksdb_iter_prev : rocksdb_iter_next)(iterator)) {
-        struct slice key, entry;
-        struct henge_record record;
-        key.bytes = rocksdb_iter_key(iterator, &key.size);
-        entry.bytes = rocksdb_iter_value(iterator, &entry.size);
-        if (!decode(key, entry, &record)) {
-            return malformed();
-        }
-        job->first = record.hash;
-        if (!henge_storage_yield(job->call, &record)) {
-            break;
-        }
-    }
-    return HENGE_OK;
-}
-
 static enum henge_status run_scan(const struct job *job) {
     struct reads *reads = job->context;
     struct job rest = *job;
-    struct prefix buffer;
-    char *bounds[2] = {NULL, NULL};
+    char *error = NULL;
     if (!database_acquire(reads->database)) {
         return HENGE_SYSTEM;
     }
-    rocksdb_readoptions_t *options;
-    rocksdb_iterator_t *iterator =
-        job->range != NULL
-            ? group_open(reads->database->db, job, bounds, &buffer, &options)
-            : index_open(reads->database->db, job->first, job->last, &buffer, &options);
-    const enum henge_status status = yield_all(iterator, &rest);
-    char *error = NULL;
-    rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */
-    rocksdb_iter_destroy(iterator);
-    rocksdb_readoptions_destroy(options);
-    free(bounds[0]);
-    free(bounds[1]);
+    const enum henge_status status = scan_yield_all(reads->database->db, &rest, &error);
     database_release(reads->database);
     if (error == NULL) {
         return status;
@@ -251,16 +202,14 @@ static enum henge_status run_scan(const struct job *job) {
 
 void reads_scan(struct reads *reads, struct henge_storage_call *call, uint64_t first,
                 uint64_t last) {
-    helper_submit(&reads->scanner,
-                  (struct job){run_scan, reads, call, first, last, .space = INDEX});
+    helper_submit(&reads->scanner, (struct job){run_scan, reads, call, first, .last = last});
 }
 
 /* A client may be waiting for it, so it does not queue behind the scans of background work. */
 void reads_scan_group(struct reads *reads, struct henge_storage_call *call,
                       const struct henge_group_range *range) {
     helper_submit(&reads->readers,
-                  (struct job){run_scan, reads, call, range->hash, range->hash,
-                               .space = range->needs_values ? RECORD : INDEX, .range = range});
+                  (struct job){run_scan, reads, call, range->hash, range->hash, .range = range});
 }
 
 /* --- Starting --- */

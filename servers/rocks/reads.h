@@ -22,6 +22,8 @@ struct reads {
     /* Rises with each miss that a reader serves from the kernel's cache, and falls with hits and
      * slow reads. Updates race, which is harmless. */
     _Atomic int cheap_misses;
+    /* Rises with each get that finds a split record, and falls with the others. Likewise. */
+    _Atomic int split_gets;
     uint32_t gets; /* only for the worker */
 };
 
@@ -36,11 +38,6 @@ void reads_scan(struct reads *reads, struct henge_storage_call *call, uint64_t f
 void reads_scan_group(struct reads *reads, struct henge_storage_call *call,
                       const struct henge_group_range *range);
 void reads_note_write(struct reads *reads, uint64_t hash, size_t bytes);
-
-/* Returns an iterator at the start of a range of the index. It refers to `buffer` and to the
- * options, which the caller destroys after it. */
-rocksdb_iterator_t *index_open(rocksdb_t *db, uint64_t first, uint64_t last, struct prefix *buffer,
-                               rocksdb_readoptions_t **options_out);
 
 /* Returns whether a lookup with the options `in_memory` has missed, and then frees its error. */
 bool take_miss(char *error, bool is_found, size_t size);

@@ -10,6 +10,7 @@
 #include "servers/rocks/batch.h"
 #include "servers/rocks/damage.h"
 #include "servers/rocks/reads.h"
+#include "servers/rocks/totals.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ struct storage {
     struct database database;
     struct space space;
     struct reads reads;
+    struct totals totals;
     rocksdb_writeoptions_t *writes, *writes_without_stall;
     struct helper syncer;
     atomic_bool is_syncing;
@@ -33,8 +35,6 @@ struct storage {
     atomic_bool has_batch; /* which depends on the database's contents, so it must stay open */
     bool is_saving;
     struct henge_storage_state state;
-    bool needs_recount;           /* a discard could not count what it has erased */
-    _Atomic uint64_t keys, bytes; /* a copy of the totals for other threads */
     /* The first error of a write or a sync. After a failed fsync, a later one may succeed without
      * having written the data, so all writes and syncs fail until the database is reopened. */
     _Atomic enum henge_status failure;
@@ -67,41 +67,17 @@ static void scan_group(void *context, struct henge_storage_call *call,
     reads_scan_group(&storage->reads, call, range);
 }
 
-/* Leaves `out` unchanged if the key is absent. */
-static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
-    char *error = NULL;
-    size_t size = 0;
-    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-    char *found = rocksdb_get(storage->database.db, options, key, 1, &size, &error);
-    rocksdb_readoptions_destroy(options);
-    const enum henge_status status =
-        found != NULL && size != out_bytes ? malformed() : status_of(error);
-    if (found != NULL && status == HENGE_OK) {
-        memcpy(out, found, size);
-    }
-    rocksdb_free(found);
-    return status == HENGE_OK;
-}
-
 /* --- Writes --- */
-static void publish_totals(struct storage *storage) {
-    atomic_store_explicit(&storage->keys, storage->batch.totals.keys, memory_order_relaxed);
-    atomic_store_explicit(&storage->bytes, storage->batch.totals.bytes, memory_order_relaxed);
-}
-
 struct storage_totals storage_totals(void *context) {
     struct storage *storage = context;
-    return (struct storage_totals){atomic_load_explicit(&storage->keys, memory_order_relaxed),
-                                   atomic_load_explicit(&storage->bytes, memory_order_relaxed)};
+    return totals_get(&storage->totals);
 }
 
 static enum henge_status end_write(struct storage *storage, enum henge_status status) {
-    if (status == HENGE_OK) {
-        publish_totals(storage);
-    } else {
+    totals_end_write(&storage->totals, status == HENGE_OK);
+    if (status != HENGE_OK) {
         sizes_clear(&storage->batch.sizes);
     }
-    storage->batch.totals = storage_totals(storage);
     batch_end(&storage->batch);
     storage->has_batch = false;
     return status;
@@ -117,9 +93,7 @@ static enum henge_status run_recovery(const struct job *job) {
         if (database_reopen(&storage->database) == HENGE_OK) {
             database_resume(&storage->database);
             sizes_clear(&storage->batch.sizes);
-            storage->needs_recount |=
-                !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals));
-            publish_totals(storage);
+            (void)totals_load(&storage->totals);
             server_log(HENGE_LOG_WARN, "%s accepts writes again", storage->database.directory);
             storage->failure = HENGE_OK;
         }
@@ -205,8 +179,7 @@ static bool try_write(struct storage *storage) {
 
 static enum henge_status commit(struct storage *storage, struct henge_storage_call *call,
                                 bool is_worker) {
-    rocksdb_writebatch_put(storage->batch.entries, TOTALS_KEY, 1,
-                           (const char *)&storage->batch.totals, sizeof(storage->batch.totals));
+    totals_begin_write(&storage->totals, storage->batch.change, false, storage->batch.entries);
     return is_worker && try_write(storage)
                ? end_write(storage, storage->failure)
                : helper_submit(&storage->syncer,
@@ -229,20 +202,20 @@ static enum henge_status add_next(struct storage *storage, struct henge_storage_
     char *key = key_create(INDEX, record), *error = NULL;
     size_t size = 0;
     enum henge_status status = HENGE_OK;
-    struct header *old = (struct header *)(void *)rocksdb_get(
-        storage->database.db, is_worker ? reads->in_memory : reads->anywhere, key,
-        PREFIX_BYTES + record->key_bytes, &size, &error);
-    if (is_worker && take_miss(error, old != NULL, size)) {
+    struct header old;
+    char *found = rocksdb_get(storage->database.db, is_worker ? reads->in_memory : reads->anywhere,
+                              key, PREFIX_BYTES + record->key_bytes, &size, &error);
+    if (is_worker && take_miss(error, found != NULL, size)) {
         status = hand_to_reader(storage, call);
     } else if (error != NULL) {
         (void)end_write(storage, HENGE_SYSTEM);
         status = reads_fail(reads, call, INDEX, record->hash, error);
-    } else if (old != NULL && size != sizeof(*old)) {
+    } else if (found != NULL && !header_decode((struct slice){found, size}, &old)) {
         status = end_write(storage, malformed());
     } else {
-        batch_add(&storage->batch, old);
+        batch_add(&storage->batch, found != NULL ? &old : NULL);
     }
-    rocksdb_free(old);
+    rocksdb_free(found);
     free(key);
     return status;
 }
@@ -269,7 +242,7 @@ static void write_records(struct storage *storage, struct henge_storage_call *ca
     }
     storage->has_batch = true;
     storage->is_saving = false;
-    batch_begin(&storage->batch, records, count, removes);
+    batch_begin(&storage->batch, records, count, removes, totals_get(&storage->totals).keys);
     storage->cost_bytes = RECORD_COST_BYTES; /* the totals */
     for (size_t i = 0; i < count; i++) {
         storage->cost_bytes +=
@@ -323,15 +296,15 @@ static void begin_sync(void *context, struct henge_storage_call *call) {
 
 /* --- Discarding --- */
 /* Adds the state and the totals to the batch, and writes and syncs it. */
-static enum henge_status write_synced(struct storage *storage, rocksdb_writebatch_t *batch) {
+static enum henge_status write_synced(struct storage *storage, rocksdb_writebatch_t *batch,
+                                      struct loss loss) {
     struct database *database = &storage->database;
     struct block block;
     char *error = NULL;
     enum henge_status status = HENGE_OK;
     rocksdb_writebatch_put(batch, STATE_KEY, 1, (const char *)&storage->state,
                            sizeof(storage->state));
-    rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&storage->batch.totals,
-                           sizeof(storage->batch.totals));
+    totals_begin_write(&storage->totals, loss.change, !loss.is_counted, batch);
     rocksdb_write(database->db, storage->writes, batch, &error);
     if (damage_parse(error, &block)) {
         rocksdb_free(error);
@@ -348,26 +321,15 @@ static enum henge_status write_synced(struct storage *storage, rocksdb_writebatc
 
 static enum henge_status heal(struct storage *storage, struct extent extent) {
     struct database *database = &storage->database;
-    struct storage_totals erased;
+    struct loss loss;
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-    enum henge_status status = damage_cover(database->db, extent, batch);
+    enum henge_status status = damage_cover(database->db, extent, batch, &loss);
     if (status == HENGE_OK) {
-        storage->needs_recount |= !damage_count(database->db, extent.records, &erased);
-        storage->batch.totals.keys -= erased.keys;
-        storage->batch.totals.bytes -= erased.bytes;
-        status = write_synced(storage, batch);
+        status = write_synced(storage, batch, loss);
     }
     if (status == HENGE_OK) {
         database_await_readers(database);
         status = damage_blank(database, extent);
-    }
-    struct storage_totals all;
-    if (status == HENGE_OK && storage->needs_recount &&
-        damage_count(database->db, (struct range){0, UINT64_MAX}, &all)) {
-        storage->needs_recount = false;
-        storage->batch.totals = all;
-        rocksdb_writebatch_clear(batch);
-        status = write_synced(storage, batch);
     }
     rocksdb_writebatch_destroy(batch);
     return status;
@@ -401,6 +363,7 @@ static void discard(void *context, struct henge_storage_call *call, uint64_t fir
 void storage_measure(void *context, uint64_t free_bytes, struct usage *total) {
     struct storage *storage = context;
     space_measure(&storage->space, storage_totals(storage).bytes, free_bytes, total);
+    totals_count_if_due(&storage->totals, &storage->space.compactor);
 }
 
 const char *storage_directory(void *context) {
@@ -427,7 +390,7 @@ void storage_close(void *context) {
 static bool start_helpers(struct storage *storage) {
     if (reads_start(&storage->reads, &storage->database) &&
         helper_start(&storage->syncer, "rocks-sync", 1) &&
-        space_start(&storage->space, &storage->database, storage->batch.totals.bytes)) {
+        space_start(&storage->space, &storage->database, storage_totals(storage).bytes)) {
         return true;
     }
     server_log(HENGE_LOG_ERROR, "cannot start a thread; check the limit on threads");
@@ -452,14 +415,14 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
                                           .discard = discard,
                                           .scan_group = scan_group,
                                           .allows_expiry = true};
+    totals_init(&storage->totals, &storage->database);
     if (!database_open(&storage->database, directory, sizing) ||
-        !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||
-        !load(storage, TOTALS_KEY, &storage->batch.totals, sizeof(storage->batch.totals)) ||
-        !start_helpers(storage)) {
+        !database_load(&storage->database, STATE_KEY, &storage->state, sizeof(storage->state),
+                       sizeof(storage->state)) ||
+        !totals_load(&storage->totals) || !start_helpers(storage)) {
         storage_close(storage);
         return false;
     }
     storage_out->state = storage->state;
-    publish_totals(storage);
     return true;
 }

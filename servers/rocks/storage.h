@@ -16,6 +16,7 @@ const char *storage_directory(void *context);
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */
 uint32_t storage_descriptors(uint32_t shards);       /* how many each storage may need */
-/* See space_measure. It also reclaims the space of deleted keys, so call it regularly. */
+/* See space_measure. It also reclaims the space of deleted keys, and corrects the totals after
+ * damage, so call it regularly. */
 void storage_measure(void *context, uint64_t free_bytes, struct usage *total);
 #endif

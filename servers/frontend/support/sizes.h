@@ -3,7 +3,7 @@
  * A merge needs the old record for two things: its version, and its size, for the totals behind
  * DBSIZE and INFO. henge_record.is_newest settles the first, and this cache the second, in 8 bytes
  * per record. The hash selects a set of eight entries, each with a size and a 51-bit fingerprint of
- * the key. A false match would only make the totals wrong, and occurs once in 2^48 misses.
+ * the key. A false match occurs once in 2^48 misses.
  *
  * Invariant: an entry describes the current record of its key. So the engine notes every change,
  * and clears the cache when it loses records. Only the thread that has the write in flight uses it.

@@ -1,14 +1,14 @@
 # servers/rocks. tests/nemesis runs it under faults, in one cluster with kv.
 set(rocks ${PROJECT_SOURCE_DIR}/servers/rocks)
 add_dependencies(integration_tests example_rocks)
-set(storage batch.c damage.c database.c helper.c logs.c reads.c space.c storage.c
+set(storage batch.c damage.c database.c helper.c logs.c reads.c scan.c space.c storage.c totals.c
     ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
-    ../frontend/support/sizes.c)
+    ../frontend/support/clock.c ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 add_library(rocks_storage OBJECT ${storage} ${PROJECT_SOURCE_DIR}/admin/replica_server/directory.c)
 target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(rocks_storage PRIVATE daemon_parts henge_stores_shared PkgConfig::ROCKSDB)
-foreach(test storage_check damage reclaim worker)
+foreach(test storage_check damage layouts reclaim worker)
     henge_integration_test(rocks_${test} SOURCES ${test}.c
         LINK rocks_storage daemon_parts henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()

@@ -16,13 +16,15 @@
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
 
-enum { KEYS = 1500, VALUE_BYTES = 100, BATCH = 50, ATTEMPTS = 3000, SEEDS = 8 };
+enum { KEYS = 1500, BATCH = 50, ATTEMPTS = 3000, SEEDS = 8 };
+enum { INLINE_BYTES = 100, SPLIT_BYTES = INLINE_BYTES_MAX + 1 };
 
 static char directory[PATH_MAX];
 static struct henge_storage storage;
 static uint64_t versions[KEYS]; /* the newest that was merged */
 static bool was_reported[KEYS], is_visible[KEYS];
 static enum henge_status expected_status;
+static enum layout { ALL_INLINE, MIXED, ALL_SPLIT, LAYOUTS } layout;
 static unsigned seed, random_state, reports;
 
 static void fail(const char *condition, int line) {
@@ -39,11 +41,19 @@ static uint64_t hash_at(size_t number) {
     return UINT64_MAX / KEYS * number + 12345;
 }
 
-static void fill_value(char *value, uint32_t number, uint64_t version) {
+/* In a mixed storage, keys change their layout between versions. */
+static size_t value_bytes_of(uint32_t number, uint64_t version) {
+    return layout == ALL_SPLIT || (layout == MIXED && (number + version) % 3 == 0) ? SPLIT_BYTES
+                                                                                   : INLINE_BYTES;
+}
+
+/* Returns its size. */
+static size_t fill_value(char *value, uint32_t number, uint64_t version) {
     unsigned state = number * 100 + (unsigned)version;
-    for (size_t i = 0; i < VALUE_BYTES; i++) {
+    for (size_t i = 0; i < value_bytes_of(number, version); i++) {
         value[i] = (char)rand_r(&state);
     }
+    return value_bytes_of(number, version);
 }
 
 /* --- Calls --- */
@@ -59,14 +69,14 @@ struct call {
 
 static bool on_yield(void *opaque, const struct henge_record *record) {
     const struct call *call = opaque;
-    char value[VALUE_BYTES];
+    char value[SPLIT_BYTES];
     uint32_t number;
     CHECK(record->key_bytes == sizeof(number));
     memcpy(&number, record->key, sizeof(number));
     CHECK(number < KEYS && record->version.low == versions[number]);
-    fill_value(value, number, versions[number]);
+    const size_t bytes = fill_value(value, number, versions[number]);
     CHECK(call->kind == CALL_SCAN ||
-          (record->value_bytes == VALUE_BYTES && memcmp(record->value, value, VALUE_BYTES) == 0));
+          (record->value_bytes == bytes && memcmp(record->value, value, bytes) == 0));
     is_visible[number] = true;
     return true;
 }
@@ -126,14 +136,14 @@ static void run(enum kind kind, const struct henge_record *records, size_t count
 }
 
 static void write_keys(uint32_t first, uint32_t count, uint64_t version) {
-    static char values[BATCH][VALUE_BYTES];
+    static char values[BATCH][SPLIT_BYTES];
     struct henge_record records[BATCH];
     uint32_t numbers[BATCH];
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t at = i % BATCH, number = numbers[at] = first + i;
-        fill_value(values[at], number, version);
-        records[at] = (struct henge_record){
-            hash_at(number), {1, version}, &numbers[at], 4, values[at], .value_bytes = VALUE_BYTES};
+        const size_t bytes = fill_value(values[at], number, version);
+        records[at] = (struct henge_record){hash_at(number), {1, version},        &numbers[at], 4,
+                                            values[at],      .value_bytes = bytes};
         versions[number] = version;
         if (at == BATCH - 1 || i == count - 1) {
             run(CALL_MERGE, records, at + 1);
@@ -161,6 +171,10 @@ static size_t check_contents(void) {
     for (size_t i = 0; i < KEYS; i++) {
         CHECK(is_visible[i] == has_record[i] && (is_visible[i] || was_reported[i]));
         count += is_visible[i];
+    }
+    for (int i = 0; i < ATTEMPTS && storage_totals(storage.context).keys != count; i++) {
+        storage_measure(storage.context, UINT64_MAX / 2, &(struct usage){0});
+        usleep(10000);
     }
     CHECK(storage_totals(storage.context).keys == count);
     return count;
@@ -206,6 +220,17 @@ static void flip(const char *path, size_t offset, unsigned bit) {
     CHECK(pwrite(fd, &byte, 1, (off_t)offset) == 1 && close(fd) == 0);
 }
 
+/* The bytes must be too random to be compressed. */
+static size_t offset_in(const char *path, const char *bytes, size_t size) {
+    static char contents[1 << 20];
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t read_bytes = read(fd, contents, sizeof(contents));
+    CHECK(read_bytes > 0 && close(fd) == 0);
+    const char *found = memmem(contents, (size_t)read_bytes, bytes + size / 2, size / 4);
+    CHECK(found != NULL);
+    return (size_t)(found - contents);
+}
+
 static void zero(const char *path, size_t offset, size_t bytes) {
     static const char zeros[16384];
     const int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -221,6 +246,14 @@ static void compact_away(const char *table) {
         usleep(10000);
     }
     CHECK(access(table, F_OK) != 0);
+}
+
+static size_t count_reported(void) {
+    size_t count = 0;
+    for (size_t i = 0; i < KEYS; i++) {
+        count += was_reported[i];
+    }
+    return count;
 }
 
 /* Three tables hold three versions of each key. The last 5% of each have the state and metadata. */
@@ -257,12 +290,9 @@ static void heals_table(bool is_unreadable) {
     reopen();
     compact_away(path);
     CHECK(reports > 0 && storage.state.disk_id == 7);
-    size_t reported = 0;
-    for (size_t i = 0; i < KEYS; i++) {
-        reported += was_reported[i];
-    }
-    CHECK(!is_single || reported < KEYS / (is_unreadable ? 5 : 10));
-    (void)check_contents();
+    const size_t lost = KEYS - check_contents();
+    CHECK(!is_single || lost < KEYS / (is_unreadable ? 5 : 10));
+    CHECK(!is_single || count_reported() < KEYS / 5 || count_reported() == KEYS);
     write_keys(0, KEYS, 3); /* henge restores the same versions */
     reopen();
     CHECK(check_contents() == KEYS);
@@ -281,11 +311,39 @@ static size_t write_table(char path_out[PATH_MAX]) {
 /* The read begins at offset 0, but fails in the next page. */
 static void heals_unreadable_first_block(void) {
     char path[PATH_MAX];
+    layout = ALL_SPLIT;
     (void)write_table(path);
     CHECK(bad_sectors_add(path, 4096, 1));
     CHECK(check_contents() == KEYS && reports > 0); /* the index is rebuilt from the records */
     storage_close(storage.context);
     bad_sectors_clear();
+}
+
+static void heals_first_blocks(void) {
+    char path[PATH_MAX];
+    layout = ALL_INLINE;
+    (void)write_table(path);
+    zero(path, 100, 12000);
+    CHECK(check_contents() > KEYS * 8 / 10 && reports > 0);
+    storage_close(storage.context);
+}
+
+/* A table's last block reaches from the index to the totals, so it could have any split record. */
+static void loses_few_inline_records_with_the_last_block(void) {
+    char path[PATH_MAX], later[PATH_MAX];
+    layout = ALL_INLINE;
+    (void)write_table(path);
+    write_keys(0, 1, 2); /* a later table has the totals and the state, which an open needs */
+    run(CALL_SAVE, NULL, 0);
+    reopen();
+    CHECK(find_file("*.sst", -1, later) > 0 && strcmp(path, later) != 0);
+    storage_close(storage.context);
+    char value[SPLIT_BYTES];
+    flip(path, offset_in(path, value, fill_value(value, KEYS - 1, 1)), 0);
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
+    const size_t count = check_contents();
+    CHECK(reports > 0 && count < KEYS && count > KEYS * 9 / 10);
+    storage_close(storage.context);
 }
 
 static void keeps_everything_on_a_disk_that_comes_back(void) {
@@ -381,12 +439,16 @@ int main(int argc, char **argv) {
     CHECK(mkdtemp(parent) != NULL);
     snprintf(directory, sizeof(directory), "%s/shard", parent);
     for (seed = first; seed < first + count; seed++) {
+        layout = (enum layout)((seed + seed / 3) % LAYOUTS);
         heals_table(false);
         heals_table(true);
+        layout = ALL_INLINE;
         drops_torn_tail();
         refuses_damaged_log();
     }
     heals_unreadable_first_block();
+    heals_first_blocks();
+    loses_few_inline_records_with_the_last_block();
     keeps_everything_on_a_disk_that_comes_back();
     for (unsigned errors = 2; errors <= 8; errors += 2) {
         reports_nothing_if_the_disk_fails_after(errors);

@@ -115,7 +115,7 @@ static void reopen(void) {
 
 static void check_cold_reads(void) {
     const uint64_t io = count_io();
-    for (uint32_t key = 0; key < KEYS; key += KEYS / 3) {
+    for (uint32_t key = KEYS / 6; key < KEYS; key += KEYS / 3) {
         CHECK(!get(key, 1) && get(key, 1));
     }
     CHECK(count_io() == io);
