@@ -125,6 +125,12 @@ endif()
 add_executable(bench_store_load # for store/run and store/stress
     store/connection.c store/grpc.c store/load.c store/main.c store/resp.c store/tally.c)
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
+pkg_check_modules(BENCH_RAFT QUIET IMPORTED_TARGET raft libuv)
+if(BENCH_RAFT_FOUND) # for store/run, after tools/setup --peers
+    add_executable(bench_raft EXCLUDE_FROM_ALL peers/raft/server.c)
+    target_include_directories(bench_raft PRIVATE ${PROJECT_SOURCE_DIR})
+    target_link_libraries(bench_raft PRIVATE PkgConfig::BENCH_RAFT)
+endif()
 if(TARGET example_rocks) # for store/bare and store/preload.py
     add_executable(bench_rocks rocks/bare.c rocks/bulk.c rocks/main.c
         ../servers/rocks/database.c ../servers/rocks/logs.c)

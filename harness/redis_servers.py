@@ -52,8 +52,11 @@ class RedisServers:
             server.close()
 
     def start(self, *options: object, host: str = LOOPBACK) -> RedisServer:
-        server = RedisServer(self.directory, host, [self.program, "--save", "",
-                                                    "--repl-diskless-sync-delay", 0, *options])
+        return self.start_plain("--save", "", "--repl-diskless-sync-delay", 0, *options, host=host)
+
+    def start_plain(self, *options: object, host: str = LOOPBACK) -> RedisServer:
+        """For a compatible program that lacks the options of Redis."""
+        server = RedisServer(self.directory, host, [self.program, *options])
         self.servers.append(server)
         server.start()
         wait_for(server.is_up, server.name)

@@ -123,7 +123,7 @@ struct protocol {
     void (*cancel)(struct connection *connection, const struct client *client);
 };
 
-extern const struct protocol protocol_resp, protocol_waitaof, protocol_grpc;
+extern const struct protocol protocol_resp, protocol_wait, protocol_waitaof, protocol_grpc;
 
 /* --- load.c --- */
 void load_run(const struct workload *workload);

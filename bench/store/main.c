@@ -10,8 +10,8 @@
 enum { FIXED_ARGUMENTS = 8 };
 
 static const char usage[] =
-    "usage: bench_store_load [OPTION]... resp|waitaof|grpc get|miss|set|fill CLIENTS CONNECTIONS\n"
-    "                        KEYS VALUE_BYTES MILLISECONDS SEED [IP:]PORT... < ROUTES\n"
+    "usage: bench_store_load [OPTION]... resp|wait|waitaof|grpc get|miss|set|fill CLIENTS\n"
+    "                        CONNECTIONS KEYS VALUE_BYTES MILLISECONDS SEED [IP:]PORT... < ROUTES\n"
     "The scripts in bench/store call this program. CONNECTIONS is per server. ROUTES has one byte\n"
     "for each key: the index of its server, or 255 to leave it out. If it is empty, CONNECTIONS\n"
     "is the total, and each client sends all keys over one of them. `fill` writes every key once,\n"
@@ -88,7 +88,8 @@ static void parse_options(struct workload *workload, int argc, char **argv) {
 }
 
 static void parse_arguments(struct workload *workload, size_t count, char **words) {
-    const struct protocol *const protocols[] = {&protocol_resp, &protocol_waitaof, &protocol_grpc};
+    const struct protocol *const protocols[] = {&protocol_resp, &protocol_wait, &protocol_waitaof,
+                                                &protocol_grpc};
     require(count > FIXED_ARGUMENTS && count <= FIXED_ARGUMENTS + SERVERS_MAX);
     for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
         if (strcmp(words[0], protocols[i]->name) == 0) {
@@ -99,8 +100,9 @@ static void parse_arguments(struct workload *workload, size_t count, char **word
     workload->is_read = strcmp(words[1], "get") == 0 || workload->misses;
     workload->fills = strcmp(words[1], "fill") == 0;
     require(workload->protocol != NULL &&
-            (workload->is_read ? workload->protocol != &protocol_waitaof
-                               : workload->fills || strcmp(words[1], "set") == 0));
+            (workload->is_read
+                 ? workload->protocol != &protocol_wait && workload->protocol != &protocol_waitaof
+                 : workload->fills || strcmp(words[1], "set") == 0));
     require(workload->lifetime_ms == 0 ||
             (workload->protocol == &protocol_resp && !workload->is_read));
     workload->clients = number_of(words[2], 1 << 16);

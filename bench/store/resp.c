@@ -1,4 +1,4 @@
-/* bench/store/resp.c - GET and SET in the Redis protocol, optionally with Valkey's WAITAOF. */
+/* bench/store/resp.c - GET and SET in the Redis protocol, optionally with WAITAOF or WAIT. */
 #include "bench/store/load.h"
 
 #include <stdio.h>
@@ -111,10 +111,23 @@ static size_t decode(struct connection *connection, const struct workload *workl
 
 const struct protocol protocol_resp = {"resp", encode, decode, NULL};
 
-/* WAITAOF blocks its connection, and covers all earlier writes on it. So the clients that share a
- * connection also share one WAITAOF, and those that arrive meanwhile share the next. */
-static void encode_waitaof(struct connection *connection, const struct workload *workload) {
-    static const char wait[] = "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n";
+/* A command that waits for a replica, and its replies if one or both have answered. */
+struct wait {
+    const char *command, *one, *both;
+};
+
+static const struct wait *wait_of(const struct workload *workload) {
+    static const struct wait waitaof = {"*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n",
+                                        "*2\r\n:1\r\n:1\r\n", "*2\r\n:1\r\n:2\r\n"};
+    static const struct wait wait = {"*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n", ":1\r\n",
+                                     ":2\r\n"};
+    return workload->protocol == &protocol_waitaof ? &waitaof : &wait;
+}
+
+/* A wait blocks its connection, and covers all earlier writes on it. So the clients that share a
+ * connection also share one wait, and those that arrive meanwhile share the next. */
+static void encode_waiting(struct connection *connection, const struct workload *workload) {
+    const char *wait = wait_of(workload)->command;
     struct session *session = &connection->session;
     if (connection->sent.first != NULL) {
         return;
@@ -131,10 +144,10 @@ static void encode_waitaof(struct connection *connection, const struct workload 
     }
 }
 
-/* An error leaves all the writes that share a WAITAOF in doubt. */
-static size_t decode_waitaof(struct connection *connection, const struct workload *workload,
+/* An error leaves all the writes that share a wait in doubt. */
+static size_t decode_waiting(struct connection *connection, const struct workload *workload,
                              const char *data, size_t size) {
-    static const char one[] = "*2\r\n:1\r\n:1\r\n", both[] = "*2\r\n:1\r\n:2\r\n";
+    const char *one = wait_of(workload)->one, *both = wait_of(workload)->both;
     struct session *session = &connection->session;
     size_t used = 0;
     if (data[0] == '-') {
@@ -156,4 +169,5 @@ static size_t decode_waitaof(struct connection *connection, const struct workloa
     return used;
 }
 
-const struct protocol protocol_waitaof = {"waitaof", encode_waitaof, decode_waitaof, NULL};
+const struct protocol protocol_waitaof = {"waitaof", encode_waiting, decode_waiting, NULL};
+const struct protocol protocol_wait = {"wait", encode_waiting, decode_waiting, NULL};

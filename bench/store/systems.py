@@ -12,6 +12,10 @@
 # - Valkey, for reads: A cluster of three masters, without persistence.
 # - Valkey, for writes: A primary and two replicas, with `appendfsync always`. `WAITAOF 1 1 0`
 #   follows the writes.
+# - Kvrocks, for reads: One process.
+# - Kvrocks, for writes: A primary and two replicas, with `rocksdb.write_options.sync` and
+#   `replication-group-sync`. `WAIT 1 0` follows the writes.
+# - libraft: The store of bench/peers/raft, whose leader gets the writes.
 # - etcd: Puts over gRPC to the leader, with a larger quota and request size.
 
 import binascii
@@ -27,6 +31,7 @@ from typing import Optional
 
 from harness.etcd import EtcdCluster
 from harness.kv import KvCluster, KvProcess, Member
+from harness.ports import free_port
 from harness.process import LOOPBACK, Process
 from harness.redis_servers import MASTER_SLOTS, SLOTS, RedisServers
 from harness.waiting import wait_for
@@ -170,6 +175,40 @@ def durable_valkey(directory: str, program: str, bridged: bool = False) -> Itera
         yield Servers(directory, valkey.servers, [primary.port], "waitaof",
                       has_background_work=lambda: "aof_rewrite_in_progress:1" in primary.ask(
                           "INFO persistence"))
+
+
+@contextlib.contextmanager
+def single_kvrocks(directory: str, program: str) -> Iterator[Servers]:
+    with RedisServers(directory, program) as kvrocks:
+        server = kvrocks.start_plain()
+        yield Servers(directory, [server], [server.port])
+
+
+@contextlib.contextmanager
+def durable_kvrocks(directory: str, program: str) -> Iterator[Servers]:
+    durable = ["--rocksdb.write_options.sync", "yes", "--replication-group-sync", "yes"]
+    with RedisServers(directory, program) as kvrocks:
+        primary = kvrocks.start_plain(*durable)
+        for _ in range(2):
+            kvrocks.start_plain(*durable, "--slaveof", f"{primary.host} {primary.port}")
+        wait_for(lambda: "connected_slaves:2" in primary.ask("INFO replication"), "the replicas")
+        yield Servers(directory, kvrocks.servers, [primary.port], "wait")
+
+
+@contextlib.contextmanager
+def libraft(directory: str, program: str, keys: int, value_bytes: int) -> Iterator[Servers]:
+    peer_ports = [free_port() for _ in range(3)]
+    members: dict[int, Process] = {}
+    with contextlib.ExitStack() as stack:
+        for number in (1, 2, 3):
+            port, data = free_port(), Path(directory, f"raft-{number}")
+            data.mkdir()
+            members[port] = Process(data.name, f"{data}.log")
+            stack.callback(members[port].close)
+            members[port].launch([program, data, keys, value_bytes, port, number, *peer_ports])
+        leaders = wait_for(lambda: [port for port, member in members.items()
+                                    if "is the leader" in member.log()], "a leader")
+        yield Servers(directory, list(members.values()), leaders[:1])
 
 
 @contextlib.contextmanager
