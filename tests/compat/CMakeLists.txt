@@ -33,6 +33,16 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
         henge_waits(10 compat_zones compat_expiry compat_topology compat_partitions compat_kv_upgrade compat_replica_upgrade)
     endif()
 
+    if(TARGET example_rocks)
+        henge_integration_test(compat_rocks SCRIPT rocks_upgrade.py
+            ARGUMENTS ${PROJECT_BINARY_DIR} be3b84a TIMEOUT 900)
+        henge_waits(20 compat_rocks)
+        if(HENGE_LONG_TESTS)
+            henge_integration_test(compat_rocks_0_3 SCRIPT rocks_upgrade.py
+                ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da TIMEOUT 900)
+        endif()
+    endif()
+
     add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c)
     target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
