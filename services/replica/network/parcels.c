@@ -1,7 +1,9 @@
 /* parcels.c - see parcels.h. */
 #include "services/replica/network/parcels.h"
 
-enum { INLINE_BYTES = PARCEL_BYTES - sizeof(struct parcel) };
+/* A body that does not fit in its parcel costs an allocation. So parcels get twice the size that
+ * they are charged, while less than this fraction of their budget is used. */
+enum { ROOMY_DIVISOR = 16 };
 _Static_assert(sizeof(struct parcel) <= PARCEL_BYTES * 5 / 8, "small operations must fit");
 
 /* Bodies are admitted until those for one recipient occupy this fraction of memory_bytes_max, so a
@@ -25,7 +27,7 @@ static bool keep_body(struct parcel *parcel, struct henge_shard *recipient, cons
     const uint32_t divisor = recipient == parcel->origin ? ANSWERS_DIVISOR : REQUESTS_DIVISOR;
     struct memory *memory = &recipient->handoff.bodies;
     uint8_t *copy = parcel->bytes;
-    if (bytes > INLINE_BYTES) {
+    if (bytes > parcel->block_bytes - sizeof(*parcel)) {
         if (atomic_load_explicit(&memory->held_bytes[HENGE_MEMORY_NET], memory_order_relaxed) >=
             recipient->replica->options.memory_bytes_max / divisor) {
             return false;
@@ -53,7 +55,7 @@ static void parcel_free(struct henge_shard *shard, struct parcel *parcel) {
     budget_release(&shard->budgets, &parcel->charge);
     shared_bytes_release(&parcel->recipient->handoff.bodies, parcel->held, HENGE_MEMORY_NET);
     const pthread_t outer = blocks_enter(pool);
-    blocks_release(pool, parcel, PARCEL_BYTES);
+    blocks_release(pool, parcel, parcel->block_bytes);
     blocks_leave(pool, outer);
 }
 
@@ -64,8 +66,11 @@ struct parcel *parcel_send(struct henge_shard *shard, uint32_t index, uint32_t u
     if (!budget_admits(&shard->budgets, charge)) {
         return NULL;
     }
+    const struct budget *budget = &shard->budgets.of[BUDGET_PARCELS];
+    const size_t block_bytes =
+        budget->used < budget->max / ROOMY_DIVISOR ? 2 * PARCEL_BYTES : PARCEL_BYTES;
     const pthread_t outer = blocks_enter(pool);
-    struct parcel *parcel = blocks_alloc(pool, PARCEL_BYTES);
+    struct parcel *parcel = blocks_alloc(pool, block_bytes);
     blocks_leave(pool, outer);
     if (parcel == NULL) {
         return NULL;
@@ -75,7 +80,8 @@ struct parcel *parcel_send(struct henge_shard *shard, uint32_t index, uint32_t u
                               .charge = budget_take(&shard->budgets, charge),
                               .errand = errand,
                               .sent_ns = shard->now_ns,
-                              .request = *request};
+                              .request = *request,
+                              .block_bytes = block_bytes};
     list_insert_last(&shard->parcels.own, &parcel->call.link);
     if (!keep_body(parcel, parcel->recipient, &parcel->request.body, request->body_bytes,
                    &parcel->request.shared)) {

@@ -12,7 +12,7 @@
 
 #include "services/replica/network/peers.h"
 
-enum { PARCEL_BYTES = 1024 }; /* a body that does not fit costs an allocation */
+enum { PARCEL_BYTES = 512 };
 
 /* What the shard that receives a parcel does with its request. */
 struct errand {
@@ -37,6 +37,7 @@ struct parcel {
     struct shared_bytes *held; /* contains the body of either, unless `bytes` does */
     struct call *onward;       /* while it is in parcels.passing */
     struct respondent source;  /* of a request from another member */
+    size_t block_bytes;
     uint8_t bytes[];
 };
 

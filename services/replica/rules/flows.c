@@ -34,7 +34,8 @@ enum { SPARE_OPERATIONS = 16 };
  * those can be too many, so each timeout halves a shard's, and each success restores one. */
 enum { MEMBER_SPARE_OPERATIONS = 64 };
 /* Stuck flows could keep a slow one from being measured again. So it gets a probe after this many
- * times its latency. A shard has one probe in flight, or they would renew the overload together. */
+ * times its latency. Many probes together would renew the overload, so the next one of the shard
+ * waits until that has completed, or has exceeded the limit. */
 enum { SLOW_LATENCIES = 4 };
 
 /* A limit rises by this fraction of the time since the loss that caused it. */
@@ -124,10 +125,10 @@ static bool is_shard_over(const struct flows *flows, const struct budgets *budge
                    flows->spare_operations, limit_ns);
 }
 
-/* An operation that was admitted may still have failed to start. */
-static bool may_probe(const struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
-                      const struct flow *flow) {
-    return (flows->probe.bytes == 0 || budget_held(budgets, flows->probe) == 0) &&
+/* A flow that has work outstanding will be measured anyway. */
+static bool may_probe(const struct flows *flows, uint64_t now_ns, const struct flow *flow,
+                      uint64_t outstanding) {
+    return outstanding == 0 && now_ns >= flows->next_probe_ns &&
            since(now_ns, flow->measured_ns) >= SLOW_LATENCIES * flow->last_latency_ns;
 }
 
@@ -150,7 +151,8 @@ SLOW_PATH static enum henge_status check_limits(struct flows *flows, const struc
         delay_ns < limit_ns && is_shard_over(flows, budgets, now_ns, flow, outstanding, delay_ns);
     const bool misses_limit =
         is_shard_over(flows, budgets, now_ns, flow, outstanding, limit_ns / 2);
-    const bool is_probe = (misses_delay || misses_limit) && may_probe(flows, budgets, now_ns, flow);
+    const bool is_probe =
+        (misses_delay || misses_limit) && may_probe(flows, now_ns, flow, outstanding);
     if ((misses_delay && !is_probe) ||
         (delay_ns < limit_ns &&
          is_flow_over(flows, now_ns, flow, outstanding, flow->latency_ns, delay_ns))) {
@@ -165,7 +167,8 @@ SLOW_PATH static enum henge_status check_limits(struct flows *flows, const struc
         return shed(flow, now_ns, limit_ns);
     }
     if (is_probe) {
-        flows->probe = charge;
+        flows->next_probe_ns = now_ns + time_earlier(delay_ns, limit_ns);
+        flows->probed_user = charge.user;
     }
     return HENGE_OK;
 }
@@ -252,8 +255,8 @@ HOT_PATH void flow_note_end(struct flows *flows, const struct budgets *budgets, 
     } else if (status == HENGE_OK && flows->spare_operations < flows->spare_operations_max) {
         flows->spare_operations++;
     }
-    if (flows->probe.user == charge.user) {
-        flows->probe.bytes = 0;
+    if (flows->probed_user == charge.user) {
+        flows->next_probe_ns = 0;
     }
     note_end(flow, now_ns, submitted_ns, charge.bytes, status,
              budget_held(budgets, charge) == charge.bytes);

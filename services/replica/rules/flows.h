@@ -46,7 +46,8 @@ struct flow {
 struct flows {
     uint64_t unit_bytes; /* the least that an operation is charged, which limits their number */
     uint32_t spare_operations, spare_operations_max; /* of `all` */
-    struct charge probe;                             /* empty once its flow has been measured */
+    uint64_t next_probe_ns;                          /* 0: the last probe has been answered */
+    uint8_t probed_user;
     struct flow of[BUDGET_USERS], all;
 };
 

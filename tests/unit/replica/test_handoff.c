@@ -123,6 +123,35 @@ Test(handoff, an_older_release_gets_each_key_on_its_own_shard) {
 }
 
 /* Together, they are several times what the queues between the shards may hold. */
+static void ignore(void *context, const struct henge_result *result) {
+    (void)context;
+    (void)result;
+}
+
+Test(handoff, a_thousand_requests_to_another_shard_start_together) {
+    enum { REQUESTS = 1000 };
+    replicas_form(3, (uint32_t[]){2, 2, 2});
+    for (uint32_t key = 0, count = 0; count < REQUESTS; key++) {
+        const struct henge_operation put = {.size_bytes = sizeof(put),
+                                            .kind = HENGE_OP_PUT,
+                                            .key = &key,
+                                            .key_bytes = sizeof(key),
+                                            .done = ignore};
+        if (replicas_primary(&key, sizeof(key)) == 0 &&
+            henge_shard_of(henge_ring_hash(&key, sizeof(key)), 2) == 1) {
+            cr_assert_eq(
+                henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &put),
+                HENGE_OK);
+            count++;
+        }
+    }
+    uint64_t next_ns;
+    cr_assert_eq(henge_shard_poll(henge_replica_shard(replicas.members[0].replica, 0),
+                                  replicas.now_ms * NS_PER_MS, &next_ns),
+                 HENGE_OK);
+    cr_expect_eq(replicas_stats(0).operations_forwarded, REQUESTS);
+}
+
 Test(handoff, large_replies_are_not_lost) {
     form(3, (uint32_t[]){3, 3, 3}, true);
     update_all_keys(0, 0, 1, MIB / 4);

@@ -107,14 +107,16 @@ Test(flows, slow_flows_are_probed_one_at_a_time) {
     cr_expect_eq(offer(0, MANY, LIMIT_NS), MANY, "its probe was fast");
 }
 
-Test(flows, a_probe_that_never_started_does_not_block_the_others) {
+Test(flows, a_stuck_probe_delays_the_others_only_for_the_limit) {
     (void)offer(2, MANY, LIMIT_NS);
     for (uint32_t flow = 0; flow < 2; flow++) {
         (void)offer(flow, 1, LIMIT_NS);
         complete_in(flow, 1, 2 * LIMIT_NS, HENGE_OK);
     }
     now_ns += NS_PER_S;
-    cr_assert_eq(check(0, LIMIT_NS), HENGE_OK);
+    cr_assert_eq(offer(0, MANY, LIMIT_NS), 1);
+    now_ns += LIMIT_NS;
+    cr_expect_eq(check(0, LIMIT_NS), HENGE_BUSY, "it has a probe already");
     cr_expect_eq(check(1, LIMIT_NS), HENGE_OK);
 }
 
