@@ -185,8 +185,10 @@ static void attempt_begin(struct henge_shard *shard, struct entry *entry, enum d
 
 /* --- Reviews --- */
 
-static bool may_retry(struct henge_shard *shard) {
-    return retry_budget_take(&shard->retry_budget, shard->now_ns, counter_get(&shard->overdue_ns));
+static bool may_retry(struct henge_shard *shard, const struct entry *entry) {
+    const uint64_t overdue_ns = counter_get(&shard->overdue_ns);
+    return (!entry->is_sent && retry_is_free(shard->now_ns, overdue_ns, shard->settling.running)) ||
+           retry_budget_take(&shard->retry_budget, shard->now_ns, overdue_ns);
 }
 
 static void report(struct henge_shard *shard, struct entry *entry, uint32_t primary) {
@@ -217,11 +219,11 @@ static void review(struct henge_shard *shard, struct entry *entry) {
     if (outlook.may_check && primary != shard->self) {
         report(shard, entry, primary);
     } else if (outlook.may_check) {
-        if (!entry->is_sent || may_retry(shard)) {
+        if (may_retry(shard, entry)) {
             attempt_begin(shard, entry, DUTY_LOAD);
         }
     } else if (primary == shard->self && entry->is_sent && entry->acks < outlook.up) {
-        if (!outlook.is_any_failing && !outlook.is_any_full && may_retry(shard)) {
+        if (!outlook.is_any_failing && !outlook.is_any_full && may_retry(shard, entry)) {
             attempt_begin(shard, entry, DUTY_REWRITE);
         }
     } else {

@@ -257,6 +257,16 @@ static void measure(struct henge_shard *shard, const struct operation *operation
     latency_note(shard, kind | roles | failed, operation->arrived_ns);
 }
 
+/* The shards of a primary share its disks and links. */
+SLOW_PATH static void share_timeout(struct henge_shard *shard, const struct operation *operation) {
+    const uint32_t slot = operation->queue->primary;
+    for (uint32_t i = 0; slot != HENGE_NO_SLOT && i < peer_at(shard, slot)->shards; i++) {
+        const struct charge charge = charge_of_class(BUDGET_SUBMITTED, link_id(slot, i),
+                                                     operation->charge.user % WORK_CLASSES, 0);
+        flow_share_timeout(&shard->flows, shard->now_ns, charge, operation->submitted_ns);
+    }
+}
+
 static void report(struct henge_shard *shard, struct operation *operation,
                    const struct henge_result *result) {
     if (operation->is_completed) {
@@ -281,9 +291,14 @@ static void report(struct henge_shard *shard, struct operation *operation,
     measure(shard, operation, result);
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED) {
+        const bool had_whole_timeout =
+            !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns;
         flow_note_end(&shard->flows, &shard->budgets, shard->now_ns, operation->charge,
-                      operation->submitted_ns, result->status,
-                      !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns);
+                      operation->submitted_ns, result->status, had_whole_timeout);
+        if (result->status == HENGE_TIMEOUT && had_whole_timeout &&
+            operation->queue->began_ns != 0) {
+            share_timeout(shard, operation);
+        }
     }
     if (!operation->is_forwarded) {
         counter_add(result->outcome == HENGE_DONE       ? STAT(shard, operations_done)

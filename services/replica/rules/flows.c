@@ -264,6 +264,15 @@ HOT_PATH void flow_note_end(struct flows *flows, const struct budgets *budgets, 
              budgets->of[BUDGET_SUBMITTED].used == charge.bytes);
 }
 
+void flow_share_timeout(struct flows *flows, uint64_t now_ns, struct charge charge,
+                        uint64_t submitted_ns) {
+    struct flow *flow = &flows->of[charge.user];
+    if (flow->measured_ns < submitted_ns) {
+        flow->timed_out_ns = flow->measured_ns = now_ns;
+        flow->last_latency_ns = since(now_ns, submitted_ns);
+    }
+}
+
 void flow_note_cancellation(struct flows *flows, uint64_t now_ns, struct charge charge,
                             uint64_t submitted_ns) {
     struct flow *flow = &flows->of[charge.user];

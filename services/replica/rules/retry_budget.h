@@ -1,4 +1,4 @@
-/* retry_budget.h - limits the repairs of a primary's own writes during an overload.
+/* retry_budget.h - limits the repairs of writes during an overload.
  *
  * Writes also fail or miss owners because of an overload, and repairing all of them would sustain
  * it. So while that goes on, or attempts are overdue, repairs get only a small share of the writes
@@ -23,6 +23,13 @@ static inline void retry_budget_note_commit(struct retry_budget *budget) {
 
 static inline void retry_budget_note_miss(struct retry_budget *budget, uint64_t at_ns) {
     budget->missed_ns = time_later(budget->missed_ns, at_ns);
+}
+
+/* Returns whether the write of an earlier primary may be repaired without the budget. A failover
+ * leaves thousands of those, so while attempts are overdue, they take turns. `running` is the
+ * number of repairs in progress. */
+static inline bool retry_is_free(uint64_t now_ns, uint64_t overdue_ns, uint32_t running) {
+    return running == 0 || now_ns >= overdue_ns + RETRY_QUIET_NS;
 }
 
 /* Returns whether a repair may begin. `overdue_ns` is when an attempt was last overdue. */

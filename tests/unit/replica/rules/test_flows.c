@@ -141,6 +141,18 @@ Test(flows, timeouts_take_the_spare_operations_away_and_successes_restore_them) 
     cr_expect_eq(offer_to_all(FLOWS), 2);
 }
 
+Test(flows, a_shared_timeout_applies_only_to_a_flow_that_knows_no_better) {
+    const uint64_t submitted_ns = now_ns;
+    (void)offer(0, 1, TIME_NEVER);
+    complete(1, NS_PER_MS, HENGE_OK);
+    now_ns += NS_PER_S;
+    flow_share_timeout(&flows, now_ns, charge_for(0), submitted_ns);
+    cr_expect_eq(limit_ms(false), TIME_NEVER / NS_PER_MS);
+    now_ns += NS_PER_S;
+    flow_share_timeout(&flows, now_ns, charge_for(0), now_ns - NS_PER_S);
+    cr_expect_eq(limit_ms(false), 750);
+}
+
 Test(flows, a_timeout_sets_a_limit_that_rises_again) {
     cr_expect_eq(limit_ms(false), TIME_NEVER / NS_PER_MS);
     (void)offer(0, 1, TIME_NEVER);

@@ -30,3 +30,10 @@ Test(retry_budget, overdue_attempts_show_an_overload_too) {
     cr_expect(retry_budget_take(&budget, NOW_NS, 0));
     cr_expect_not(retry_budget_take(&budget, NOW_NS, NOW_NS));
 }
+
+Test(retry_budget, inherited_repairs_take_turns_while_attempts_are_overdue) {
+    const uint64_t overdue_ns = 100 * NS_PER_S;
+    cr_expect(retry_is_free(overdue_ns + NS_PER_S, overdue_ns, 0));
+    cr_expect_not(retry_is_free(overdue_ns + NS_PER_S, overdue_ns, 1));
+    cr_expect(retry_is_free(overdue_ns + RETRY_QUIET_NS, overdue_ns, 200));
+}
