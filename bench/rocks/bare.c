@@ -57,7 +57,8 @@ uint64_t bare_write(struct dataset *dataset, const struct bare_load *load) {
         for (uint64_t i = 0; i < load->batch; i++) {
             add_write(batch, dataset, writes[i], now_ns + i);
         }
-        rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&totals, sizeof(totals));
+        rocksdb_writebatch_put(batch, TOTALS_KEY, strlen(TOTALS_KEY), (const char *)&totals,
+                               sizeof(totals));
         rocksdb_write(dataset->database.db, options, batch, &error);
         exit_if_error(error);
         rocksdb_flush_wal(dataset->database.db, true, &error);

@@ -16,6 +16,7 @@ enum { TRAILER_BYTES = 5 };    /* after each block: its compression type, and it
 enum { WRITES_MAX = 1 << 16 }; /* to blank one extent; two per block, and one per bad page */
 /* The search for an edge multiplies its step by GROWTH, and then bisects to within 1/PRECISION. */
 enum { GROWTH = 256, PRECISION = 16 };
+enum { SALVAGED_BYTES = 16 << 20 }; /* by one batch, plus the rest of a group */
 enum { FOLIO_BYTES_MAX = 2 << 20 }; /* the page cache drops only whole ones */
 
 /* --- Errors --- */
@@ -68,7 +69,8 @@ struct walk {
     /* Optional. Without it, the walk also reads what range deletions hide, as a compaction does. */
     void (*visit)(void *context, struct slice key, const struct header *header);
     void *context;
-    char space; /* these two follow the last readable key */
+    const bool *is_done; /* optional; ends the walk early */
+    char space;          /* these two follow the last readable key */
     uint64_t hash;
 };
 
@@ -91,6 +93,12 @@ static char *walk_keys(rocksdb_t *db, struct walk *walk, struct slice begin, str
             if (walk->visit != NULL) {
                 walk->visit(walk->context, key, &header);
             }
+            if (walk->is_done != NULL && *walk->is_done) {
+                break;
+            }
+        } else if (key.size == strlen(TOTALS_KEY) && memcmp(key.bytes, TOTALS_KEY, key.size) == 0) {
+            walk->space = RECORD; /* which may have nothing but deletions up to the damage */
+            walk->hash = 0;
         }
     }
     char *error = NULL;
@@ -104,8 +112,9 @@ static char *walk_range(rocksdb_t *db, struct walk *walk, char space, struct ran
     const struct prefix begin = prefix_of(space, range.first);
     struct prefix buffer;
     struct slice end = prefix_after(space, range.last, &buffer);
-    if (space == RECORD && range.last == UINT64_MAX) {
-        end = (struct slice){TOTALS_KEY, sizeof(TOTALS_KEY)}; /* the key that follows it */
+    if (range.last == UINT64_MAX && walk->visit == NULL) { /* and the entries that follow */
+        end = space == INDEX ? (struct slice){TOTALS_KEY, sizeof(TOTALS_KEY)}
+                             : (struct slice){OLDER_TOTALS_KEY, sizeof(OLDER_TOTALS_KEY)};
     }
     walk->space = space;
     walk->hash = range.first;
@@ -154,7 +163,7 @@ static char *read_table(rocksdb_t *db, uint64_t table, struct walk *walk) {
         struct buffer end = {0};
         buffer_append(&end, bounds.last.bytes, bounds.last.size);
         buffer_append(&end, "", 1);
-        walk->space = first.bytes[0] == INDEX ? INDEX : RECORD;
+        walk->space = first.bytes[0] < RECORD ? INDEX : RECORD;
         walk->hash = first.size >= PREFIX_BYTES ? hash_of(first) : UINT64_MAX;
         error = walk_keys(db, walk, first, (struct slice){buffer_bytes(&end), buffer_size(&end)});
         buffer_free(&end);
@@ -218,6 +227,16 @@ struct search {
     enum henge_status status; /* the result is meaningless unless this is HENGE_OK */
 };
 
+/* Consumes the error of a read, which may be NULL. Returns whether it is damage. */
+static bool meets_damage(struct search *search, char *error) {
+    const bool is_damage = damage_parse(error, &(struct block){0}) && !is_disk_failing(error);
+    if (error != NULL && !is_damage) {
+        search->status = log_error(error);
+    }
+    rocksdb_free(error);
+    return is_damage;
+}
+
 /* Whether a seek avoids the damage. The disk can fail at any point of a search, which would make
  * the whole shard look damaged, so each error is examined. Any other error ends the search. */
 static bool is_outside(struct search *search, char space, uint64_t hash) {
@@ -225,13 +244,7 @@ static bool is_outside(struct search *search, char space, uint64_t hash) {
         return true;
     }
     const struct prefix prefix = prefix_of(space, hash);
-    char *error = seek(search->db, (struct slice){prefix.bytes, PREFIX_BYTES});
-    const bool is_damage = damage_parse(error, &(struct block){0}) && !is_disk_failing(error);
-    if (error != NULL && !is_damage) {
-        search->status = log_error(error);
-    }
-    rocksdb_free(error);
-    return !is_damage;
+    return !meets_damage(search, seek(search->db, (struct slice){prefix.bytes, PREFIX_BYTES}));
 }
 
 /* Returns the distance from `hash` to a successful seek, or `limit` if there is none before it. */
@@ -259,42 +272,25 @@ static struct range range_around(struct search *search, char space, uint64_t has
 static struct extent extent_at(struct search *search, const struct walk *walk) {
     const struct range range = range_around(search, walk->space, walk->hash);
     const bool crosses = (walk->space == INDEX ? range.last == UINT64_MAX : range.first == 0) &&
-                         !is_outside(search, RECORD, 0);
+                         !is_outside(search, RECORD, 0) && !is_outside(search, INDEX, UINT64_MAX);
     if (walk->space == INDEX) {
         return (struct extent){range, crosses ? range_around(search, RECORD, 0) : NO_RANGE};
     }
     return (struct extent){crosses ? range_around(search, INDEX, UINT64_MAX) : NO_RANGE, range};
 }
 
-/* The part of the index that has to be rebuilt from the records. */
-static struct range rebuilt_range(struct extent extent) {
-    if (is_empty(extent.records) || extent.records.last < extent.index.first) {
-        return extent.index;
-    }
-    return extent.records.last < extent.index.last
-               ? (struct range){extent.records.last + 1, extent.index.last}
-               : NO_RANGE;
-}
-
-/* Returns the extent to heal first, because rebuilding an index needs intact records. */
-static enum henge_status first_extent(rocksdb_t *db, struct walk *walk, char *error,
+/* Takes the error of the walk, which may be NULL. */
+static enum henge_status first_extent(rocksdb_t *db, const struct walk *walk, char *error,
                                       struct extent *extent_out) {
     struct block block;
     *extent_out = (struct extent){NO_RANGE, NO_RANGE};
-    for (int step = 0; step < 2 && error != NULL; step++) {
-        const enum henge_status status = expect_data_block(db, error, &block);
-        if (status != HENGE_OK) {
-            return status;
-        }
-        struct search search = {db, HENGE_OK};
-        const struct extent extent = extent_at(&search, walk);
-        if (search.status != HENGE_OK) {
-            return search.status;
-        }
-        *extent_out = extent;
-        error = step == 0 ? walk_range(db, walk, RECORD, rebuilt_range(*extent_out)) : NULL;
+    if (error == NULL) {
+        return HENGE_OK;
     }
-    return HENGE_OK;
+    struct search search = {db, expect_data_block(db, error, &block)};
+    const struct extent extent = extent_at(&search, walk);
+    *extent_out = search.status == HENGE_OK ? extent : *extent_out;
+    return search.status;
 }
 
 enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struct range near,
@@ -318,8 +314,10 @@ static bool is_enclosed(rocksdb_t *db, struct extent extent) {
     if (crosses && (index.last != UINT64_MAX || records.first != 0)) {
         return false;
     }
-    const bool has_start = is_empty(index) ? can_seek(db, RECORD, records.first)
-                                           : index.first == 0 || can_seek(db, INDEX, index.first);
+    const bool has_start = is_empty(index)
+                               ? can_seek(db, RECORD, records.first) ||
+                                     (records.first == 0 && can_seek(db, INDEX, UINT64_MAX))
+                               : index.first == 0 || can_seek(db, INDEX, index.first);
     if (is_empty(records)) {
         return has_start && can_seek(db, index.last < UINT64_MAX ? INDEX : RECORD, index.last + 1);
     }
@@ -346,8 +344,7 @@ enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *
         extent_out->index = intersection_of(extent_out->index, range);
         extent_out->records = intersection_of(extent_out->records, range);
         /* Otherwise the next read that fails reports a range that fits. */
-        if (!(is_empty(extent_out->index) && is_empty(extent_out->records)) &&
-            is_enclosed(db, *extent_out)) {
+        if (!is_extent_empty(*extent_out) && is_enclosed(db, *extent_out)) {
             return HENGE_OK;
         }
     }
@@ -364,71 +361,115 @@ static void delete_range(rocksdb_writebatch_t *batch, char space, struct range r
     }
 }
 
-static void index_record(void *batch, struct slice key, const struct header *header) {
-    const char space = INDEX;
-    const char *const parts[] = {&space, key.bytes + 1}, *const value = (const char *)header;
-    const size_t sizes[] = {1, key.size - 1}, value_bytes = sizeof(*header);
-    rocksdb_writebatch_putv(batch, 2, parts, sizes, 1, &value, &value_bytes);
+/* `key` is from the other key space. */
+static void put_in(char space, rocksdb_writebatch_t *batch, struct slice key, struct slice entry) {
+    const char *const parts[] = {&space, key.bytes + 1};
+    const size_t sizes[] = {1, key.size - 1};
+    rocksdb_writebatch_putv(batch, 2, parts, sizes, 1, &entry.bytes, &entry.size);
 }
 
-struct census {
-    struct storage_totals change; /* if the split records are erased */
-    bool has_inline;
+static void index_record(void *batch, struct slice key, const struct header *header) {
+    put_in(INDEX, batch, key, (struct slice){(const char *)header, sizeof(*header)});
+}
+
+/* Erases both key spaces from where damage has stopped a walk to the end of that damage, which it
+ * returns. Entries that a range deletion hides may lie in between. */
+static uint64_t erase_both(struct search *search, const struct walk *walk, uint64_t limit,
+                           rocksdb_writebatch_t *batch) {
+    struct walk hidden = {0};
+    struct range range = {walk->hash, limit};
+    const uint64_t last =
+        meets_damage(search, walk_range(search->db, &hidden, walk->space, range)) &&
+                hidden.space == walk->space
+            ? range_around(search, hidden.space, hidden.hash).last
+            : walk->hash;
+    range.last = last < limit ? last : limit;
+    delete_range(batch, INDEX, range);
+    delete_range(batch, RECORD, range);
+    return range.last;
+}
+
+static struct range range_after(struct range range, uint64_t hash) {
+    return hash < range.last ? (struct range){hash + 1, range.last} : NO_RANGE;
+}
+
+/* It takes one batch, so that no split record is ever without its header. */
+static void rebuild_index(struct search *search, struct range range, rocksdb_writebatch_t *batch) {
+    struct walk walk = {.visit = index_record, .context = batch};
+    delete_range(batch, INDEX, range);
+    while (search->status == HENGE_OK &&
+           meets_damage(search, walk_range(search->db, &walk, RECORD, range))) {
+        range = range_after(range, erase_both(search, &walk, range.last, batch));
+    }
+}
+
+struct salvage {
+    struct search *search;
+    rocksdb_writebatch_t *batch;
+    struct loss *loss;
+    uint64_t bytes;
+    bool is_full;
 };
 
-static void count_entry(void *context, struct slice key, const struct header *header) {
-    struct census *census = context;
-    if (is_split(header)) {
-        count_record(&census->change, key.size - PREFIX_BYTES, header, -1);
+static void measure_record(void *context, struct slice key, const struct header *header) {
+    struct salvage *salvage = context;
+    salvage->bytes += is_split(header) ? key.size + sizeof(*header) + header->value_bytes : 0;
+    salvage->is_full = salvage->bytes >= SALVAGED_BYTES;
+}
+
+/* The filters let a lookup skip the damaged table, unless that has the key. */
+static void salvage_record(void *context, struct slice key, const struct header *header) {
+    const struct salvage *salvage = context;
+    if (!is_split(header) || salvage->search->status != HENGE_OK) {
+        return;
+    }
+    char *name = memcpy(allocate(key.size), key.bytes, key.size), *error = NULL;
+    size_t size = 0;
+    name[0] = RECORD;
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(options, false);
+    char *found = rocksdb_get(salvage->search->db, options, name, key.size, &size, &error);
+    if (!meets_damage(salvage->search, error) && found != NULL) {
+        put_in(RECORD, salvage->batch, key, (struct slice){found, size});
     } else {
-        census->has_inline = true;
+        rocksdb_writebatch_delete(salvage->batch, key.bytes, key.size);
+        count_record(&salvage->loss->change, key.size - PREFIX_BYTES, header, -1);
     }
+    rocksdb_free(found);
+    rocksdb_readoptions_destroy(options);
+    free(name);
 }
 
-static void delete_if_split(void *batch, struct slice key, const struct header *header) {
-    if (is_split(header)) {
-        rocksdb_writebatch_delete(batch, key.bytes, key.size);
+/* Returns the last hash that it has covered. */
+static uint64_t salvage_records(struct search *search, struct range range,
+                                rocksdb_writebatch_t *batch, struct loss *loss) {
+    struct salvage salvage = {search, batch, .loss = loss};
+    struct walk walk = {measure_record, &salvage, .is_done = &salvage.is_full};
+    const bool is_damaged = meets_damage(search, walk_range(search->db, &walk, INDEX, range));
+    if (is_damaged && walk.hash == range.first) {
+        loss->is_counted = false;
+        return erase_both(search, &walk, range.last, batch);
     }
+    range.last = is_damaged ? walk.hash - 1 : salvage.is_full ? walk.hash : range.last;
+    walk = (struct walk){.visit = salvage_record, .context = &salvage};
+    delete_range(batch, RECORD, range);
+    const enum henge_status status = status_of(walk_range(search->db, &walk, INDEX, range));
+    search->status = status != HENGE_OK ? status : search->status;
+    return range.last;
 }
 
-static bool visit_index(rocksdb_t *db, struct range range, struct walk walk) {
-    char *error = walk_range(db, &walk, INDEX, range);
-    const bool is_ok = error == NULL;
-    rocksdb_free(error);
-    return is_ok;
-}
-
-/* Deletes the headers of split records. If the index is damaged there too, it loses all entries. */
-static struct loss unindex(rocksdb_t *db, struct range range, rocksdb_writebatch_t *batch) {
-    struct census census = {0};
-    const bool is_readable =
-        visit_index(db, range, (struct walk){.visit = count_entry, .context = &census}) &&
-        (!census.has_inline ||
-         visit_index(db, range, (struct walk){.visit = delete_if_split, .context = batch}));
-    if (!is_readable || !census.has_inline) {
-        delete_range(batch, INDEX, range);
-    }
-    return (struct loss){census.change, is_readable};
-}
-
-/* The part of the index that is intact, but refers to damaged records. */
-static struct range orphaned_range(struct extent extent) {
-    if (is_empty(extent.index)) {
-        return extent.records;
-    }
-    return extent.index.first > 0
-               ? intersection_of(extent.records, (struct range){0, extent.index.first - 1})
-               : NO_RANGE;
-}
-
-enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch,
+enum henge_status damage_cover(rocksdb_t *db, struct extent *extent, rocksdb_writebatch_t *batch,
                                struct loss *loss_out) {
-    struct walk walk = {.visit = index_record, .context = batch};
-    delete_range(batch, RECORD, extent.records);
-    delete_range(batch, INDEX, extent.index);
-    *loss_out = unindex(db, orphaned_range(extent), batch);
-    loss_out->is_counted &= is_empty(extent.index);
-    return status_of(walk_range(db, &walk, RECORD, rebuilt_range(extent)));
+    struct search search = {db, HENGE_OK};
+    *loss_out = (struct loss){.is_counted = !is_empty(extent->records)};
+    if (!is_empty(extent->records)) {
+        extent->records = range_after(extent->records,
+                                      salvage_records(&search, extent->records, batch, loss_out));
+    } else {
+        rebuild_index(&search, extent->index, batch);
+        extent->index = NO_RANGE;
+    }
+    return search.status;
 }
 
 /* A block of zeros is uncompressed and has no entries. The first call writes the zeros, and the
@@ -485,6 +526,7 @@ static enum henge_status blank_block(const char *directory, const struct block *
 enum henge_status damage_blank(const struct database *database, struct extent extent) {
     struct extent left = extent;
     enum henge_status status = HENGE_OK;
+    uint64_t table = 0; /* of the last block */
     for (int i = 0; i < WRITES_MAX && status == HENGE_OK; i++) {
         struct walk walk = {0};
         struct block block = {0};
@@ -496,7 +538,13 @@ enum henge_status damage_blank(const struct database *database, struct extent ex
         if (error == NULL) {
             return HENGE_OK;
         }
-        status = expect_data_block(database->db, error, &block);
+        /* A table's metadata is intact if a data block of it was found before. */
+        if (damage_parse(error, &block) && block.table == table && !block.is_unreadable) {
+            rocksdb_free(error);
+        } else {
+            status = expect_data_block(database->db, error, &block);
+        }
+        table = block.table;
         /* Further damage has appeared at an edge, and the batch may not cover this block. */
         if (status == HENGE_OK && !is_enclosed(database->db, extent)) {
             return HENGE_OK;

@@ -4,10 +4,11 @@
  * that table fails, even after the keys have been deleted.
  *
  * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. Healing
- * deletes the entries between them, which hides their earlier versions in other tables too. A block
- * of the index loses only inline records, because the other entries are rebuilt from the split
- * records, and a block of those spares the inline ones. Once that is synced, it overwrites the
- * block with an empty one. After a crash in between, the block is simply found again.
+ * deletes the entries between them, which hides their earlier versions in other tables too, and
+ * writes back what the other key space allows. For a block of the index, those are the headers of
+ * the split records. For a block of split records, they are all that can still be looked up, which
+ * matters because a small table's block spans many keys of other tables. Once that is synced, it
+ * overwrites the block with an empty one. After a crash in between, the block is simply found again.
  *
  * A block that the disk cannot read counts as corrupt too. Its unreadable pages are overwritten
  * with zeros first, so that the disk replaces them. The block then fails its checksum. */
@@ -33,6 +34,10 @@ struct extent {
     struct range index, records;
 };
 
+static inline bool is_extent_empty(struct extent extent) {
+    return is_empty(extent.index) && is_empty(extent.records);
+}
+
 /* What healing erases. */
 struct loss {
     struct storage_totals change; /* of the totals */
@@ -57,9 +62,9 @@ enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struc
 /* Finds an extent in `range` that can be healed without erasing records outside it. Both of its
  * ranges are empty if there is none. */
 enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out);
-/* Adds the writes that replace the extent's entries to `batch`. They include neither the state nor
- * the totals, which the caller must rewrite, because they share a block with the last records. */
-enum henge_status damage_cover(rocksdb_t *db, struct extent extent, rocksdb_writebatch_t *batch,
+/* Adds the writes that replace a part of the extent to `batch`, and removes that part from it. The
+ * caller must also rewrite the entries that are no records, because they may share the block. */
+enum henge_status damage_cover(rocksdb_t *db, struct extent *extent, rocksdb_writebatch_t *batch,
                                struct loss *loss_out);
 /* Empties the extent's corrupt blocks. The batch must be synced, and earlier reads finished. */
 enum henge_status damage_blank(const struct database *database, struct extent extent);

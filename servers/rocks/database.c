@@ -314,20 +314,21 @@ void database_close(struct database *database) {
     free(database->directory);
 }
 
-bool database_load(const struct database *database, const char *key, void *out, size_t bytes,
-                   size_t older_bytes) {
+enum henge_status database_load(const struct database *database, const char *key, void *out,
+                                size_t bytes) {
     char *error = NULL;
     size_t size = 0;
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     char *found = rocksdb_get(database->db, options, key, strlen(key), &size, &error);
     rocksdb_readoptions_destroy(options);
     const enum henge_status status =
-        found != NULL && size != bytes && size != older_bytes ? malformed() : status_of(error);
+        found != NULL && size != bytes ? malformed() : status_of(error);
     if (found != NULL && status == HENGE_OK) {
         memcpy(out, found, size);
     }
+    const bool is_absent = found == NULL && status == HENGE_OK;
     rocksdb_free(found);
-    return status == HENGE_OK;
+    return is_absent ? HENGE_NOT_FOUND : status;
 }
 
 /* --- Reopening --- */

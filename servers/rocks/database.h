@@ -59,10 +59,10 @@ bool database_acquire(struct database *database);
 bool database_try_acquire(struct database *database); /* also false if it would have to wait */
 void database_release(struct database *database);
 
-/* Reads an entry of either size. Leaves the rest of `out` unchanged, or all of it if the key is
- * absent. The caller keeps the database open. */
-bool database_load(const struct database *database, const char *key, void *out, size_t bytes,
-                   size_t older_bytes);
+/* Reads an entry of exactly this size. Returns HENGE_NOT_FOUND if the key is absent. The caller
+ * keeps the database open. */
+enum henge_status database_load(const struct database *database, const char *key, void *out,
+                                size_t bytes);
 
 /* Only the sync thread may call the following. */
 enum henge_status database_sync(struct database *database);

@@ -3,12 +3,16 @@
  *     Key             Value
  *     'i' hash key    header, value    the index: an *inline* record, which is small,
  *                     header           or the header of a *split* record
+ *     "js"            struct henge_storage_state
+ *     "jt"            struct stored_totals
  *     'r' hash key    header, value    a split record, whose value scans and merges need not read
- *     's'             struct henge_storage_state
- *     't'             struct stored_totals
+ *     "t"             FORMAT_MARK
  *
- * A key has an entry in 'r' exactly while its record is split. Releases up to 0.3.0 split every
- * record, and each stays so until it is overwritten.
+ * A key has an entry in 'r' exactly while its record is split. The state and the totals directly
+ * follow the index, so that a table without split records does not reach into their key space.
+ *
+ * Releases up to 0.3.0 split every record, and each stays so until it is overwritten. They have the
+ * state in "s" and the totals in "t", so the mark keeps them from opening this format.
  *
  * The hash is big-endian, so that keys sort by it. The structs are in the host's byte order. Each
  * write is one atomic batch, which keeps the index and the totals consistent with the records. */
@@ -22,8 +26,11 @@
 #include <string.h>
 
 enum { RECORD = 'r', INDEX = 'i', PREFIX_BYTES = 1 + sizeof(uint64_t) };
-#define STATE_KEY "s"
-#define TOTALS_KEY "t"
+#define STATE_KEY "js"
+#define TOTALS_KEY "jt"
+#define OLDER_STATE_KEY "s"
+#define OLDER_TOTALS_KEY "t"
+#define FORMAT_MARK "inline"
 
 /* Writing a second entry costs about as much as the first, but scans read all inline values. */
 enum { INLINE_BYTES_MAX = 512 };
@@ -40,8 +47,6 @@ struct storage_totals {
     uint64_t bytes; /* of all keys and values, before compression */
 };
 
-/* Releases up to 0.3.0 store only the totals. They reject this longer entry, which keeps them from
- * misreading inline records. */
 struct stored_totals {
     struct storage_totals totals;
     uint64_t losses; /* writes that have erased records without subtracting them */

@@ -270,8 +270,8 @@ static void save(void *context, struct henge_storage_call *call,
         storage->is_saving = true;
         storage->cost_bytes = RECORD_COST_BYTES;
         storage->state = *state;
-        rocksdb_writebatch_put(storage->batch.entries, STATE_KEY, 1, (const char *)state,
-                               sizeof(*state));
+        rocksdb_writebatch_put(storage->batch.entries, STATE_KEY, strlen(STATE_KEY),
+                               (const char *)state, sizeof(*state));
         complete_call(call, commit(storage, call, true));
     }
 }
@@ -295,15 +295,16 @@ static void begin_sync(void *context, struct henge_storage_call *call) {
 }
 
 /* --- Discarding --- */
-/* Adds the state and the totals to the batch, and writes and syncs it. */
+/* Adds the state, the totals and the mark to the batch, and writes and syncs it. */
 static enum henge_status write_synced(struct storage *storage, rocksdb_writebatch_t *batch,
                                       struct loss loss) {
     struct database *database = &storage->database;
     struct block block;
     char *error = NULL;
     enum henge_status status = HENGE_OK;
-    rocksdb_writebatch_put(batch, STATE_KEY, 1, (const char *)&storage->state,
+    rocksdb_writebatch_put(batch, STATE_KEY, strlen(STATE_KEY), (const char *)&storage->state,
                            sizeof(storage->state));
+    mark_format(batch);
     totals_begin_write(&storage->totals, loss.change, !loss.is_counted, batch);
     rocksdb_write(database->db, storage->writes, batch, &error);
     if (damage_parse(error, &block)) {
@@ -321,17 +322,18 @@ static enum henge_status write_synced(struct storage *storage, rocksdb_writebatc
 
 static enum henge_status heal(struct storage *storage, struct extent extent) {
     struct database *database = &storage->database;
-    struct loss loss;
-    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-    enum henge_status status = damage_cover(database->db, extent, batch, &loss);
-    if (status == HENGE_OK) {
-        status = write_synced(storage, batch, loss);
+    enum henge_status status = HENGE_OK;
+    for (struct extent left = extent; status == HENGE_OK && !is_extent_empty(left);) {
+        struct loss loss;
+        rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+        status = damage_cover(database->db, &left, batch, &loss);
+        status = status == HENGE_OK ? write_synced(storage, batch, loss) : status;
+        rocksdb_writebatch_destroy(batch);
     }
     if (status == HENGE_OK) {
         database_await_readers(database);
         status = damage_blank(database, extent);
     }
-    rocksdb_writebatch_destroy(batch);
     return status;
 }
 
@@ -342,7 +344,7 @@ static enum henge_status run_discard(const struct job *job) {
     for (int i = 0; i < EXTENTS_MAX && status == HENGE_OK; i++) {
         struct extent extent;
         status = damage_find(storage->database.db, (struct range){job->first, job->last}, &extent);
-        if (status != HENGE_OK || (is_empty(extent.index) && is_empty(extent.records))) {
+        if (status != HENGE_OK || is_extent_empty(extent)) {
             break;
         }
         status = heal(storage, extent);
@@ -387,6 +389,15 @@ void storage_close(void *context) {
     free(storage);
 }
 
+static bool load_state(struct storage *storage) {
+    struct henge_storage_state *state = &storage->state;
+    enum henge_status status = database_load(&storage->database, STATE_KEY, state, sizeof(*state));
+    if (status == HENGE_NOT_FOUND) {
+        status = database_load(&storage->database, OLDER_STATE_KEY, state, sizeof(*state));
+    }
+    return status == HENGE_OK || status == HENGE_NOT_FOUND;
+}
+
 static bool start_helpers(struct storage *storage) {
     if (reads_start(&storage->reads, &storage->database) &&
         helper_start(&storage->syncer, "rocks-sync", 1) &&
@@ -416,9 +427,7 @@ bool storage_open(const char *directory, struct sizing sizing, struct henge_stor
                                           .scan_group = scan_group,
                                           .allows_expiry = true};
     totals_init(&storage->totals, &storage->database);
-    if (!database_open(&storage->database, directory, sizing) ||
-        !database_load(&storage->database, STATE_KEY, &storage->state, sizeof(storage->state),
-                       sizeof(storage->state)) ||
+    if (!database_open(&storage->database, directory, sizing) || !load_state(storage) ||
         !totals_load(&storage->totals) || !start_helpers(storage)) {
         storage_close(storage);
         return false;

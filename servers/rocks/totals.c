@@ -19,8 +19,13 @@ void totals_init(struct totals *totals, struct database *database) {
 
 bool totals_load(struct totals *totals) {
     struct stored_totals stored = {0};
-    const bool is_ok =
-        database_load(totals->database, TOTALS_KEY, &stored, sizeof(stored), sizeof(stored.totals));
+    enum henge_status status = database_load(totals->database, TOTALS_KEY, &stored, sizeof(stored));
+    totals->is_marked = status == HENGE_OK;
+    if (status == HENGE_NOT_FOUND) {
+        status = database_load(totals->database, OLDER_TOTALS_KEY, &stored.totals,
+                               sizeof(stored.totals));
+    }
+    const bool is_ok = status == HENGE_OK || status == HENGE_NOT_FOUND;
     pthread_mutex_lock(&totals->lock);
     if (is_ok) {
         totals->stored = stored;
@@ -47,11 +52,16 @@ void totals_begin_write(struct totals *totals, struct storage_totals change, boo
                           (struct stored_totals){change, has_loss});
     totals->is_correcting = totals->correction.losses != 0;
     pthread_mutex_unlock(&totals->lock);
-    rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&totals->next, sizeof(totals->next));
+    rocksdb_writebatch_put(batch, TOTALS_KEY, strlen(TOTALS_KEY), (const char *)&totals->next,
+                           sizeof(totals->next));
+    if (!totals->is_marked) {
+        mark_format(batch);
+    }
 }
 
 void totals_end_write(struct totals *totals, bool has_succeeded) {
     if (has_succeeded) {
+        totals->is_marked = true;
         pthread_mutex_lock(&totals->lock);
         totals->stored = totals->next;
         totals->correction = totals->is_correcting ? (struct stored_totals){0} : totals->correction;
@@ -60,50 +70,62 @@ void totals_end_write(struct totals *totals, bool has_succeeded) {
 }
 
 /* --- Counting --- */
-/* An iterator sees the records and the totals as of the same write, and later writes change both
- * alike. So their difference stays valid. Returns false if the count is incomplete. */
-static bool find_correction(const struct database *database, rocksdb_iterator_t *iterator,
-                            struct stored_totals *correction_out) {
-    struct stored_totals stored;
-    struct storage_totals counted = {0};
+/* Returns false if the count is incomplete. A scan then reports any damage. */
+static bool count_records(const struct database *database, rocksdb_readoptions_t *options,
+                          struct storage_totals *totals_out) {
+    struct prefix buffer;
     struct header header;
     char *error = NULL;
-    rocksdb_iter_seek(iterator, TOTALS_KEY, 1);
-    if (!rocksdb_iter_valid(iterator) || entry_at(iterator).size != sizeof(stored)) {
-        return false;
-    }
-    memcpy(&stored, entry_at(iterator).bytes, sizeof(stored));
+    const struct slice end = prefix_after(INDEX, UINT64_MAX, &buffer);
+    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(database->db, options);
     rocksdb_iter_seek(iterator, prefix_of(INDEX, 0).bytes, PREFIX_BYTES);
-    for (struct slice key; (key = key_at(iterator)).size >= PREFIX_BYTES && key.bytes[0] == INDEX;
-         rocksdb_iter_next(iterator)) {
-        if (database->is_contended || !header_decode(entry_at(iterator), &header)) {
-            return false;
-        }
-        count_record(&counted, key.size - PREFIX_BYTES, &header, 1);
+    while (!database->is_contended && key_at(iterator).size >= PREFIX_BYTES &&
+           header_decode(entry_at(iterator), &header)) {
+        count_record(totals_out, key_at(iterator).size - PREFIX_BYTES, &header, 1);
+        rocksdb_iter_next(iterator);
     }
-    *correction_out = (struct stored_totals){
-        {counted.keys - stored.totals.keys, counted.bytes - stored.totals.bytes}, -stored.losses};
-    rocksdb_iter_get_error(iterator, &error); /* a scan will report it */
-    const bool is_complete = error == NULL && stored.losses != 0;
+    rocksdb_iter_get_error(iterator, &error);
+    const bool is_complete = error == NULL && !rocksdb_iter_valid(iterator);
     rocksdb_free(error);
+    rocksdb_iter_destroy(iterator);
     return is_complete;
+}
+
+/* A snapshot has the records and the totals as of the same write, and later writes change both
+ * alike. So their difference stays valid. Returns all zeros if it fails. */
+static struct stored_totals find_correction(const struct database *database) {
+    struct stored_totals stored = {0};
+    struct storage_totals counted = {0};
+    char *error = NULL;
+    size_t size = 0;
+    const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(database->db);
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_snapshot(options, snapshot);
+    rocksdb_readoptions_set_fill_cache(options, false);
+    char *found = rocksdb_get(database->db, options, TOTALS_KEY, strlen(TOTALS_KEY), &size, &error);
+    if (found != NULL && size == sizeof(stored)) {
+        memcpy(&stored, found, size);
+    }
+    const bool is_counted = stored.losses != 0 && count_records(database, options, &counted);
+    rocksdb_free(found);
+    rocksdb_free(error);
+    rocksdb_readoptions_destroy(options);
+    rocksdb_release_snapshot(database->db, snapshot);
+    return is_counted ? (struct stored_totals){{counted.keys - stored.totals.keys,
+                                                counted.bytes - stored.totals.bytes},
+                                               -stored.losses}
+                      : (struct stored_totals){0};
 }
 
 static enum henge_status run_count(const struct job *job) {
     struct totals *totals = job->context;
     const uint64_t start_ns = now_ns();
     if (database_acquire(totals->database)) {
-        struct stored_totals correction;
-        rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-        rocksdb_readoptions_set_fill_cache(options, false);
-        rocksdb_iterator_t *iterator = rocksdb_create_iterator(totals->database->db, options);
-        if (find_correction(totals->database, iterator, &correction)) {
-            pthread_mutex_lock(&totals->lock);
-            totals->correction = correction;
-            pthread_mutex_unlock(&totals->lock);
-        }
-        rocksdb_iter_destroy(iterator);
-        rocksdb_readoptions_destroy(options);
+        const struct stored_totals correction = find_correction(totals->database);
+        pthread_mutex_lock(&totals->lock);
+        totals->correction = correction;
+        pthread_mutex_unlock(&totals->lock);
         database_release(totals->database);
     }
     const uint64_t end_ns = now_ns();

@@ -15,6 +15,7 @@ struct totals {
     /* Only for the thread that has the write in flight: */
     struct stored_totals next;
     bool is_correcting;
+    bool is_marked;       /* the database has FORMAT_MARK */
     pthread_mutex_t lock; /* of the rest */
     struct stored_totals stored;
     struct stored_totals correction; /* to be added to that; all zeros if there is none */
@@ -29,10 +30,15 @@ bool totals_load(struct totals *totals);
 struct storage_totals totals_get(struct totals *totals); /* any thread */
 
 /* Adds the entry of the totals to a write, which changes them by this much. With `has_loss`, it
- * also erases an unknown number of records. */
+ * also erases an unknown number of records. The first write marks the format as well. */
 void totals_begin_write(struct totals *totals, struct storage_totals change, bool has_loss,
                         rocksdb_writebatch_t *batch);
 void totals_end_write(struct totals *totals, bool has_succeeded);
+
+static inline void mark_format(rocksdb_writebatch_t *batch) {
+    rocksdb_writebatch_put(batch, OLDER_TOTALS_KEY, strlen(OLDER_TOTALS_KEY), FORMAT_MARK,
+                           strlen(FORMAT_MARK));
+}
 
 /* Starts a count on `helper`, if one is needed. It does not block. */
 void totals_count_if_due(struct totals *totals, struct helper *helper);

@@ -24,7 +24,7 @@ static struct henge_storage storage;
 static uint64_t versions[KEYS]; /* the newest that was merged */
 static bool was_reported[KEYS], is_visible[KEYS];
 static enum henge_status expected_status;
-static enum layout { ALL_INLINE, MIXED, ALL_SPLIT, LAYOUTS } layout;
+static enum layout { ALL_INLINE, MIXED, ALL_SPLIT, RANDOM_LAYOUTS, HALF_SPLIT } layout;
 static unsigned seed, random_state, reports;
 
 static void fail(const char *condition, int line) {
@@ -43,8 +43,9 @@ static uint64_t hash_at(size_t number) {
 
 /* In a mixed storage, keys change their layout between versions. */
 static size_t value_bytes_of(uint32_t number, uint64_t version) {
-    return layout == ALL_SPLIT || (layout == MIXED && (number + version) % 3 == 0) ? SPLIT_BYTES
-                                                                                   : INLINE_BYTES;
+    const bool is_large = layout == ALL_SPLIT || (layout == MIXED && (number + version) % 3 == 0) ||
+                          (layout == HALF_SPLIT && number < KEYS / 2);
+    return is_large ? SPLIT_BYTES : INLINE_BYTES;
 }
 
 /* Returns its size. */
@@ -328,21 +329,64 @@ static void heals_first_blocks(void) {
     storage_close(storage.context);
 }
 
-/* A table's last block reaches from the index to the totals, so it could have any split record. */
-static void loses_few_inline_records_with_the_last_block(void) {
-    char path[PATH_MAX], later[PATH_MAX];
-    layout = ALL_INLINE;
-    (void)write_table(path);
-    write_keys(0, 1, 2); /* a later table has the totals and the state, which an open needs */
-    run(CALL_SAVE, NULL, 0);
+/* The first table has split records, and the second one inline records and `split_keys` others. */
+static void spares_other_tables_if_a_last_block_is_damaged(uint32_t split_keys) {
+    char path[PATH_MAX], value[SPLIT_BYTES];
+    layout = HALF_SPLIT;
+    start();
+    write_keys(0, KEYS / 2, 1);
     reopen();
-    CHECK(find_file("*.sst", -1, later) > 0 && strcmp(path, later) != 0);
+    write_keys(KEYS / 2, KEYS / 2, 1);
+    write_keys(KEYS / 2 - split_keys, split_keys, 2);
+    reopen();
+    (void)find_file("*.sst", -1, path);
+    run(CALL_SAVE, NULL, 0); /* a later table has the totals and the state, which an open needs */
+    write_keys(KEYS / 2, 1, 2);
+    reopen();
     storage_close(storage.context);
-    char value[SPLIT_BYTES];
-    flip(path, offset_in(path, value, fill_value(value, KEYS - 1, 1)), 0);
+    const size_t bytes =
+        split_keys > 0 ? fill_value(value, KEYS / 2 - 1, 2) : fill_value(value, KEYS - 1, 1);
+    flip(path, offset_in(path, value, bytes), 0);
     CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
     const size_t count = check_contents();
-    CHECK(reports > 0 && count < KEYS && count > KEYS * 9 / 10);
+    CHECK(reports > 0 && count < KEYS && count > KEYS * 95 / 100);
+    CHECK(split_keys > 0 || count_reported() < KEYS / 20);
+    storage_close(storage.context);
+}
+
+/* Only a compaction reads it, and finds no split record before it. */
+static void heals_superseded_record(void) {
+    char path[PATH_MAX], value[SPLIT_BYTES];
+    layout = ALL_SPLIT;
+    (void)write_table(path);
+    const size_t offset = offset_in(path, value, fill_value(value, KEYS / 2, 1));
+    layout = ALL_INLINE;
+    write_keys(0, KEYS, 2);
+    storage_close(storage.context);
+    flip(path, offset, 0);
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
+    compact_away(path);
+    CHECK(reports > 0 && check_contents() == KEYS);
+    storage_close(storage.context);
+}
+
+/* All of its data blocks are damaged. */
+static void heals_small_table(void) {
+    char path[PATH_MAX], value[SPLIT_BYTES];
+    layout = ALL_INLINE;
+    (void)write_table(path);
+    write_keys(0, BATCH, 2);
+    reopen();
+    (void)find_file("*.sst", -1, path);
+    run(CALL_SAVE, NULL, 0);
+    write_keys(KEYS - 1, 1, 2);
+    reopen();
+    storage_close(storage.context);
+    flip(path, offset_in(path, value, fill_value(value, 0, 2)), 0);
+    flip(path, offset_in(path, value, fill_value(value, BATCH - 1, 2)), 0);
+    CHECK(storage_open(directory, DEFAULT_SIZING, &storage));
+    (void)check_contents();
+    CHECK(reports > 0);
     storage_close(storage.context);
 }
 
@@ -439,7 +483,7 @@ int main(int argc, char **argv) {
     CHECK(mkdtemp(parent) != NULL);
     snprintf(directory, sizeof(directory), "%s/shard", parent);
     for (seed = first; seed < first + count; seed++) {
-        layout = (enum layout)((seed + seed / 3) % LAYOUTS);
+        layout = (enum layout)((seed + seed / 3) % RANDOM_LAYOUTS);
         heals_table(false);
         heals_table(true);
         layout = ALL_INLINE;
@@ -448,7 +492,10 @@ int main(int argc, char **argv) {
     }
     heals_unreadable_first_block();
     heals_first_blocks();
-    loses_few_inline_records_with_the_last_block();
+    spares_other_tables_if_a_last_block_is_damaged(0);
+    spares_other_tables_if_a_last_block_is_damaged(2);
+    heals_small_table();
+    heals_superseded_record();
     keeps_everything_on_a_disk_that_comes_back();
     for (unsigned errors = 2; errors <= 8; errors += 2) {
         reports_nothing_if_the_disk_fails_after(errors);

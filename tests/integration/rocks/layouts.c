@@ -154,14 +154,16 @@ static void write_released_format(void) {
     database_close(&database);
 }
 
-/* Earlier releases accept only totals of 16 bytes. */
-static void check_nothing_but_totals_remain(void) {
+/* Earlier releases open a database only if "t" has 16 bytes. */
+static void check_that_no_record_remains(void) {
     struct database database;
     size_t size;
     CHECK(database_open(&database, directory, DEFAULT_SIZING));
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(database.db, options);
     rocksdb_iter_seek_to_first(iterator);
+    CHECK(rocksdb_iter_valid(iterator) && rocksdb_iter_key(iterator, &size)[0] == 'j');
+    rocksdb_iter_seek(iterator, "r", 1);
     CHECK(rocksdb_iter_valid(iterator) && rocksdb_iter_key(iterator, &size)[0] == 't');
     CHECK(rocksdb_iter_value(iterator, &size) != NULL && size != 16);
     rocksdb_iter_destroy(iterator);
@@ -221,7 +223,7 @@ int main(void) {
     read_all(0);
     check_totals((struct storage_totals){0});
     sync_and_close();
-    check_nothing_but_totals_remain();
+    check_that_no_record_remains();
     snprintf(command, sizeof(command), "rm -r %s", directory);
     return system(command) != 0; /* NOLINT(cert-env33-c) */
 }
