@@ -8,7 +8,7 @@
  * writes back what the other key space allows. For a block of the index, those are the headers of
  * the split records. For a block of split records, they are all that can still be looked up, which
  * matters because a small table's block spans many keys of other tables. Once that is synced, it
- * overwrites the block with an empty one. After a crash in between, the block is simply found again.
+ * overwrites the block with an empty one. After a crash in between, the block is found again.
  *
  * A block that the disk cannot read counts as corrupt too. Its unreadable pages are overwritten
  * with zeros first, so that the disk replaces them. The block then fails its checksum. */

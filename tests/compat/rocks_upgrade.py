@@ -40,7 +40,7 @@ def check(cluster, versions):
     for member in cluster.members:
         values = member.ask.pipeline([("get", f"k{number}") for number in range(KEYS)])
         for number, value in enumerate(values):
-            versions[number] = {each for each in versions[number] if value == value_of(number, each)}
+            versions[number] = {one for one in versions[number] if value == value_of(number, one)}
             assert versions[number], (member.name, number, value)
     count = sum(value is not None for value in values)
     until(lambda: any(member.ask("dbsize") != count for member in cluster.members)

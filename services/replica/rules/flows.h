@@ -71,7 +71,7 @@ void flow_note_end(struct flows *flows, const struct budgets *budgets, uint64_t 
                    struct charge charge, uint64_t submitted_ns, enum henge_status status,
                    bool had_whole_timeout);
 /* An operation of a similar flow has timed out. This one assumes the same, unless it has been
- * measured meanwhile. Otherwise rarely used flows would each have to find an overload themselves. */
+ * measured meanwhile. Otherwise each rarely used flow would have to find the overload itself. */
 void flow_share_timeout(struct flows *flows, uint64_t now_ns, struct charge charge,
                         uint64_t submitted_ns);
 void flow_note_cancellation(struct flows *flows, uint64_t now_ns, struct charge charge,

@@ -133,7 +133,8 @@ static void write_released_format(void) {
     CHECK(database_open(&database, directory, DEFAULT_SIZING));
     rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
     for (size_t key = 0; key < KEYS; key++) {
-        const struct henge_record record = record_of(key, versions[key] = 1);
+        versions[key] = 1;
+        const struct henge_record record = record_of(key, 1);
         struct {
             uint64_t high, low;
             uint32_t value_bytes, is_deleted;

@@ -74,7 +74,8 @@ class Site(Operator):
         self.store = cluster.store
         self.survivor = cluster.members[2]
         self.values = {f"key{number}": str(number) for number in range(200)}
-        self.survivor.ask.write(self.values)
+        writes = [("set", key, value) for key, value in self.values.items()]
+        until(lambda: set(self.survivor.ask.pipeline(writes)) - {"OK"})  # the timeout is short
         self.await_status(lambda topology: topology["is_settled"])
         self.writer = Writer(self.survivor, pause_s)
         self.writer.await_progress()

@@ -156,15 +156,15 @@ Test(large_values, share_a_merge_with_small_ones) {
     struct outcome outcomes[COUNT] = {0};
     uint32_t keys[COUNT];
     replicas_form(3, (uint32_t[]){1, 1, 1});
-    for (uint8_t i = 0; i < COUNT; i++) {
-        memset(value, i + 1, sizes[i]);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        memset(value, (int)i + 1, sizes[i]);
         keys[i] = next_key();
         submit(HENGE_OP_PUT, keys[i], sizes[i], TIMEOUT_MS, &outcomes[i]);
     }
-    for (uint8_t i = 0; i < COUNT; i++) {
+    for (uint32_t i = 0; i < COUNT; i++) {
         REPLICAS_AWAIT(outcomes[i].has_ended);
         cr_assert_eq(outcomes[i].outcome, HENGE_DONE);
-        expect_stored(keys[i], sizes[i], i + 1);
+        expect_stored(keys[i], sizes[i], (uint8_t)(i + 1));
     }
 }
 
