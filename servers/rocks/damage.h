@@ -15,18 +15,7 @@
 #ifndef SERVERS_ROCKS_DAMAGE_H
 #define SERVERS_ROCKS_DAMAGE_H
 
-#include "servers/rocks/database.h"
-#include "servers/rocks/format.h"
-
-struct range {
-    uint64_t first, last; /* hashes; it is empty if first > last */
-};
-
-#define NO_RANGE ((struct range){1, 0})
-
-static inline bool is_empty(struct range range) {
-    return range.first > range.last;
-}
+#include "servers/rocks/walk.h"
 
 /* The hashes that a run of corrupt blocks may hold. Both are set if it crosses from the end of the
  * index to the start of the records. It is then reported as one range that has all hashes. */
@@ -43,16 +32,6 @@ struct loss {
     struct storage_totals change; /* of the totals */
     bool is_counted;              /* otherwise it erases more than that */
 };
-
-/* A block that has failed its checksum, or cannot be read. */
-struct block {
-    uint64_t table, offset, bytes;
-    bool is_unreadable;      /* then `offset` is where the read has failed, anywhere in the block */
-    uint32_t checksum_error; /* the computed checksum minus the stored one */
-};
-
-/* Returns false if this error of RocksDB, which may be NULL, is about anything else. */
-bool damage_parse(const char *error, struct block *block_out);
 
 /* Finds the range to report after a read of `near`, or a compaction, has failed in `table`. It is
  * empty if the table is readable by now. Fails if the damage is not in a data block. */

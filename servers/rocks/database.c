@@ -147,7 +147,7 @@ rocksdb_options_t *database_options(const struct database *database, char **erro
              database_share(database->sizing.cache_mb, database->sizing.shards, SHARD_MB_MIN));
     rocksdb_options_t *defaults = rocksdb_options_create();
     rocksdb_options_t *options = rocksdb_options_create();
-    /* A table with a blanked block (damage.c) has fewer entries than it declares. The versions of
+    /* A table with a blanked block (block.h) has fewer entries than it declares. The versions of
      * RocksDB that do not know this option do not count them. */
     char *unknown = NULL;
     rocksdb_get_options_from_string(defaults, "compaction_verify_record_count=false", defaults,

@@ -23,7 +23,7 @@ enum { SPLIT_GETS_MAX = 16, LOOKUPS_MAX = 64 };
 /* --- Errors --- */
 bool take_damage(char *error, uint64_t *table_out) {
     struct block block;
-    if (!damage_parse(error, &block)) {
+    if (!block_parse(error, &block)) {
         return false;
     }
     server_log(HENGE_LOG_ERROR, "%s. Check the disk", error);

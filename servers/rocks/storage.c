@@ -169,7 +169,7 @@ static bool try_write(struct storage *storage) {
                       &error);
     }
     /* Compaction has fallen behind, or has failed. */
-    if (error != NULL && (strstr(error, "Write stall") != NULL || damage_parse(error, &block))) {
+    if (error != NULL && (strstr(error, "Write stall") != NULL || block_parse(error, &block))) {
         rocksdb_free(error);
         return false;
     }
@@ -307,7 +307,7 @@ static enum henge_status write_synced(struct storage *storage, rocksdb_writebatc
     mark_format(batch);
     totals_begin_write(&storage->totals, loss.change, !loss.is_counted, batch);
     rocksdb_write(database->db, storage->writes, batch, &error);
-    if (damage_parse(error, &block)) {
+    if (block_parse(error, &block)) {
         rocksdb_free(error);
         error = NULL;
         status = reopen_after_compaction(storage);

@@ -1,9 +1,9 @@
 # servers/rocks. tests/nemesis runs it under faults, in one cluster with kv.
 set(rocks ${PROJECT_SOURCE_DIR}/servers/rocks)
 add_dependencies(integration_tests example_rocks)
-set(storage batch.c damage.c database.c helper.c logs.c reads.c scan.c space.c storage.c totals.c
-    ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
-    ../frontend/support/clock.c ../frontend/support/sizes.c)
+set(storage batch.c block.c damage.c database.c helper.c logs.c reads.c scan.c space.c storage.c
+    totals.c walk.c ../frontend/support/allocator.c ../frontend/support/buffer.c
+    ../frontend/support/log.c ../frontend/support/clock.c ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
 add_library(rocks_storage OBJECT ${storage} ${PROJECT_SOURCE_DIR}/admin/replica_server/directory.c)
 target_include_directories(rocks_storage PRIVATE ${PROJECT_SOURCE_DIR})
