@@ -31,7 +31,7 @@ def await_idle(cluster: KvCluster) -> None:
 @dataclasses.dataclass
 class Dataset:
     parent: Path
-    name: str  # of the build, because each one leaves its own state in the files
+    name: str  # of the build, because each one has its own format and state in the files
     keys: int
     value_bytes: int
     generator: Path
@@ -47,7 +47,7 @@ class Dataset:
         routes = systems.primaries_by_slot(cluster.members, self.keys)
         self.routes_file.write_bytes(routes)
         if Path(cluster.members[0].directory, "shard-0").is_dir():  # rocks
-            preload.preload(cluster, self.keys, self.value_bytes, self.parent)
+            preload.preload(cluster, self.keys, self.value_bytes, self.parent / self.name)
         else:
             subprocess.run([str(word) for word in (
                 self.generator, "resp", "fill", 2000, 2, self.keys, self.value_bytes, 1, 1,
