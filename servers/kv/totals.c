@@ -66,7 +66,7 @@ struct scan {
 
 static enum visit visit_size(void *context, uint64_t hash, const struct record *record) {
     const struct scan *scan = context;
-    return sizes_visit(scan->sizes, hash, record_key(record), size_of(record)) &&
+    return sizes_visit(scan->sizes, hash, record_key(record), size_of(record), 0) &&
                    (scan->sizes->credit % RECORDS_PER_CLOCK != 0 || now_ns() < scan->end_ns)
                ? KEEP
                : STOP;

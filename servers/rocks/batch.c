@@ -101,7 +101,7 @@ static bool visit(struct sizes *sizes, const rocksdb_iterator_t *iterator) {
     }
     return sizes_visit(sizes, hash_of(key),
                        (struct slice){key.bytes + PREFIX_BYTES, key.size - PREFIX_BYTES},
-                       size_of(&header));
+                       size_of(&header), is_split(&header) ? 0 : header.value_bytes);
 }
 
 /* An error ends the scan too. The lookups that replace it then report the cause. */

@@ -11,6 +11,7 @@ enum { NEW_LOAD = 3, FULL_LOAD = 6 };
 /* Scanning this many records takes about as long as one lookup. A scan is worth its seek once it
  * may visit CREDIT_MIN records, and delays a write by at most CREDIT_MAX. */
 enum { CREDIT_PER_RECORD = 32, CREDIT_MIN = 2048, CREDIT_MAX = 16384 };
+enum { BYTES_PER_CREDIT = 128 }; /* of a value that the scan has to read, which costs extra */
 
 _Static_assert(SIZES_VALUE_MAX - SIZE_UNKNOWN == SIZE_MASK, "the sizes fill their field");
 
@@ -120,10 +121,12 @@ bool sizes_begin_write(struct sizes *sizes, uint64_t keys, size_t records) {
     return !sizes->is_scanned && sizes->credit >= CREDIT_MIN && keys < sizes->count * WAYS;
 }
 
-bool sizes_visit(struct sizes *sizes, uint64_t hash, struct slice key, int64_t size) {
+bool sizes_visit(struct sizes *sizes, uint64_t hash, struct slice key, int64_t size,
+                 size_t read_bytes) {
+    const uint64_t cost = 1 + read_bytes / BYTES_PER_CREDIT;
     sizes_note(sizes, hash, key, size);
     sizes->cursor = hash + 1;
     sizes->is_scanned = hash == UINT64_MAX;
-    sizes->credit -= sizes->credit > 0; /* the cache may have been cleared during the scan */
+    sizes->credit -= cost < sizes->credit ? cost : sizes->credit;
     return sizes->credit > 0;
 }

@@ -35,8 +35,10 @@ struct sizes {
 /* Call it before each merge, with the keys that the storage has and the records that it receives.
  * Returns whether to pass the stored records from sizes->cursor on to sizes_visit first. */
 bool sizes_begin_write(struct sizes *sizes, uint64_t keys, size_t records);
-/* Returns false if the scan should pause. If it runs out of records instead, set is_scanned. */
-bool sizes_visit(struct sizes *sizes, uint64_t hash, struct slice key, int64_t size);
+/* Returns false if the scan should pause. If it runs out of records instead, set is_scanned.
+ * `read_bytes` is how much of the value the scan has had to read to get past the record. */
+bool sizes_visit(struct sizes *sizes, uint64_t hash, struct slice key, int64_t size,
+                 size_t read_bytes);
 
 int64_t sizes_find(const struct sizes *sizes, uint64_t hash, struct slice key);
 void sizes_prefetch(const struct sizes *sizes, uint64_t hash);

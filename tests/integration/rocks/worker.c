@@ -1,5 +1,6 @@
 /* The storage of servers/rocks must do no I/O and copy no large value on the thread that calls it.
  * The kernel counts that thread's reads and writes. */
+#include "servers/frontend/support/sizes.h"
 #include "servers/rocks/storage.h"
 #include "services/replica/storage/call_handler.h"
 
@@ -238,6 +239,20 @@ static void check_blind_writes(void) {
     }
 }
 
+/* How many records of this size the scan may visit after writes have missed the cache. */
+static uint32_t count_scanned(size_t bytes) {
+    struct sizes sizes = {.bytes_max = 1 << 20};
+    uint32_t key = 0;
+    CHECK(!sizes_begin_write(&sizes, KEYS, CHANGES)); /* only creates the cache */
+    sizes_note_miss(&sizes, 0);
+    CHECK(sizes_begin_write(&sizes, KEYS, CHANGES));
+    while (sizes_visit(&sizes, key, (struct slice){(char *)&key, sizeof(key)}, 0, bytes)) {
+        key++;
+    }
+    sizes_clear(&sizes);
+    return key;
+}
+
 int main(void) {
     char command[64];
     worker = pthread_self();
@@ -266,6 +281,7 @@ int main(void) {
     check_cold_writes();
     check_large_writes();
     check_blind_writes();
+    CHECK(count_scanned(INLINE_BYTES_MAX) < count_scanned(0) / 4);
     storage_close(storage.context);
     snprintf(command, sizeof(command), "rm -r %s", directory);
     return system(command) != 0; /* NOLINT(cert-env33-c) */
