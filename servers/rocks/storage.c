@@ -119,6 +119,13 @@ static enum henge_status reopen_after_compaction(struct storage *storage) {
     return status == HENGE_OK ? database_reopen(&storage->database) : status;
 }
 
+/* Ends the write, which henge repeats after it has discarded the range. */
+static enum henge_status report_instead(const struct job *job, struct range range) {
+    (void)end_write(job->context, HENGE_SYSTEM);
+    henge_storage_damaged(job->call, range.first, range.last);
+    return HENGE_OK;
+}
+
 static enum henge_status run_write(const struct job *job) {
     struct storage *storage = job->context;
     struct database *database = &storage->database;
@@ -137,9 +144,7 @@ static enum henge_status run_write(const struct job *job) {
     enum henge_status status =
         storage->is_saving ? HENGE_OK : damage_locate(database->db, table, INDEX, range, &range);
     if (status == HENGE_OK && !is_empty(range)) {
-        (void)end_write(storage, HENGE_SYSTEM);
-        henge_storage_damaged(job->call, range.first, range.last);
-        return HENGE_OK;
+        return report_instead(job, range);
     }
     status = status == HENGE_OK ? reopen_after_compaction(storage) : status;
     if (status == HENGE_OK) {
@@ -231,6 +236,13 @@ static enum henge_status build(struct storage *storage, struct henge_storage_cal
 
 static enum henge_status run_build(const struct job *job) {
     struct storage *storage = job->context;
+    const uint64_t table = atomic_exchange(&storage->totals.damaged_table, 0);
+    struct range range = NO_RANGE;
+    if (table != 0 &&
+        damage_locate(storage->database.db, table, INDEX, range, &range) == HENGE_OK &&
+        !is_empty(range)) {
+        return report_instead(job, range);
+    }
     batch_scan_if_due(&storage->batch, storage->database.db);
     return build(storage, job->call, false);
 }
@@ -248,9 +260,9 @@ static void write_records(struct storage *storage, struct henge_storage_call *ca
         storage->cost_bytes +=
             RECORD_COST_BYTES + (int64_t)(2 * records[i].key_bytes + records[i].value_bytes);
     }
-    complete_call(call, storage->cost_bytes > WORKER_BYTES_MAX || storage->batch.is_scan_due
-                            ? hand_to_reader(storage, call)
-                            : build(storage, call, true));
+    const bool is_slow = storage->cost_bytes > WORKER_BYTES_MAX || storage->batch.is_scan_due ||
+                         storage->totals.damaged_table != 0;
+    complete_call(call, is_slow ? hand_to_reader(storage, call) : build(storage, call, true));
 }
 
 static void merge(void *context, struct henge_storage_call *call,

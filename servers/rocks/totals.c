@@ -2,6 +2,7 @@
 #include "servers/rocks/totals.h"
 
 #include "servers/frontend/support/clock.h"
+#include "servers/rocks/block.h"
 #include "servers/rocks/scan.h"
 
 enum { REST_FACTOR = 10 }; /* after a count, so that one which keeps failing costs little */
@@ -70,9 +71,11 @@ void totals_end_write(struct totals *totals, bool has_succeeded) {
 }
 
 /* --- Counting --- */
-/* Returns false if the count is incomplete. A scan then reports any damage. */
-static bool count_records(const struct database *database, rocksdb_readoptions_t *options,
+/* Returns false if the count is incomplete. */
+static bool count_records(struct totals *totals, rocksdb_readoptions_t *options,
                           struct storage_totals *totals_out) {
+    const struct database *database = totals->database;
+    struct block block;
     struct prefix buffer;
     struct header header;
     char *error = NULL;
@@ -86,6 +89,9 @@ static bool count_records(const struct database *database, rocksdb_readoptions_t
         rocksdb_iter_next(iterator);
     }
     rocksdb_iter_get_error(iterator, &error);
+    if (block_parse(error, &block)) {
+        totals->damaged_table = block.table;
+    }
     const bool is_complete = error == NULL && !rocksdb_iter_valid(iterator);
     rocksdb_free(error);
     rocksdb_iter_destroy(iterator);
@@ -94,7 +100,8 @@ static bool count_records(const struct database *database, rocksdb_readoptions_t
 
 /* A snapshot has the records and the totals as of the same write, and later writes change both
  * alike. So their difference stays valid. Returns all zeros if it fails. */
-static struct stored_totals find_correction(const struct database *database) {
+static struct stored_totals find_correction(struct totals *totals) {
+    const struct database *database = totals->database;
     struct stored_totals stored = {0};
     struct storage_totals counted = {0};
     char *error = NULL;
@@ -107,7 +114,7 @@ static struct stored_totals find_correction(const struct database *database) {
     if (found != NULL && size == sizeof(stored)) {
         memcpy(&stored, found, size);
     }
-    const bool is_counted = stored.losses != 0 && count_records(database, options, &counted);
+    const bool is_counted = stored.losses != 0 && count_records(totals, options, &counted);
     rocksdb_free(found);
     rocksdb_free(error);
     rocksdb_readoptions_destroy(options);
@@ -122,7 +129,7 @@ static enum henge_status run_count(const struct job *job) {
     struct totals *totals = job->context;
     const uint64_t start_ns = now_ns();
     if (database_acquire(totals->database)) {
-        const struct stored_totals correction = find_correction(totals->database);
+        const struct stored_totals correction = find_correction(totals);
         pthread_mutex_lock(&totals->lock);
         totals->correction = correction;
         pthread_mutex_unlock(&totals->lock);

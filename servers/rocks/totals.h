@@ -2,7 +2,8 @@
  *
  * A damaged block of the index loses records that can no longer be counted. Reading the whole index
  * would block the shard for too long, so the totals stay too high until a background thread has
- * counted again. Its result is a correction, which the next write stores. */
+ * counted again. Its result is a correction, which the next write stores. If it meets more damage
+ * instead, the next write reports that, and the count is repeated once it has been healed. */
 #ifndef SERVERS_ROCKS_TOTALS_H
 #define SERVERS_ROCKS_TOTALS_H
 
@@ -15,7 +16,9 @@ struct totals {
     /* Only for the thread that has the write in flight: */
     struct stored_totals next;
     bool is_correcting;
-    bool is_marked;       /* the database has FORMAT_MARK */
+    bool is_marked; /* the database has FORMAT_MARK */
+    /* The table at which a count has failed, or 0. The write that reports it resets this. */
+    _Atomic uint64_t damaged_table;
     pthread_mutex_t lock; /* of the rest */
     struct stored_totals stored;
     struct stored_totals correction; /* to be added to that; all zeros if there is none */

@@ -390,6 +390,26 @@ static void heals_small_table(void) {
     storage_close(storage.context);
 }
 
+/* A get finds one of two damaged blocks, and only the count that follows reads the other. */
+static void corrects_the_totals_without_a_scan(void) {
+    char path[PATH_MAX], value[SPLIT_BYTES];
+    const uint32_t key = KEYS / 4;
+    layout = ALL_INLINE;
+    (void)write_table(path);
+    flip(path, offset_in(path, value, fill_value(value, key, 1)), 0);
+    flip(path, offset_in(path, value, fill_value(value, KEYS / 2, 1)), 0);
+    run(CALL_GET, &(struct henge_record){.hash = hash_at(key), .key = &key, .key_bytes = 4}, 1);
+    CHECK(reports == 1);
+    for (int i = 0; i < ATTEMPTS && storage_totals(storage.context).keys == KEYS; i++) {
+        storage_measure(storage.context, UINT64_MAX / 2, &(struct usage){0});
+        run(CALL_MERGE, NULL, 0);
+        usleep(10000);
+    }
+    const uint64_t counted = storage_totals(storage.context).keys;
+    CHECK(reports == 2 && counted == check_contents());
+    storage_close(storage.context);
+}
+
 static void keeps_everything_on_a_disk_that_comes_back(void) {
     char path[PATH_MAX];
     const size_t size = write_table(path);
@@ -496,6 +516,7 @@ int main(int argc, char **argv) {
     spares_other_tables_if_a_last_block_is_damaged(2);
     heals_small_table();
     heals_superseded_record();
+    corrects_the_totals_without_a_scan();
     keeps_everything_on_a_disk_that_comes_back();
     for (unsigned errors = 2; errors <= 8; errors += 2) {
         reports_nothing_if_the_disk_fails_after(errors);
