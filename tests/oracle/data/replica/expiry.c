@@ -328,14 +328,14 @@ static void expired_in_page(void) {
     }
 }
 
-/* An owner misses a put that expires, so the primary rewrites it. */
+/* An owner misses a put that expires. The primary rewrites it, unless a repair is faster. */
 static void missed_expiry(void) {
     directed_ttl_ms = 20000;
     stage_execute(stage.first, ACTION_PUT, 0); /* enables expiry */
     stage_miss(stage.third);
     const struct copy missed = storage_visible(stage.first, STAGE_KEY);
     stage_release_streams();
-    AWAIT(copy_is_newer(storage_visible(stage.third, STAGE_KEY), missed));
+    AWAIT(!copy_is_newer(missed, storage_visible(stage.third, STAGE_KEY)));
     PRECONDITION(storage_visible(stage.third, STAGE_KEY).value == missed.value);
 }
 
