@@ -65,8 +65,21 @@ function(henge_register_test name label timeout)
 endfunction()
 
 # Tests that mostly wait. Those with the greatest cost start first, beside others that calculate.
+# A sanitizer triples the CPU time that they need.
 function(henge_waits cost)
-    set_tests_properties(${ARGN} PROPERTIES PROCESSORS 1 COST ${cost})
+    set(places 3)
+    if(HENGE_SANITIZE STREQUAL "")
+        set(places 1)
+    endif()
+    set_tests_properties(${ARGN} PROPERTIES PROCESSORS ${places} COST ${cost})
+endfunction()
+
+# The same for tests that keep many servers under load. With a sanitizer, those need two processors.
+function(henge_waits_under_load cost)
+    henge_waits(${cost} ${ARGN})
+    if(NOT HENGE_SANITIZE STREQUAL "")
+        set_tests_properties(${ARGN} PROPERTIES PROCESSORS 12)
+    endif()
 endfunction()
 
 # Criterion's assertions are large macros. Optimising them triples the time to compile a file of cases,

@@ -30,11 +30,11 @@ if(TARGET example_kv_unfenced)
     endif()
     henge_integration_test(nemesis SCRIPT run.py
         ARGUMENTS ${engines} ${hangs} --seconds 40 TIMEOUT 900)
-    henge_waits(60 nemesis)
+    henge_waits_under_load(60 nemesis)
     if(HENGE_LONG_TESTS)
         henge_integration_test(nemesis_stock_libraries SCRIPT /usr/bin/python3 # which has the libraries
             ARGUMENTS ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${engines} --stock-libraries TIMEOUT 900)
-        henge_waits(80 nemesis_stock_libraries)
+        henge_waits_under_load(80 nemesis_stock_libraries)
     endif()
     if(HENGE_SANITIZE STREQUAL "" AND HENGE_LONG_TESTS)
         # Stops at the first violation. That depends on a race, and can take over ten episodes on a
