@@ -257,7 +257,7 @@ static size_t count_reported(void) {
     return count;
 }
 
-/* Three tables hold three versions of each key. The last 5% of each have the state and metadata. */
+/* Three tables hold three versions of each key. The last 5% of each are its metadata. */
 static void heals_table(bool is_unreadable) {
     char path[PATH_MAX];
     start();
@@ -266,6 +266,9 @@ static void heals_table(bool is_unreadable) {
         write_keys(0, KEYS, version);
         reopen();
     }
+    run(CALL_SAVE, NULL, 0); /* an open needs the state and the totals, so the WAL has them */
+    run(CALL_MERGE, NULL, 0);
+    run(CALL_SYNC, NULL, 0);
     storage_close(storage.context);
     const bool is_single = seed % 4 != 3;
     for (int i = 0; i < (is_single ? 1 : 3); i++) {
