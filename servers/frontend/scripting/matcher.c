@@ -68,6 +68,7 @@ struct compiler {
 static void require(const struct compiler *compiler, bool condition, const char *problem) {
     if (!condition) {
         luaL_error(compiler->lua, "%s", problem);
+        __builtin_unreachable(); /* Lua does not declare that */
     }
 }
 
