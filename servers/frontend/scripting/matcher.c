@@ -65,10 +65,14 @@ struct compiler {
     size_t repetitions;
 };
 
+static _Noreturn void reject(const struct compiler *compiler, const char *problem) {
+    luaL_error(compiler->lua, "%s", problem);
+    __builtin_unreachable();
+}
+
 static void require(const struct compiler *compiler, bool condition, const char *problem) {
     if (!condition) {
-        luaL_error(compiler->lua, "%s", problem);
-        __builtin_unreachable(); /* Lua does not declare that */
+        reject(compiler, problem);
     }
 }
 
@@ -128,7 +132,9 @@ static void parse_parenthesis(struct compiler *compiler, struct item *item) {
         compiler->open ^= UINT32_C(1) << item->capture;
         return;
     }
-    require(compiler, compiler->pattern->captures < LUA_MAXCAPTURES, "too many captures");
+    if (compiler->pattern->captures >= LUA_MAXCAPTURES) {
+        reject(compiler, "too many captures");
+    }
     item->capture = (uint8_t)compiler->pattern->captures++;
     if (*compiler->at == ')') {
         item->kind = POSITION;
