@@ -65,7 +65,9 @@ void totals_end_write(struct totals *totals, bool has_succeeded) {
         totals->is_marked = true;
         pthread_mutex_lock(&totals->lock);
         totals->stored = totals->next;
-        totals->correction = totals->is_correcting ? (struct stored_totals){0} : totals->correction;
+        if (totals->is_correcting) {
+            totals->correction = (struct stored_totals){0};
+        }
         pthread_mutex_unlock(&totals->lock);
     }
 }

@@ -43,6 +43,7 @@ const char *conversion_push_reply(lua_State *lua, const char *reply) {
 
 /* --- From Lua --- */
 static bool fits_integer(double number) {
+    /* cppcheck-suppress incorrectLogicOperator ; it misreads hexadecimal floating point */
     return number >= -0x1p63 && number < 0x1p63;
 }
 

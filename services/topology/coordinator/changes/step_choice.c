@@ -298,6 +298,7 @@ bool step_choose(struct step_rows *rows, const struct topology_table *target,
     }
     /* Only the last step may consist of reordering. Each coordinator's target has its own order,
      * so they would keep undoing each other's steps while the copies are blocked. */
+    /* cppcheck-suppress incorrectLogicOperator ; take_moves may have set has_moves */
     if (choice_out->remaining == 0 || (choice_out->has_moves && !is_repair)) {
         take_moves(&chooser, false);
     }
