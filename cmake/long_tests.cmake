@@ -13,14 +13,19 @@ function(henge_seeds variable count)
     set(${variable} ${count} PARENT_SCOPE)
 endfunction()
 
-# Tests that every build leaves out, as regular expressions.
+# Tests that every build leaves out, as regular expressions. tests/unit/slow lists single test cases.
 set(HENGE_SLOW
     # Models and tests of the checks, which a change to the product cannot break.
-    "(topology|recovery|reclamation)_model" "check_planted_(static|counting|layers)"
-    # Builds of henge as a dependency. check_dependent_cmake, check_rust and bindings remain.
-    "check_dependent_(cargo|cargo_replica|pip|library)"
-    # Dozens of daemons, and benchmarks.
-    failure_table web_page_large "bench_(messages_lose_none|store_scenarios)" rocks_bench_bare)
+    "(topology|recovery|reclamation)_model" "check_planted_(static|counting|layers|style|lint|cycles)"
+    # Mutants, which test the tests, and need a second build of much of the library.
+    "(swarm_)?mutants" "(data_oracle|replica)_finds_.*"
+    # Builds of henge as a dependency. check_install, check_rust and bindings remain.
+    "check_dependent_(cargo|cargo_replica|cmake|pip|library)"
+    # Variants of tests that remain.
+    test_io "test_(isolation|pause|stall)_.*" gray_replies gray_under_load
+    # Large simulations, dozens of daemons, and benchmarks.
+    page_simulator sim_command failure_table "web_page_(large|storage)"
+    "bench_(messages_lose_none|store|store_scenarios)" rocks_bench_bare)
 
 # Tests that a sanitizer build leaves out as well. All of them run in other builds.
 # tests/unit/slow-when-sanitized lists single test cases.
@@ -28,15 +33,15 @@ set(HENGE_SLOW_WHEN_SANITIZED
     # Large suites of simulated clusters. The oracles, sim_swarm and the fuzzers run the same code.
     "test_(attacks|coordinator|detector|hosts|managed|membership|replica|ring|transfers)"
     "test_(absences|detecting|diagnosing|installing|managing|placing|publishing|reaching|returning)"
-    "test_(spreading|agreement|conditions|gray_failures|network_faults|sim|sim_runs)" sim_command
+    "test_(spreading|agreement|conditions|gray_failures|network_faults|sim|sim_runs)"
     # Oracles and scenarios that mostly repeat the code of the others.
     messenger_oracle oracle_sessions "data_oracle_(firewalls|splits|replica_partitions)"
-    "data_oracle_directed_.*(silent|pause|slow|saturating|stalled|connect|probes|firewall|joiners).*"
+    "data_oracle_directed_.*"
     # Variants. test_io_small, test_cluster_epoll and test_cluster_threads3 remain.
-    test_io test_transport_rules "test_(isolation|pause|stall)_.*" "test_cluster_(threads2|unpinned)"
+    test_transport_rules "test_cluster_(threads2|unpinned)"
     # Scenarios of many processes or long waits, whose code shorter ones also run.
     "test_(fifty|kv|kv_chaos|lives|operator|pause|reach|stall)" "durability_.*" demo evict ok_to_stop
-    restart_members rolling_restart runbook store_etcd_faults web_page_storage
+    restart_members rolling_restart runbook store_etcd_faults
     "kv_(backup_mistakes|backup_ring_changes|conversion|deployment|(gossip_)?durability|foreign)"
     "kv_(full_disks|full_log|in_memory|late_loss|migration|old_disk|outage|power_cut|reboot)"
     "kv_(routing_clients|stop|volumes)" "rocks_(failures|full_disks|power_cut|shards|shutdown)"
@@ -61,9 +66,24 @@ function(henge_is_left_out variable name)
     endforeach()
 endfunction()
 
-set(skipped_cases ${PROJECT_SOURCE_DIR}/tests/unit/slow-when-sanitized)
-if(NOT HENGE_SANITIZE STREQUAL "" AND NOT HENGE_LONG_TESTS AND EXISTS ${skipped_cases})
-    list(APPEND HENGE_TEST_ENVIRONMENT SKIPPED_TEST_CASES=${skipped_cases})
+# Builds a test's program with all others of its label, unless this build leaves the test out.
+function(henge_build_for_test program test label)
+    henge_is_left_out(is_left_out ${test})
+    if(is_left_out)
+        set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
+    else()
+        add_dependencies(${label}_tests ${program})
+    endif()
+endfunction()
+
+if(NOT HENGE_LONG_TESTS AND EXISTS ${PROJECT_SOURCE_DIR}/tests/unit/slow)
+    set(lists ${PROJECT_SOURCE_DIR}/tests/unit/slow)
+    if(NOT HENGE_SANITIZE STREQUAL "")
+        list(APPEND lists ${PROJECT_SOURCE_DIR}/tests/unit/slow-when-sanitized)
+    endif()
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${lists})
+    execute_process(COMMAND ${CMAKE_COMMAND} -E cat ${lists} OUTPUT_FILE ${PROJECT_BINARY_DIR}/skipped-cases)
+    list(APPEND HENGE_TEST_ENVIRONMENT SKIPPED_TEST_CASES=${PROJECT_BINARY_DIR}/skipped-cases)
 endif()
 # For tests/checks/reuse_object.sh.
 if(NOT HENGE_LONG_TESTS AND NOT CMAKE_CROSSCOMPILING)

@@ -38,7 +38,7 @@ if(TARGET example_kv_unfenced)
     endif()
     if(HENGE_SANITIZE STREQUAL "" AND HENGE_LONG_TESTS)
         # Stops at the first violation. That depends on a race, and can take over ten episodes on a
-        # busy machine. CI finds the same bug in the oracle, as REPLICA_NOT_FENCED.
+        # busy machine. The oracle finds the same bug quickly, as REPLICA_NOT_FENCED.
         henge_integration_test(nemesis_finds_missing_fencing SCRIPT run.py
             ARGUMENTS $<TARGET_FILE:example_kv_unfenced> --fault firewall
                 --seconds 2400 --expect-violation TIMEOUT 3000)

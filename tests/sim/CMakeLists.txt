@@ -7,7 +7,7 @@ henge_unit_test(test_checkers SOURCES test_checkers.c LINK sim_checkers)
 # The same sources once more, with the deliberate bugs of base/mutant.h. Not in sanitizer builds,
 # which look for other bugs than these.
 if(HENGE_SANITIZE STREQUAL "")
-    add_library(mutant_protocol OBJECT)
+    add_library(mutant_protocol OBJECT EXCLUDE_FROM_ALL)
     henge_link_mutants(mutant_protocol
         base ring membership config record node coordinator sim sim_checkers sim_stage)
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)

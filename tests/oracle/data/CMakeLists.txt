@@ -90,7 +90,7 @@ if(TARGET mutant_protocol)
     set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS MUTANT_NAMES=${names})
     target_link_libraries(data_oracle_mutants PRIVATE data_oracle_objects mutant_protocol mutant_replica
         messenger)
-    add_dependencies(sim_tests data_oracle_mutants)
+    henge_build_for_test(data_oracle_mutants mutants sim)
 
     # Searches from seed 1 until one fails. Faults are chosen with --only, or directed, so that a
     # large share of the seeds do: the search stays short whatever happens to their schedules.

@@ -24,7 +24,7 @@ if(HENGE_SANITIZE STREQUAL "")
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
-    add_dependencies(sim_tests replica_mutants)
+    henge_build_for_test(replica_mutants mutants sim)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
     file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
 
