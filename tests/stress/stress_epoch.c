@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/epoch.h"
 #include "base/random.h"
+#include "tests/stress/duration.h"
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
@@ -18,6 +19,7 @@
 enum { READERS = 3, PLACES = 4, OBJECTS = 512, WORDS = 16, READERS_MAX = READERS + 1 };
 
 static const uint64_t RUN_NS = 1500 * NS_PER_MS;
+static const uint64_t RETIRED_MIN = 4096;
 static const uint64_t POISON = UINT64_C(0xdddddddddddddddd);
 
 /* While published: immutable, every word equal to the first, none of them POISON. */
@@ -133,8 +135,8 @@ static void prepare(void) {
 static uint64_t run_writer(bool plant_early_free) {
     struct random random = random_of_seed(1);
     uint64_t retired = 0;
-    uint64_t deadline = clock_monotonic_ns() + RUN_NS;
-    while (clock_monotonic_ns() < deadline) {
+    uint64_t start_ns = clock_monotonic_ns();
+    while (!has_run_enough(start_ns, RUN_NS, retired >= RETIRED_MIN)) {
         struct object *object = take_object(retired + PLACES);
         if (object == NULL) {
             epoch_poll(domain); /* all wait for readers: let these run */

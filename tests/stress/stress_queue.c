@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/queue.h"
 #include "base/random.h"
+#include "tests/stress/duration.h"
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
@@ -122,8 +123,8 @@ static bool run_round(struct memory *memory, uint32_t capacity, uint32_t words, 
         return false;
     }
     struct random random = random_of_seed(capacity);
-    uint64_t deadline = clock_monotonic_ns() + ROUND_NS;
-    while (clock_monotonic_ns() < deadline) {
+    uint64_t start_ns = clock_monotonic_ns();
+    while (!has_run_enough(start_ns, ROUND_NS, round.popped > OBJECTS)) {
         uint32_t waiting = queue_count(round.forth);
         for (uint32_t i = 0; i < waiting; i++) {
             round.torn += !consume_one(&round); /* the count promised at least these */
