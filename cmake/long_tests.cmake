@@ -16,15 +16,16 @@ endfunction()
 # Tests that every build leaves out, as regular expressions. tests/unit/slow lists single test cases.
 set(HENGE_SLOW
     # Models and tests of the checks, which a change to the product cannot break.
-    "(topology|recovery|reclamation)_model" "check_planted_(static|counting|layers|style|lint|cycles)"
+    "(topology|recovery|reclamation)_model" "check_planted_.*"
     # Mutants, which test the tests, and need a second build of much of the library.
     "(swarm_)?mutants" "(data_oracle|replica)_finds_.*"
     # Builds of henge as a dependency. check_install, check_rust and bindings remain.
     "check_dependent_(cargo|cargo_replica|cmake|pip|library)"
     # Variants of tests that remain.
-    test_io "test_(isolation|pause|stall)_.*" gray_replies gray_under_load
+    test_io "test_(isolation|pause|stall)_.*" test_transport_rules gray_replies gray_under_load
+    "durability_(kv_)?partition_4_3"
     # Large simulations, dozens of daemons, and benchmarks.
-    page_simulator sim_command failure_table "web_page_(large|storage)"
+    page_simulator sim_command failure_table kv_deployment "web_page_(large|storage)"
     "bench_(messages_lose_none|store|store_scenarios)" rocks_bench_bare)
 
 # Tests that a sanitizer build leaves out as well. All of them run in other builds.
@@ -38,16 +39,20 @@ set(HENGE_SLOW_WHEN_SANITIZED
     messenger_oracle oracle_sessions "data_oracle_(firewalls|splits|replica_partitions)"
     "data_oracle_directed_.*"
     # Variants. test_io_small, test_cluster_epoll and test_cluster_threads3 remain.
-    test_transport_rules "test_cluster_(threads2|unpinned)"
+    "test_cluster_(threads2|unpinned)"
     # Scenarios of many processes or long waits, whose code shorter ones also run.
     "test_(fifty|kv|kv_chaos|lives|operator|pause|reach|stall)" "durability_.*" demo evict ok_to_stop
     restart_members rolling_restart runbook store_etcd_faults
-    "kv_(backup_mistakes|backup_ring_changes|conversion|deployment|(gossip_)?durability|foreign)"
+    "kv_(backup_mistakes|backup_ring_changes|conversion|(gossip_)?durability|foreign)"
     "kv_(full_disks|full_log|in_memory|late_loss|migration|old_disk|outage|power_cut|reboot)"
     "kv_(routing_clients|stop|volumes)" "rocks_(failures|full_disks|power_cut|shards|shutdown)"
     admin configuration handlers nemesis rocks_damage store_etcd "test_(commands|reload)"
     topology_commands "kv_(backup_failures|conditions_.*|full|shutdown|store_model|tombstones)"
-    "bench_.*")
+    "bench_.*"
+    # Settings and tools. The tests of the protocols, the commands and the storage remain.
+    "kv_(access_.*|keys_.*|last_replies|leftovers|libraries|load|memory_.*|replacement|settings)"
+    "rocks_(access|descriptors|last_replies|settings)" "store_(credentials|endpoints)"
+    "test_(isolation|simulate|status|verbs)" explain find_daemon keys link_local remote top web_page)
 
 # Sets `variable` if this build leaves the test out.
 function(henge_is_left_out variable name)
