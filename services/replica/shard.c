@@ -268,6 +268,10 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         request_is_known(request.kind) ? messenger_event_buffer(shard->messenger) : NULL;
     if (shard->epoch != 0 &&
         (request_is_known(request.kind) || legacy_decode(&shard->blocks, &request, &translated))) {
+        if (request.flags != 0 &&
+            legacy_has_padding(peer_at(shard, event->slot)->protocol, request.kind)) {
+            request.flags = 0;
+        }
         serve(shard, event, request);
     } else {
         respond_with(shard, (struct respondent){.id = event->id}, ANSWER_REJECTED);

@@ -89,6 +89,14 @@ def main(directory):
             assert f"{BUILD}/libhenge.so" in maps.read()
 
 
+def slow_recovery(directory):
+    """0.2.0 sends padding in place of a request's flags. Read as a FORWARD's cutoff, it would leave
+    a new primary no time to rewrite the keys that it has inherited."""
+    with KvCluster(OLD, directory) as cluster:
+        Upgrade(cluster).restart(cluster.members[2], NEW, SYNC_DELAY_MS="40",
+                                 LD_PRELOAD=f"{BUILD}/tests/nemesis/libhangs.so")
+
+
 def changed_salt(directory):
     """Another salt is rejected, even in the restart that upgrades the cluster."""
     values = {f"key{number}": "value" for number in range(300)}
@@ -112,6 +120,6 @@ if __name__ == "__main__":
     if built.returncode != 0:
         sys.exit(built.returncode)
     OLD, NEW = (f"{each}/examples/example_kv" for each in (f"{built.stdout.strip()}/build", BUILD))
-    for scenario in (main, changed_salt):
+    for scenario in (main, slow_recovery, changed_salt):
         with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
             scenario(scratch)

@@ -1,7 +1,8 @@
 /* tests/nemesis/hangs.c - preloaded into kv, to make its disk or its main thread hang.
  *
  * The member has a fault for as long as /run/NAME.FAULT exists. If the file of disk_slow
- * contains a number, a sync takes that many milliseconds instead of a second. */
+ * contains a number, a sync takes that many milliseconds instead of a second. Every sync also takes
+ * $SYNC_DELAY_MS, for tests that cannot write to /run. */
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -26,6 +27,10 @@ static bool has(const char *fault) {
 static void await_disk(void) {
     while (has("disk_hangs")) {
         usleep(RETRY_US);
+    }
+    const char *delay = getenv("SYNC_DELAY_MS");
+    if (delay != NULL) {
+        usleep((useconds_t)strtol(delay, NULL, 10) * 1000);
     }
     char path[PATH_BYTES], text[16] = "";
     const int fd = open(path_of("disk_slow", path), O_RDONLY | O_CLOEXEC);

@@ -57,6 +57,12 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     return kind <= REQUEST_WITNESS; /* but see detects_collections */
 }
 
+/* A current member also looks like such a kv until gossip has delivered its metadata, so the
+ * requests that only current members send keep their flags. */
+bool legacy_has_padding(enum shard_protocol sender, enum request_kind kind) {
+    return sender == PROTOCOL_KV && protocol_has_request(PROTOCOL_KV, kind);
+}
+
 /* --- Copying a range --- */
 
 bool legacy_encode(struct request *request, uint8_t prefix[LEGACY_PREFIX_BYTES]) {
@@ -97,6 +103,7 @@ bool legacy_decode(struct blocks *blocks, struct request *request, struct byte_b
         return false;
     }
     request->kind = kind == KV_PULL ? REQUEST_COPY : REQUEST_COMPARE;
+    request->flags = 0; /* padding */
     request->body = body->bytes;
     request->body_bytes = body->size;
     request->missed_since = missed_since;
