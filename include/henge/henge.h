@@ -5,11 +5,25 @@
  *
  *   Membership only      The live members, their metadata, and events when they change.
  *                        members.h, events.h; examples/watch.c
- *   A cache or router    Also the owners of each key, from henge_view_route. The ring is eventually
- *                        consistent, so nodes disagree during a change or a partition.
+ *   A cache or router    Also the owners of each key. The ring is eventually consistent, so nodes
+ *                        disagree during a change or a partition.
  *                        reader.h, routing.h; examples/embed.c
  *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
  *                        server.h, storage.h, replica.h; examples/replica.c
+ *
+ * Who owns a key. Hash the key with henge_ring_hash, obtain a view (reader.h), and choose the call
+ * by what you need. If in doubt, use the first.
+ *
+ *   You need                                      Call                    For a batch
+ *   The address of the first owner that is up     henge_view_locate       henge_view_locate_many
+ *   All owners and pending owners, for a write    henge_view_route        henge_view_route_many
+ *   The one primary, under a managed topology     henge_view_primary
+ *   The first owner in a given ring, up or down   henge_ring_owner_hash   henge_ring_owner_many
+ *   All owners in a given ring                    henge_ring_owners
+ *
+ * The calls below the first row return slots, which henge_view_endpoint turns into addresses. The
+ * other lookups in reader.h, ring.h and inline.h are variants of these. A replicated store needs
+ * none of them, because henge forwards each operation to the key's primary.
  *
  * Headers that are not listed at the end of this file, such as replica.h, admin.h and inline.h,
  * must be included separately.

@@ -5,16 +5,16 @@
  * all lookups until the end of the section see that same view.
  *
  *     const struct henge_view *view;
- *     struct henge_route route;
- *     uint64_t hash = henge_ring_hash(key, key_bytes);
+ *     struct henge_endpoint owner;
  *     henge_reader_begin(reader, &view);
- *     if (henge_view_route(view, hash, 3, &route) == HENGE_OK) {
- *         ... route.owners[0 .. route.owners_count - 1] own the key; `route` may be kept ...
+ *     if (henge_view_locate(view, henge_ring_hash(key, key_bytes), 3, &owner) == HENGE_OK) {
+ *         ... owner.address is the first live one of the key's 3 owners; `owner` may be kept ...
  *     }
  *     henge_reader_end(reader);
  *
- * Create one reader per thread. Entering a section, looking up keys and leaving it take no locks,
- * allocate no memory, make no system calls and never wait for another thread.
+ * henge_view_locate is declared in henge/routing.h, and henge/henge.h says when to use another
+ * lookup. Create one reader per thread. Entering a section, looking up keys and leaving it take no
+ * locks, allocate no memory, make no system calls and never wait for another thread.
  *
  * A section retains only its own view, so a reader that stalls does not keep the others from seeing
  * new ones. That holds as long as the retained views fit into the memory that henge_memory_bound

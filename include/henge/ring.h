@@ -73,7 +73,7 @@ struct henge_route {
  * languages can compute themselves. Any thread. [wait-free] */
 HENGE_PUBLIC uint64_t henge_ring_hash(const void *key, size_t key_bytes);
 
-/* Returns the slot of the key's primary owner, or HENGE_NO_SLOT if the ring is empty. The owner may
+/* Returns the slot of the key's first owner, or HENGE_NO_SLOT if the ring is empty. The owner may
  * be down: check henge_view_is_up, or use henge_ring_owners. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_owner(const struct henge_ring *ring, const void *key,
                                        size_t key_bytes);
@@ -135,7 +135,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_fence(const struct henge_r
 /* Detects stale routing by comparing the sender's ring fingerprint with this ring's. Returns
  * HENGE_OK if they match and HENGE_STALE if they differ, without indicating which ring is newer.
  *
- * In both cases, *owner_out is set to the primary owner of the hash in this ring, or HENGE_NO_SLOT.
+ * In both cases, *owner_out is set to the first owner of the hash in this ring, or HENGE_NO_SLOT.
  * Serve the request if that is the local slot, and redirect the sender otherwise.
  *
  * This is not a lock, a lease or a fencing token, and it does not provide mutual exclusion.
@@ -149,7 +149,7 @@ henge_ring_check_fingerprint(const struct henge_ring *ring, uint64_t fingerprint
     return henge_fence(ring, fingerprint, hash, owner_out);
 }
 
-/* Returns true if `slot` is the primary owner of the hash in this ring. [wait-free] */
+/* Returns true if `slot` is the first owner of the hash in this ring. [wait-free] */
 HENGE_PUBLIC bool henge_ring_is_mine(const struct henge_ring *ring, uint64_t hash, uint32_t slot);
 
 /* --- Ring properties --- */
@@ -177,10 +177,10 @@ HENGE_PUBLIC size_t henge_ring_points_count(const struct henge_ring *ring);
  * those of the following ranges, regardless of their zones. [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_partitions(const struct henge_ring *ring);
 
-/* Returns the fraction of the hash space (0..1) whose primary owner is the slot. O(points). */
+/* Returns the fraction of the hash space (0..1) whose first owner is the slot. O(points). */
 HENGE_PUBLIC double henge_ring_ownership(const struct henge_ring *ring, uint32_t slot);
 
-/* henge_ring_range_at returns the range at `index`: `slot` is the primary owner of the hashes in
+/* henge_ring_range_at returns the range at `index`: `slot` is the first owner of the hashes in
  * (after, until]. Ranges are sorted by `until`, and range 0 wraps around the end of the hash space.
  * Adjacent ranges may have the same owner.
  *
@@ -274,7 +274,7 @@ HENGE_PUBLIC uint32_t henge_ring_zone_number(const struct henge_ring *ring, uint
  * [wait-free] */
 HENGE_PUBLIC uint32_t henge_ring_slot_of(const struct henge_ring *ring, const char *name);
 
-/* Finds the ranges whose primary owner is the slot. Writes at most `room` indexes in ascending
+/* Finds the ranges whose first owner is the slot. Writes at most `room` indexes in ascending
  * order, and returns the total number of such ranges. O(points). [wait-free] */
 HENGE_PUBLIC size_t henge_ring_ranges_of(const struct henge_ring *ring, uint32_t slot,
                                          uint32_t *ranges_out, size_t room);
@@ -308,7 +308,7 @@ struct henge_ring_diff_sum {
 };
 
 /* Lists the moves between two rings in clockwise order, assuming `count` owners per key (1 compares
- * only primary owners). Members are matched by name.
+ * only first owners). Members are matched by name.
  *
  * Adjacent ranges with the same old and new owners are merged into one move. If only the order of
  * the owners changes, `lost` and `gained` are 0. At most `room` moves are written to moves_out, but
