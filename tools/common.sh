@@ -41,3 +41,16 @@ with_progress() {
     "${@:2}" 2>&1 | tee "$1" | show_progress
     return "${PIPESTATUS[0]}"
 }
+
+# configure_build PRESET [CMAKE_ARGUMENT...]: configures build/PRESET, and shows what that build will
+# lack (see henge_notice in cmake/options.cmake). On failure, prints the end of the log and returns 1.
+configure_build() {
+    local log=build/$1/configure.log
+    mkdir -p "build/$1"
+    if ! with_progress "$log" cmake --preset "$@"; then
+        tail -n 30 "$log" >&2
+        echo "$0: cannot configure preset $1 (full log in $log)" >&2
+        return 1
+    fi
+    grep '^[*][*][*] ' "$log" || true
+}

@@ -1,44 +1,72 @@
 #!/usr/bin/env bash
-# tools/setup against a pretended package database: it installs what is missing and nothing else.
+# tools/setup installs or names what is missing and nothing else. It runs with a mock apt, and sees
+# this machine's programs and libraries, apart from dpkg and those that a case has removed.
 . "$(dirname "$0")/common.sh"
-mkdir -p "$scratch/bin"
-installed=$scratch/installed
-export installed
-cat >"$scratch/bin/dpkg-query" <<'END'
-#!/bin/sh
-for package in "$@"; do :; done
-grep -qx "$package" "$installed" && printf 'ii ' || exit 1
-END
-cat >"$scratch/bin/apt-get" <<'END'
-#!/bin/sh
-echo "apt-get $*" >>"$installed.log"
-case " $* " in *" install "*) [ -e "$installed.broken" ] && exit 100 ;; esac
-for word in "$@"; do echo "$word"; done >>"$installed"
-END
-printf '#!/bin/sh\nwhile [ "${1#-}" != "$1" ]; do shift; done\nexec "$@"\n' >"$scratch/bin/sudo"
-printf '#!/bin/sh\necho "$*" >>"$installed.services"\n' >"$scratch/bin/systemctl"
-chmod +x "$scratch/bin/"*
-export PATH="$scratch/bin:$PATH"
-
-: >"$installed"
-expect 0 "setup: installing" "$top/tools/setup"
-for package in gcc cmake ninja-build liburing-dev libck-dev libcriterion-dev; do
-    grep -qw -- "$package" <<<"$said" || fail "$package is not named"
+export scratch
+mkdir "$scratch/"{bin,apt,libraries,packages}
+for directory in /usr/bin ${PATH//:/ }; do
+    find "$directory/" -mindepth 1 -maxdepth 1 ! -name 'dpkg*' ! -name 'apt*' ! -name sudo ! -name systemctl \
+        -exec ln -s -t "$scratch/bin" {} + 2>/dev/null || true
 done
-rm "$installed.log"
-expect 0 "setup: nothing to install" "$top/tools/setup"
-[ ! -e "$installed.log" ] || fail "apt-get was called with nothing to install"
-expect 0 "libseccomp-dev" "$top/tools/setup" --tests
-grep -q "disable prometheus.service" "$installed.services" || fail "the Prometheus server stays enabled"
-grep -q "disable etcd.service" "$installed.services" || fail "the etcd server stays enabled"
-expect 0 "cppcheck" "$top/tools/setup" --checks
-expect 0 "tarantool" "$top/tools/setup" --peers
-expect 0 "setup: nothing to install" "$top/tools/setup" --tests --checks
-grep -vx libck-dev "$installed" >"$installed.less"
-mv "$installed.less" "$installed"
-expect 0 "setup: installing libck-dev" "$top/tools/setup"
-: >"$installed"
-: >"$installed.broken"
-expect 1 "apt-get failed" "$top/tools/setup"
-expect 2 "unknown option" "$top/tools/setup" --everything
+library_path=${PKG_CONFIG_PATH:-}:$(pkg-config --variable pc_path pkg-config)
+for directory in ${library_path//:/ }; do
+    ln -s -t "$scratch/libraries" "$directory"/*.pc 2>/dev/null || true
+done
+
+cat >"$scratch/apt/apt-get" <<'END'
+#!/bin/bash
+echo "$*" >>"$scratch/apt.log"
+[[ $* =~ \ install\ (.*) ]] || exit 0
+cd "$scratch/packages"
+ls ${BASH_REMATCH[1]} || exit 100
+for package in ${BASH_REMATCH[1]}; do tar -xf "$package" -C "$scratch"; done
+END
+printf '#!/bin/sh\nwhile [ "${1#-}" != "$1" ]; do shift; done\nexec "$@"\n' >"$scratch/apt/sudo"
+printf '#!/bin/sh\necho "$*" >>"$scratch/services"\n' >"$scratch/apt/systemctl"
+chmod +x "$scratch/apt/"*
+
+remove() { (cd "$scratch" && tar -cf "packages/$1" --remove-files $2); } # PACKAGE PATTERN
+setup() { PATH=$1 PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR=$scratch/libraries "$top/tools/setup" "${@:2}"; }
+with_apt() { setup "$scratch/apt:$scratch/bin" "$@"; }
+without_apt() { setup "$scratch/bin" "$@"; }
+
+expect 0 "setup: nothing to install" without_apt --tests
+expect 0 "setup: nothing to install" with_apt
+[ ! -e "$scratch/apt.log" ] || fail "apt-get was called with nothing to install"
+
+remove libck-dev libraries/ck.pc
+remove ninja-build bin/ninja
+expect 1 "library ck " without_apt
+[[ $said == *"program ninja "* && $said != *sodium* ]] || fail "the list of what is missing is wrong"
+expect 0 "setup: installing" with_apt
+grep -q " install libck-dev ninja-build$" "$scratch/apt.log" || fail "other packages were installed"
+
+remove prometheus bin/prometheus
+remove etcd-server bin/etcd
+expect 0 "setup: nothing to install" with_apt --quick-tests
+remove libcriterion-dev libraries/criterion.pc
+expect 0 "setup: nothing to install" with_apt --demo
+expect 1 "library criterion" without_apt --quick-tests
+expect 0 "setup: installing etcd-server libcriterion-dev prometheus" with_apt --tests
+grep -q "disable prometheus.service" "$scratch/services" || fail "the Prometheus server stays enabled"
+grep -q "disable etcd.service" "$scratch/services" || fail "the etcd server stays enabled"
+
+# An optional library that apt does not have stops only CI's tests.
+rm "$scratch"/libraries/lua*
+remove liburing-dev libraries/liburing.pc
+expect 0 "library liburing" without_apt --demo --quick-tests
+remove libck-dev libraries/ck.pc
+expect 0 "library lua5.1" with_apt
+[ -e "$scratch/libraries/liburing.pc" ] || fail "an available optional library was not installed"
+expect 1 "apt-get failed" with_apt --tests
+
+rm "$scratch/bin/cmake"
+printf '#!/bin/sh\necho cmake version 3.9.6\n' >"$scratch/bin/cmake"
+chmod +x "$scratch/bin/cmake"
+expect 1 "cmake 3.22 or later" without_apt --runtime
+
+expect 0 "libcriterion-dev" without_apt --list
+expect 0 "cppcheck" without_apt --list --checks
+expect 0 "tarantool" without_apt --list --peers
+expect 2 "unknown option" without_apt --everything
 finish

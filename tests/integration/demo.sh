@@ -15,7 +15,13 @@ mkdir "$work/bin"
 {
     dpkg-query -W -f '${Essential} ${binary:Package}\n' | sed -n 's/^yes //p'
     "$top/tools/setup" --demo --list | grep -v '^lib'
-} | xargs dpkg-query -L | grep -E '^(/usr)?/bin/.' | xargs ln -sf -t "$work/bin"
+} >"$work/packages"
+# The programs may have been installed in another way.
+xargs dpkg-query -L <"$work/packages" >"$work/files" 2>/dev/null || {
+    "$top/tools/demo"
+    exit
+}
+grep -E '^(/usr)?/bin/.' "$work/files" | xargs ln -sf -t "$work/bin"
 # base-files depends on an awk, which is mawk by default.
 ln -s "$(command -v mawk || command -v awk)" "$work/bin/awk"
 
