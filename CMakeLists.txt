@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(henge VERSION 0.4.0 LANGUAGES C)
 
 include(cmake/options.cmake)
