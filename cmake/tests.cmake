@@ -1,17 +1,24 @@
-# How tests are told to ctest. Each has a label, by which tools/test and CI choose.
+# Registers tests with ctest. Each has a kind and a tier, by which tools/test selects it.
 #
-#   henge_unit_test(name SOURCES ... LINK ...)         one Criterion program per room; label unit
-#   henge_stress_test(name SOURCES ... LINK ...)       a plain program with main; label stress
-#   henge_sim_test(name SOURCES ... LINK ... [ARGUMENTS ...])
-#                                                      likewise, in virtual time; label sim
-#   henge_integration_test(name SOURCES ... [LINK ...] | SCRIPT file [ARGUMENTS ...]
-#       [SERIAL] [TIMEOUT seconds])                    real processes; label integration
-#   henge_check_test(name SCRIPT file [ARGUMENTS ...]) the checks of the house; label check
-#   henge_example_test(name)                           an example that runs to its end; label example
+#   henge_unit_test(name ...)          a Criterion program
+#   henge_stress_test(name ...)        lock-free code on real threads
+#   henge_sim_test(name ...)           a simulation in virtual time
+#   henge_integration_test(name ...)   real processes, which find the programs under $HENGE_BIN
+#   henge_example_test(name ...)       an example that runs to its end
+#   henge_check_test(name ...)         a check of the source tree or the installation
 #
-# Exit 0 = passed, 77 = skipped (see tools/dev/test-summary), anything else = failed. SERIAL: nothing
-# else runs beside it, for tests that measure CPU or need both cores. Integration tests find the
-# programs under $HENGE_BIN. TIMEOUT only ends what hangs; it is no assertion.
+# They all take these arguments:
+#
+#   TIER quick|ci|long    required; tiers.cmake explains how to choose
+#   SANITIZED ci|long     a later tier for sanitizer builds, if other tests cover the same code there
+#   SOURCES ... [LINK ...] | PROGRAM target | SCRIPT file
+#                         what to run: a new program called `name`, an existing one, or a script
+#   ARGUMENTS ...         its arguments. Targets in $<TARGET_FILE:...> are built for the test.
+#   CASES                 it is a Criterion program, whose cases are counted separately
+#   SERIAL                no other test runs meanwhile, because it needs the whole machine
+#   TIMEOUT seconds       ends a test that hangs, and is not an assertion
+#
+# Exit 0 = passed, 77 = skipped (see tools/dev/test-summary), anything else = failed.
 enable_testing()
 
 set(HENGE_RESULTS ${PROJECT_BINARY_DIR}/results)
@@ -21,16 +28,11 @@ execute_process(COMMAND ${HENGE_OWN_NETWORK} --probe RESULT_VARIABLE HENGE_TESTS
 
 if(TARGET PkgConfig::CRITERION)
     add_library(criterion_startup STATIC ${CMAKE_CURRENT_LIST_DIR}/criterion_startup.c
-        ${CMAKE_CURRENT_LIST_DIR}/criterion_skip.c)
+        ${CMAKE_CURRENT_LIST_DIR}/criterion_tiers.c)
     target_link_libraries(PkgConfig::CRITERION INTERFACE criterion_startup)
-    target_link_options(criterion_startup INTERFACE LINKER:--undefined=criterion_skip_listed
+    target_link_options(criterion_startup INTERFACE LINKER:--undefined=criterion_select_tiers
         LINKER:--undefined=mbedtls_x509_crt_parse_file,--export-dynamic-symbol=mbedtls_x509_crt_parse_file)
 endif()
-
-# What `ninja unit_tests` and the like build: all that tests with the label need.
-foreach(label unit stress sim integration)
-    add_custom_target(${label}_tests)
-endforeach()
 
 # Every page of AddressSanitizer's quarantine costs a page fault, and the default is 256 MB.
 set(HENGE_TEST_ENVIRONMENT
@@ -38,20 +40,16 @@ set(HENGE_TEST_ENVIRONMENT
     "UBSAN_OPTIONS=print_stacktrace=1"
     "TSAN_OPTIONS=halt_on_error=1")
 
-include(${CMAKE_CURRENT_LIST_DIR}/long_tests.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/tiers.cmake)
 
-function(henge_register_test name label timeout)
-    henge_is_left_out(is_left_out ${name})
-    if(is_left_out)
-        set(label long)
-    endif()
+# Limits a test's time, and decides what may run concurrently with it.
+function(henge_schedule_test name label timeout)
     if(CMAKE_CROSSCOMPILING) # under an emulator
         math(EXPR timeout "5 * ${timeout}")
     elseif(NOT HENGE_SANITIZE STREQUAL "")
         math(EXPR timeout "2 * ${timeout}")
     endif()
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
-        SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout})
     if(HENGE_TESTS_SHARE_NETWORK AND NOT label MATCHES "^(sim|check)$")
         set_tests_properties(${name} PROPERTIES RESOURCE_LOCK loopback)
     endif()
@@ -108,26 +106,6 @@ function(henge_test_program name)
     endforeach()
 endfunction()
 
-function(henge_unit_test name)
-    cmake_parse_arguments(TEST "" "" "SOURCES;LINK" ${ARGN})
-    henge_test_program(${name} ${TEST_SOURCES})
-    henge_cases_unoptimised(${TEST_SOURCES})
-    target_link_libraries(${name} PRIVATE ${TEST_LINK} PkgConfig::CRITERION)
-    henge_build_for_test(${name} ${name} unit)
-    add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${PROJECT_SOURCE_DIR}/cmake/run-unit-test
-        $<TARGET_FILE:${name}> ${HENGE_RESULTS}/${name}.tap)
-    henge_register_test(${name} unit 900)
-endfunction()
-
-function(henge_stress_test name)
-    cmake_parse_arguments(TEST "" "" "SOURCES;LINK" ${ARGN})
-    henge_test_program(${name} ${TEST_SOURCES})
-    target_link_libraries(${name} PRIVATE ${TEST_LINK})
-    add_dependencies(stress_tests ${name})
-    add_test(NAME ${name} COMMAND ${name})
-    henge_register_test(${name} stress 600)
-endfunction()
-
 # Links the rooms into a target, and recompiles their files that have mutants (base/mutant.h). The
 # linker prefers those objects to the archives. token_bucket_take is inline, and has a mutant.
 function(henge_link_mutants target)
@@ -145,52 +123,81 @@ function(henge_link_mutants target)
     target_link_libraries(${target} PUBLIC ${ARGN})
 endfunction()
 
+# What the functions for each kind have in common. `timeout` is the kind's default.
+function(henge_test name kind timeout)
+    cmake_parse_arguments(TEST "CASES;SERIAL" "TIER;SANITIZED;PROGRAM;SCRIPT;TIMEOUT"
+        "SOURCES;LINK;ARGUMENTS" ${ARGN})
+    if(TEST_UNPARSED_ARGUMENTS)
+        message(FATAL_ERROR "The test ${name} has unknown arguments: ${TEST_UNPARSED_ARGUMENTS}")
+    endif()
+    henge_choose_tier(tier ${name} "${TEST_TIER}" "${TEST_SANITIZED}")
+
+    if(TEST_SOURCES)
+        henge_test_program(${name} ${TEST_SOURCES})
+        target_link_libraries(${name} PRIVATE ${TEST_LINK})
+        if(TEST_CASES)
+            henge_cases_unoptimised(${TEST_SOURCES})
+        endif()
+        set(TEST_PROGRAM ${name})
+    endif()
+    if(TEST_SCRIPT)
+        cmake_path(ABSOLUTE_PATH TEST_SCRIPT NORMALIZE OUTPUT_VARIABLE command)
+    elseif(TEST_CASES)
+        set(command ${PROJECT_SOURCE_DIR}/cmake/run-unit-test $<TARGET_FILE:${TEST_PROGRAM}>
+            ${HENGE_RESULTS}/${name}.tap)
+    else()
+        set(command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${TEST_PROGRAM}>)
+    endif()
+    if(kind MATCHES "^(unit|integration)$")
+        list(PREPEND command ${HENGE_OWN_NETWORK})
+    endif()
+    list(APPEND command ${TEST_ARGUMENTS})
+    add_test(NAME ${name} COMMAND ${command})
+
+    set_tests_properties(${name} PROPERTIES LABELS "${kind};${tier}" RUN_SERIAL ${TEST_SERIAL}
+        SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")
+    if(TEST_CASES)
+        henge_select_cases(${name} ${tier})
+    endif()
+    if(TEST_TIMEOUT)
+        set(timeout ${TEST_TIMEOUT})
+    endif()
+    henge_schedule_test(${name} ${kind} ${timeout})
+
+    string(REGEX MATCHALL "TARGET_FILE:[a-z0-9_]+" programs "${command}")
+    list(TRANSFORM programs REPLACE "TARGET_FILE:" "")
+    if(programs)
+        add_dependencies(${tier}_${kind}_tests ${programs})
+    endif()
+endfunction()
+
+function(henge_unit_test name)
+    henge_test(${name} unit 900 CASES ${ARGN})
+    target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
+endfunction()
+
+function(henge_stress_test name)
+    henge_test(${name} stress 600 ${ARGN})
+endfunction()
+
 function(henge_sim_test name)
-    cmake_parse_arguments(TEST "" "" "SOURCES;LINK;ARGUMENTS" ${ARGN})
-    henge_test_program(${name} ${TEST_SOURCES})
-    target_link_libraries(${name} PRIVATE ${TEST_LINK})
-    henge_build_for_test(${name} ${name} sim)
-    add_test(NAME ${name} COMMAND ${name} ${TEST_ARGUMENTS})
-    henge_register_test(${name} sim 600)
+    henge_test(${name} sim 600 ${ARGN})
 endfunction()
 
 function(henge_integration_test name)
-    cmake_parse_arguments(TEST "SERIAL" "SCRIPT;TIMEOUT" "SOURCES;LINK;ARGUMENTS" ${ARGN})
-    if(TEST_SCRIPT)
-        cmake_path(ABSOLUTE_PATH TEST_SCRIPT)
-        add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${TEST_SCRIPT} ${TEST_ARGUMENTS})
-    else()
-        henge_test_program(${name} ${TEST_SOURCES})
-        target_link_libraries(${name} PRIVATE ${TEST_LINK})
-        add_dependencies(integration_tests ${name})
-        add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${CMAKE_CROSSCOMPILING_EMULATOR}
-            $<TARGET_FILE:${name}> ${TEST_ARGUMENTS})
-    endif()
-    foreach(program henged henge)
-        if(TARGET ${program})
-            add_dependencies(integration_tests ${program})
-        endif()
-    endforeach()
-    if(NOT TEST_TIMEOUT)
-        set(TEST_TIMEOUT 300)
-    endif()
-    henge_register_test(${name} integration ${TEST_TIMEOUT})
+    henge_test(${name} integration 300 ${ARGN})
     set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT "HENGE_BIN=${PROJECT_BINARY_DIR}/tools")
-    if(TEST_SERIAL)
-        set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
+    if(TARGET henged)
+        add_dependencies(quick_integration_tests henged henge)
     endif()
-endfunction()
-
-function(henge_check_test name)
-    cmake_parse_arguments(TEST "" "SCRIPT" "ARGUMENTS" ${ARGN})
-    cmake_path(ABSOLUTE_PATH TEST_SCRIPT)
-    add_test(NAME ${name} COMMAND ${TEST_SCRIPT} ${TEST_ARGUMENTS})
-    henge_register_test(${name} check 300)
 endfunction()
 
 function(henge_example_test name)
-    add_test(NAME ${name} COMMAND $<TARGET_FILE:${name}>)
-    henge_register_test(${name} example 120)
+    henge_test(${name} example 120 ${ARGN})
+endfunction()
+
+function(henge_check_test name)
+    henge_test(${name} check 300 ${ARGN})
 endfunction()
 
 # These tests find the programs in a fresh installation under HENGE_TEST_PREFIX, not in the build tree.

@@ -3,14 +3,13 @@ if(TARGET henge_static)
     foreach(example embed loop network ping plan sessions simulate watch)
         add_executable(example_${example} ${example}.c)
         target_link_libraries(example_${example} PRIVATE henge_static)
-        henge_example_test(example_${example})
+        henge_example_test(example_${example} TIER quick PROGRAM example_${example})
     endforeach()
 
     add_executable(example_workers workers.c) # tools/demo runs it
     target_link_libraries(example_workers PRIVATE henge_static)
 
-    add_test(NAME example_network_check COMMAND example_network --check)
-    henge_register_test(example_network_check example 120)
+    henge_example_test(example_network_check TIER quick PROGRAM example_network ARGUMENTS --check)
 
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)

@@ -21,5 +21,6 @@ endif()
 if(TARGET mutant_replica)
     get_directory_property(oracle_tests DIRECTORY oracle/data TESTS)
     get_directory_property(replica_tests DIRECTORY unit/replica TESTS)
-    henge_check_test(check_mutants SCRIPT checks/mutants.sh ARGUMENTS ${oracle_tests} ${replica_tests})
+    henge_check_test(check_mutants TIER ci
+        SCRIPT checks/mutants.sh ARGUMENTS ${oracle_tests} ${replica_tests})
 endif()

@@ -9,20 +9,20 @@ cp "$top/tools/dev/test-summary" "$scratch/tree/tools/dev/"
 cd "$scratch/tree"
 unset CI
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(planted VERSION 0.1.0 LANGUAGES C)
 include(cmake/options.cmake)
 include(cmake/tests.cmake)
-henge_unit_test(test_good SOURCES good.c)
-henge_unit_test(test_crash SOURCES crash.c)
-henge_unit_test(test_empty SOURCES empty.c)
-henge_unit_test(test_leak SOURCES leak.c)
-henge_unit_test(test_parameters SOURCES parameters.c)
+henge_unit_test(test_good TIER quick SOURCES good.c)
+henge_unit_test(test_crash TIER quick SOURCES crash.c)
+henge_unit_test(test_empty TIER quick SOURCES empty.c)
+henge_unit_test(test_leak TIER quick SOURCES leak.c)
+henge_unit_test(test_parameters TIER quick SOURCES parameters.c)
 foreach(code 0 3 77)
-    henge_stress_test(stress_${code} SOURCES exit.c)
+    henge_stress_test(stress_${code} TIER quick SOURCES exit.c)
     target_compile_definitions(stress_${code} PRIVATE CODE=${code})
 endforeach()
-henge_integration_test(integration_script SCRIPT script.sh)
+henge_integration_test(integration_script TIER quick SCRIPT script.sh)
 END
 printf '#include <criterion/criterion.h>\nTest(a, b) {}\nTest(a, c) {}\n' >good.c
 printf '#include <criterion/criterion.h>\n#include <stdlib.h>\n%s\n' \
@@ -63,9 +63,6 @@ expect 1 "the last lines of test_crash:" tools/test --no-setup --label unit
 last_line "6 passed, 3 failed"
 expect 0 "test_good" tools/test --no-setup --filter test_good
 last_line "2 passed, 0 failed"
-printf '%s\n' 'test_crash a/[cd]' 'test_good a/b' >skipped
-expect 0 "test_crash (2 of its cases)" env CI=true SKIPPED_TEST_CASES="$PWD/skipped" tools/test --no-setup --filter test_crash
-last_line "1 passed, 0 failed"
 expect 0 "integration_script" tools/test --no-setup --label integration
 last_line "1 passed, 0 failed"
 expect 2 "no test ran" tools/test --no-setup --filter no_such_test
@@ -89,6 +86,27 @@ expect 0 "skipped, needs namespaces: integration_script (mounts), test_good (1 o
 expect 1 "skipped, needs luck: integration_script" skipping FORBIDDEN=1 SAYS="skipped: needs luck" CODE=77
 expect 0 "skipped, needs namespaces: test_good" skipping CI= FORBIDDEN=0
 expect 0 RESOURCE_LOCK ctest --test-dir build/release --show-only=json-v1 -R integration_script
+# Each test runs in exactly one tier, and the summary counts those of the other tiers.
+cp "$top/tests/support/tier.h" .
+mkdir base && cp "$top/base/sanitizer.h" base/
+printf '%s\n' '#include "tier.h"' '#include <criterion/criterion.h>' 'Test(a, b) {}' \
+    'Test(a, c, TIER_CI) {} Test(a, d, TIER_CI) {} Test(a, e, TIER_LONG) { cr_assert(0); }' >tiers.c
+cat >>CMakeLists.txt <<'END'
+henge_unit_test(tiers_quick TIER quick SOURCES tiers.c)
+henge_unit_test(tiers_ci TIER ci SOURCES tiers.c)
+henge_sim_test(tiers_long TIER long PROGRAM stress_0)
+END
+tiers() { CI=true tools/test --no-setup --filter tiers_ "$@"; }
+expect 0 "tier ci has 1 more test programs and 2 more cases" tiers --tier quick
+last_line "1 passed, 0 failed"
+[ ! -e build/release/tiers_ci ] || fail "the quick tier built a program of another tier"
+expect 0 "tier long has 1 more test programs and 2 more cases" tiers --tier ci
+last_line "5 passed, 0 failed"
+expect 1 "7 passed, 2 failed" tiers --long
+expect 2 "unknown tier" tiers --tier quick,slow
+echo 'henge_sim_test(without_tier PROGRAM stress_0)' >>CMakeLists.txt
+expect 1 "without_tier needs TIER" tiers
+sed -i '$d' CMakeLists.txt
 printf 'int main(void) {\n    return;\n}\n' >exit.c
-expect 1 "the build failed" tools/test --no-setup
+expect 1 "the build failed" env CI=true tools/test --no-setup
 finish

@@ -23,94 +23,114 @@ henge_kv_wrap_library(kv_adverse kv_adverse.c henge_ring_hash henge_topology_nex
 add_dependencies(integration_tests example_kv example_kv_unfenced kv_adverse kv_hurried)
 
 if(HENGE_SANITIZE STREQUAL "") # the benchmark needs the preloaded library of tests/nemesis
-    henge_integration_test(bench_store SCRIPT bench_store.py ARGUMENTS ${PROJECT_BINARY_DIR})
+    henge_integration_test(bench_store TIER long SCRIPT bench_store.py ARGUMENTS ${PROJECT_BINARY_DIR})
     add_dependencies(integration_tests bench_store_load)
     henge_waits(30 bench_store)
 endif()
 
 function(henge_kv_test scenario program)
-    henge_integration_test(kv_${scenario} SCRIPT run.py
+    henge_integration_test(kv_${scenario} ${ARGN} SCRIPT run.py
         ARGUMENTS $<TARGET_FILE:${program}> ${scenario})
     henge_waits(10 kv_${scenario})
 endfunction()
 
-foreach(scenario commands full failover reboot in_memory replacement outage conversion
-        damage foreign old_disk late_loss stop administration backpressure)
-    henge_kv_test(${scenario} example_kv)
-endforeach()
-henge_kv_test(durability kv_adverse)
-henge_kv_test(gossip_durability kv_adverse)
-henge_kv_test(leftovers kv_adverse)
-henge_kv_test(full_log kv_adverse)
-henge_kv_test(tombstones kv_hurried)
+henge_kv_test(commands example_kv TIER quick)
+henge_kv_test(failover example_kv TIER quick)
+henge_kv_test(administration example_kv TIER ci)
+henge_kv_test(backpressure example_kv TIER ci)
+henge_kv_test(damage example_kv TIER ci)
+henge_kv_test(full example_kv TIER ci SANITIZED long)
+henge_kv_test(reboot example_kv TIER ci SANITIZED long)
+henge_kv_test(in_memory example_kv TIER ci SANITIZED long)
+henge_kv_test(replacement example_kv TIER ci SANITIZED long)
+henge_kv_test(outage example_kv TIER ci SANITIZED long)
+henge_kv_test(conversion example_kv TIER ci SANITIZED long)
+henge_kv_test(foreign example_kv TIER ci SANITIZED long)
+henge_kv_test(old_disk example_kv TIER ci SANITIZED long)
+henge_kv_test(late_loss example_kv TIER ci SANITIZED long)
+henge_kv_test(stop example_kv TIER ci SANITIZED long)
+henge_kv_test(durability kv_adverse TIER ci SANITIZED long)
+henge_kv_test(gossip_durability kv_adverse TIER ci SANITIZED long)
+henge_kv_test(leftovers kv_adverse TIER ci SANITIZED long)
+henge_kv_test(full_log kv_adverse TIER ci SANITIZED long)
+henge_kv_test(tombstones kv_hurried TIER ci SANITIZED long)
 foreach(scenario failures ring_changes mistakes)
-    henge_integration_test(kv_backup_${scenario} SCRIPT backup.py
+    henge_integration_test(kv_backup_${scenario} TIER ci SANITIZED long SCRIPT backup.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_backup_${scenario})
 endforeach()
-henge_integration_test(kv_shutdown SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> shutdown)
+henge_integration_test(kv_shutdown TIER ci SANITIZED long
+    SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> shutdown)
 henge_waits(20 kv_shutdown)
 foreach(scenario many_descriptors permissions)
-    henge_integration_test(kv_${scenario} SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+    henge_integration_test(kv_${scenario} TIER ci
+        SCRIPT process.py ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
-henge_integration_test(kv_settings SCRIPT settings.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_volumes SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_settings TIER ci SANITIZED long
+    SCRIPT settings.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_volumes TIER ci SANITIZED long
+    SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
-henge_integration_test(kv_deployment SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
+henge_integration_test(kv_deployment TIER long
+    SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
 # A random flip can make LMDB fault, which a sanitizer reports before kv can handle it.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_integration_test(kv_bit_flips SCRIPT bit_flips.py ARGUMENTS $<TARGET_FILE:example_kv> 4)
+    henge_integration_test(kv_bit_flips TIER ci
+        SCRIPT bit_flips.py ARGUMENTS $<TARGET_FILE:example_kv> 4)
     henge_waits(15 kv_bit_flips)
     set(kv_store_damage_arguments 60)
 else()
     set(kv_store_damage_arguments 0)
 endif()
-henge_integration_test(kv_frontend SOURCES test_frontend.c test_passwords.c frontend_rig.c
+henge_integration_test(kv_frontend TIER quick SOURCES test_frontend.c test_passwords.c frontend_rig.c
     ARGUMENTS --jobs=1
     LINK server_frontend PkgConfig::CRITERION)
 target_link_options(kv_frontend PRIVATE LINKER:--wrap=clock_gettime)
-henge_integration_test(kv_moves SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c
+henge_integration_test(kv_moves TIER quick
+    SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c
     ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
 target_include_directories(kv_moves PRIVATE ${PROJECT_SOURCE_DIR}/include)
 foreach(scenario managed gossip)
-    henge_integration_test(kv_memory_${scenario} SCRIPT memory.py
+    henge_integration_test(kv_memory_${scenario} TIER ci SANITIZED long SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 # A sanitizer needs far more address space than the limit that this test sets.
 if(HENGE_SANITIZE STREQUAL "")
-    henge_integration_test(kv_memory_exhausted SCRIPT memory.py
+    henge_integration_test(kv_memory_exhausted TIER ci SANITIZED long SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> exhausted)
 endif()
-henge_integration_test(kv_ordering SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_ordering TIER ci SCRIPT ordering.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_clients TIER ci SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 foreach(scenario managed gossip moving_slots)
-    henge_integration_test(kv_keys_${scenario} SCRIPT commands.py
+    henge_integration_test(kv_keys_${scenario} TIER ci SANITIZED long SCRIPT commands.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_keys_${scenario})
 endforeach()
 foreach(scenario commands sandbox)
-    henge_integration_test(kv_scripts_${scenario} SCRIPT scripts.py
+    henge_integration_test(kv_scripts_${scenario} TIER ci SCRIPT scripts.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
-henge_integration_test(kv_libraries SCRIPT libraries.py
+henge_integration_test(kv_libraries TIER ci SANITIZED long SCRIPT libraries.py
     ARGUMENTS $<TARGET_FILE:example_kv> redis_py_lock redis_py_pipeline limits django_redis)
 foreach(scenario protected certificates intermediate_ca addresses)
-    henge_integration_test(kv_access_${scenario} SCRIPT access.py
+    henge_integration_test(kv_access_${scenario} TIER ci SANITIZED long SCRIPT access.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
 henge_waits(5 kv_access_protected kv_access_addresses)
 foreach(scenario credentials clients)
-    henge_integration_test(kv_conditions_${scenario} SCRIPT conditions.py
+    henge_integration_test(kv_conditions_${scenario} TIER ci SANITIZED long SCRIPT conditions.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_conditions_${scenario})
 endforeach()
-henge_integration_test(kv_last_replies SCRIPT last_replies.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_last_replies TIER ci SANITIZED long
+    SCRIPT last_replies.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(10 kv_last_replies)
-henge_integration_test(kv_migration SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_migration TIER ci SANITIZED long
+    SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(20 kv_migration)
 foreach(scenario protocol ring clients)
-    henge_integration_test(kv_routing_${scenario} SCRIPT routing.py
+    henge_integration_test(kv_routing_${scenario} TIER ci SCRIPT routing.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_routing_${scenario})
 endforeach()
@@ -122,18 +142,11 @@ list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/servers/kv/)
 add_library(kv_store_objects OBJECT ${sources})
 target_include_directories(kv_store_objects PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kv_store_objects PUBLIC daemon_parts henge_shared PkgConfig::LMDB Threads::Threads)
-foreach(name store_model store_damage)
-    add_executable(kv_${name} ${name}.c)
-    target_link_libraries(kv_${name} PRIVATE kv_store_objects)
-    target_link_options(kv_${name} PRIVATE LINKER:--wrap=mdb_txn_commit)
-    add_dependencies(integration_tests kv_${name})
-    add_test(NAME kv_${name} COMMAND kv_${name} ${kv_${name}_arguments})
-    henge_register_test(kv_${name} integration 600)
-endforeach()
-add_executable(kv_store_groups store_groups.c)
-target_link_libraries(kv_store_groups PRIVATE kv_store_objects)
-add_dependencies(integration_tests kv_store_groups)
-add_test(NAME kv_store_groups COMMAND kv_store_groups)
-henge_register_test(kv_store_groups integration 600)
-target_link_options(kv_store_damage PRIVATE LINKER:--wrap=chain_estimate)
-target_link_options(kv_store_model PRIVATE LINKER:--wrap=henge_ring_hash,--wrap=pread,--wrap=pwrite)
+henge_integration_test(kv_store_model TIER ci SANITIZED long
+    SOURCES store_model.c LINK kv_store_objects TIMEOUT 600)
+henge_integration_test(kv_store_damage TIER ci SOURCES store_damage.c LINK kv_store_objects
+    ARGUMENTS ${kv_store_damage_arguments} TIMEOUT 600)
+henge_integration_test(kv_store_groups TIER ci SOURCES store_groups.c LINK kv_store_objects TIMEOUT 600)
+target_link_options(kv_store_damage PRIVATE LINKER:--wrap=mdb_txn_commit,--wrap=chain_estimate)
+target_link_options(kv_store_model PRIVATE
+    LINKER:--wrap=mdb_txn_commit,--wrap=henge_ring_hash,--wrap=pread,--wrap=pwrite)

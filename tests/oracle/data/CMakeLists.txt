@@ -20,46 +20,45 @@ target_link_libraries(data_oracle_objects PUBLIC operations ${CMAKE_DL_LIBS})
 target_link_options(data_oracle_objects PUBLIC LINKER:--wrap=henge_ring_hash) # see replica/records.c
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects replica transfers)
-add_dependencies(sim_tests data_oracle)
+
+henge_sim_test(data_oracle_sample TIER quick PROGRAM data_oracle ARGUMENTS --seeds 3)
+foreach(mode managed replica)
+    henge_sim_test(data_oracle_${mode}_sample TIER quick
+        PROGRAM data_oracle ARGUMENTS --${mode} --seeds 2)
+endforeach()
+
 henge_seeds(seeds 100)
-add_test(NAME data_oracle COMMAND data_oracle --seeds ${seeds})
-henge_register_test(data_oracle sim 600)
+henge_sim_test(data_oracle TIER ci PROGRAM data_oracle ARGUMENTS --seeds ${seeds})
 
 henge_seeds(seeds 60)
-add_test(NAME data_oracle_managed COMMAND data_oracle --managed --seeds ${seeds})
-henge_register_test(data_oracle_managed sim 600)
+henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})
 
 henge_seeds(seeds 30)
-add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
-henge_register_test(data_oracle_replica sim 600)
-add_test(NAME data_oracle_old_engine COMMAND data_oracle --replica --only old_engine --seeds 2)
-henge_register_test(data_oracle_old_engine sim 600)
+henge_sim_test(data_oracle_replica TIER ci PROGRAM data_oracle ARGUMENTS --replica --seeds ${seeds})
+henge_sim_test(data_oracle_old_engine TIER ci
+    PROGRAM data_oracle ARGUMENTS --replica --only old_engine --seeds 2)
 henge_seeds(seeds 8)
 foreach(fault lost_writes rebuild wrong_clock)
-    add_test(NAME data_oracle_${fault} COMMAND data_oracle --replica --only ${fault} --seeds ${seeds})
-    henge_register_test(data_oracle_${fault} sim 600)
+    henge_sim_test(data_oracle_${fault} TIER ci
+        PROGRAM data_oracle ARGUMENTS --replica --only ${fault} --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 13)
-add_test(NAME data_oracle_firewalls
-    COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})
-henge_register_test(data_oracle_firewalls sim 600)
+henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
 henge_seeds(seeds 20)
-add_test(NAME data_oracle_splits COMMAND data_oracle --replica --only split_check --seeds ${seeds})
-henge_register_test(data_oracle_splits sim 600)
+henge_sim_test(data_oracle_splits TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --replica --only split_check --seeds ${seeds})
 henge_seeds(seeds 20)
 foreach(mode managed replica)
-    add_test(NAME data_oracle_${mode}_partitions
-        COMMAND data_oracle --${mode} --partitions --seeds ${seeds})
-    henge_register_test(data_oracle_${mode}_partitions sim 600)
+    henge_sim_test(data_oracle_${mode}_partitions TIER ci
+        PROGRAM data_oracle ARGUMENTS --${mode} --partitions --seeds ${seeds})
 endforeach()
 henge_seeds(seeds 10)
-add_test(NAME data_oracle_leases COMMAND data_oracle --leases --seeds ${seeds})
-henge_register_test(data_oracle_leases sim 600)
-add_test(NAME data_oracle_damage COMMAND data_oracle --damage --seeds ${seeds})
-henge_register_test(data_oracle_damage sim 600)
+henge_sim_test(data_oracle_leases TIER ci PROGRAM data_oracle ARGUMENTS --leases --seeds ${seeds})
+henge_sim_test(data_oracle_damage TIER ci PROGRAM data_oracle ARGUMENTS --damage --seeds ${seeds})
 henge_seeds(seeds 20)
-add_test(NAME data_oracle_walks COMMAND data_oracle --directed random_walk --seed 101 --seeds ${seeds})
-henge_register_test(data_oracle_walks sim 600)
+henge_sim_test(data_oracle_walks TIER ci
+    PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})
 # Without a mutant, every directed scenario must pass.
 set(scenarios "")
 foreach(file handoffs.c replica/directed.c replica/expiry.c replica/leases.c replica/lists.c replica/pages.c
@@ -72,8 +71,8 @@ string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
 list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
 henge_seeds(seeds 6) # some scenarios have three variants
 foreach(name ${scenarios})
-    add_test(NAME data_oracle_directed_${name} COMMAND data_oracle --directed ${name} --seeds ${seeds})
-    henge_register_test(data_oracle_directed_${name} sim 600)
+    henge_sim_test(data_oracle_directed_${name} TIER ci SANITIZED long
+        PROGRAM data_oracle ARGUMENTS --directed ${name} --seeds ${seeds})
 endforeach()
 
 # The same program with the mutants of base/mutant.h. mutant_protocol has the lower layers.
@@ -85,20 +84,18 @@ if(TARGET mutant_protocol)
     list(TRANSFORM names REPLACE "\n    MUTANT_(.*)" "\"\\1\"")
     list(JOIN names "," names)
 
-    add_executable(data_oracle_mutants main.c)
+    add_executable(data_oracle_mutants EXCLUDE_FROM_ALL main.c)
     henge_link_mutants(data_oracle_mutants runtime transfers topology)
     set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS MUTANT_NAMES=${names})
     target_link_libraries(data_oracle_mutants PRIVATE data_oracle_objects mutant_protocol mutant_replica
         messenger)
-    henge_build_for_test(data_oracle_mutants mutants sim)
 
     # Searches from seed 1 until one fails. Faults are chosen with --only, or directed, so that a
     # large share of the seeds do: the search stays short whatever happens to their schedules.
     function(data_oracle_finds name mutant)
         string(TOLOWER data_oracle_finds_${name} name)
-        add_test(NAME ${name}
-            COMMAND data_oracle_mutants --mutant ${mutant} --stop --seeds 200 ${ARGN})
-        henge_register_test(${name} sim 600)
+        henge_sim_test(${name} TIER ci
+            PROGRAM data_oracle_mutants ARGUMENTS --mutant ${mutant} --stop --seeds 200 ${ARGN})
         set_tests_properties(${name} PROPERTIES PASS_REGULAR_EXPRESSION "\n1 of [0-9]+ seeds failed"
             FAIL_REGULAR_EXPRESSION "aborted")
     endfunction()

@@ -1,6 +1,7 @@
 /* Stories of rings that a program installs, in virtual time. I18 watches the versions, I13 that all
  * have the same ring in the end. */
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -20,7 +21,7 @@ static bool have_all(const struct stage *play) {
     return host == play->settings.hosts;
 }
 
-Test(installing, a_thousand_nodes_have_the_ring_within_a_second) {
+Test(installing, a_thousand_nodes_have_the_ring_within_a_second, TIER_LONG) {
     stage_init(&stage, 1000, 1);
     cr_assert(stage_form(&stage));
     stage_act(&stage, SIM_INSTALL, 17, 1, 0, 1);

@@ -1,4 +1,4 @@
-henge_unit_test(test_connections
+henge_unit_test(test_connections TIER quick
     SOURCES
         test_connection_table.c
         test_connections.c

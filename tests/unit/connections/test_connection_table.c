@@ -2,6 +2,7 @@
  * change their metadata a thousand times a second. */
 #include "base/random.h"
 #include "services/connections/connection_table.h"
+#include "tests/support/tier.h"
 #include "tests/unit/runtime/gossip_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -201,7 +202,8 @@ static size_t take_events(void) {
 }
 
 /* One change each virtual millisecond, and look-ups after each. */
-Test(connection_table, each_look_up_equals_a_scan_during_a_thousand_changes_a_second) {
+Test(connection_table, each_look_up_equals_a_scan_during_a_thousand_changes_a_second,
+     TIER_CI_SANITIZED_LONG) {
     size_t lookups = 0, found = 0, events = 0, views = 0;
     uint64_t number = henge_view_number(view());
     for (size_t i = 0; i < CONNECTIONS; i++) {

@@ -5,6 +5,7 @@
 #include "membership/wire/wire.h"
 #include "tests/support/hooked_allocator.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -187,13 +188,13 @@ static void fill_everything(void) {
     henge_reader_destroy(reader);
 }
 
-Test(memory_bound, holds_with_full_tables_and_the_largest_records) {
+Test(memory_bound, holds_with_full_tables_and_the_largest_records, TIER_CI_SANITIZED_LONG) {
     begin(3000, 4);
     fill_everything();
 }
 
 /* A few more than 13 * 2^14 points: the cells of these rings are as empty as they can be. */
-Test(memory_bound, holds_with_the_largest_rings) {
+Test(memory_bound, holds_with_the_largest_rings, TIER_CI_SANITIZED_LONG) {
     begin(218, 1000);
     fill_everything();
 }

@@ -5,6 +5,7 @@
  * must be accepted, the topology must settle, and no write may be lost unless the advice said that
  * it might. HENGE_TEST_ADVICE_SEEDS=N runs more seeds. */
 #include "base/random.h"
+#include "tests/support/tier.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -198,7 +199,7 @@ static bool walk_seed(uint64_t seed) {
     return !walk.has_no_machine_left;
 }
 
-Test(managed_advice_walks, following_the_advice_settles_the_topology, .timeout = 3600) {
+Test(managed_advice_walks, following_the_advice_settles_the_topology, .timeout = 3600, TIER_LONG) {
     const char *text = getenv("HENGE_TEST_ADVICE_SEEDS");
     const uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : SEEDS;
     uint64_t completed = 0;

@@ -1,12 +1,12 @@
 # test_membership: the gossip half. test_detector: the detector half.
-henge_unit_test(test_detector
+henge_unit_test(test_detector TIER quick
     SOURCES test_detector.c test_detector_input.c test_detector_late.c test_detector_peers.c
         test_detector_profile.c test_detector_reach.c test_detector_self.c test_detector_silence.c
         test_detector_streams.c test_detector_units.c test_detector_verify.c test_detector_wire.c
         test_detector_hints.c test_detector_zones.c
         detector_world.c
     LINK membership m)
-henge_unit_test(test_membership
+henge_unit_test(test_membership TIER quick
     SOURCES test_anti_entropy.c test_broadcast.c test_decoders.c test_dissemination.c
         test_flap_damping.c test_forgetting.c test_gossip.c test_join.c test_leave.c
         test_lazy_push.c test_leave_proof.c test_liar.c

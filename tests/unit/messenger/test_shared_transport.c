@@ -1,6 +1,7 @@
 /* With `threads = 0`, messengers share the runtime's transport with gossip. */
 #include "base/clock.h"
 #include "tests/support/nodes.h"
+#include "tests/support/tier.h"
 #include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -40,7 +41,8 @@ static uint32_t send_to_all(struct henge_messenger *messenger) {
     return sent;
 }
 
-Test(messenger, messengers_cannot_use_up_the_streams_that_a_join_needs, .timeout = WORLD_CASE_S) {
+Test(messenger, messengers_cannot_use_up_the_streams_that_a_join_needs, .timeout = WORLD_CASE_S,
+     TIER_CI_SANITIZED_LONG) {
     struct henge_config config = nodes_config("n", 0);
     char name[16];
     uint32_t sent = 0, received = 0;

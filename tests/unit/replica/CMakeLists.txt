@@ -1,6 +1,6 @@
 add_subdirectory(rules)
 
-henge_unit_test(test_replica
+henge_unit_test(test_replica TIER quick SANITIZED long
     SOURCES test_conditions.c test_create.c test_damage.c test_tombstones.c
         test_hash.c test_large_values.c test_leases.c test_name_conflict.c test_operations.c
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
@@ -24,15 +24,14 @@ if(HENGE_SANITIZE STREQUAL "")
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
-    henge_build_for_test(replica_mutants mutants sim)
+    set_target_properties(replica_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
     file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
 
     function(replica_finds mutant case)
         string(TOLOWER replica_finds_${mutant} name)
         list(FIND mutants "    MUTANT_${mutant}," number)
-        add_test(NAME ${name} COMMAND replica_mutants --filter ${case}*)
-        henge_register_test(${name} sim 600)
+        henge_sim_test(${name} TIER ci PROGRAM replica_mutants ARGUMENTS --filter ${case}*)
         set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
             PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
     endfunction()

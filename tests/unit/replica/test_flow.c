@@ -1,5 +1,6 @@
 /* Flow control under a sustained load: batching, admission, and recovery from a fault. */
 #include "services/replica/state/fence.h"
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 
@@ -185,7 +186,7 @@ Test(flow, overload_from_many_flows_does_not_collapse) {
 }
 
 /* Here the timeout is far away. */
-Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows) {
+Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows, TIER_LONG) {
     (void)measure_overload_from_many_flows((struct client){.delay_ms_max = 100});
     traffic_run(3000); /* the flows took everything until they had been measured */
     const struct counts counts = traffic_measure(5000);
@@ -193,7 +194,7 @@ Test(flow, a_delay_limit_also_bounds_the_sum_of_many_flows) {
               counts_text(&counts));
 }
 
-Test(flow, operations_that_are_cancelled_immediately_do_not_hide_an_overload) {
+Test(flow, operations_that_are_cancelled_immediately_do_not_hide_an_overload, TIER_LONG) {
     for (uint32_t i = 0; i < 9; i++) {
         (void)traffic_add((struct client){.member = i / 3,
                                           .primary = i % 3,
@@ -232,7 +233,7 @@ Test(flow, a_bulk_loader_is_not_held_back_while_it_succeeds) {
 }
 
 /* The default timeout allows a queue whose sync would take longer than topology.stall_ms. */
-Test(flow, an_engine_that_is_overloaded_with_writes_does_not_look_hung) {
+Test(flow, an_engine_that_is_overloaded_with_writes_does_not_look_hung, TIER_LONG) {
     traffic_form(3);
     traffic_set_disks(0, DISK_BYTES_PER_MS);
     const uint64_t epoch = status_of(0).epoch;

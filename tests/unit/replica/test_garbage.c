@@ -2,6 +2,7 @@
  * CMakeLists.txt names the mutants that these cases catch. */
 #include "services/replica/state/state.h"
 #include "services/replica/storage/batch.h"
+#include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"
 #include <inttypes.h>
@@ -242,7 +243,7 @@ Test(garbage, stays_bounded_under_writes_that_saturate_its_share) {
     cr_expect_not(expect_bounded_garbage(1500, 15));
 }
 
-Test(garbage, stays_bounded_under_more_writes_than_it_can_reclaim_at_once) {
+Test(garbage, stays_bounded_under_more_writes_than_it_can_reclaim_at_once, TIER_LONG) {
     replicas.options.memory_bytes_max = 16 << 20;
     form_alone(50, 200);
     cr_expect(expect_bounded_garbage(100, 120));

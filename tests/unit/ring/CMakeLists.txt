@@ -1,4 +1,4 @@
-henge_unit_test(test_ring
+henge_unit_test(test_ring TIER quick
     SOURCES
         test_build.c test_change.c test_diff.c test_fingerprint.c test_inline.c test_kernels.c
         test_member_list.c test_movement.c test_owner.c test_partitions.c test_pending.c

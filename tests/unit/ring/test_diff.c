@@ -1,6 +1,7 @@
 /* tests/unit/ring/test_diff.c - henge_ring_diff lists everything that moves between two rings, and
  * nothing else. The naive version in world.h says what moves. */
 #include "tests/support/cases.h"
+#include "tests/support/tier.h"
 #include "tests/unit/ring/world.h"
 #include <criterion/criterion.h>
 #include <math.h>
@@ -261,7 +262,7 @@ Test(diff, works_for_rings_without_common_members) {
     }
 }
 
-Test(diff, works_for_three_thousand_members) {
+Test(diff, works_for_three_thousand_members, TIER_LONG) {
     struct random random = random_of_seed(43);
     static const size_t counts[] = {1, 3, COUNT_MAX};
     for (size_t i = 0; i < 3; i++) {

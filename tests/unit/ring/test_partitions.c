@@ -1,6 +1,7 @@
 /* tests/unit/ring/test_partitions.c - seeded properties of the partition assignment. */
 #include "base/random.h"
 #include "ring/partitions.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <math.h>
 #include <stdlib.h>
@@ -208,7 +209,7 @@ static struct quality change(uint32_t member, uint16_t weight) {
     return check_balance();
 }
 
-Test(partitions, random_changes_keep_the_balance_and_move_little) {
+Test(partitions, random_changes_keep_the_balance_and_move_little, TIER_LONG) {
     struct random random = random_of_seed(43);
     form(100, 3, 3);
     for (uint32_t i = 0; i < 120; i++) {

@@ -1,9 +1,9 @@
-henge_unit_test(test_config
+henge_unit_test(test_config TIER quick
     SOURCES config_fixture.c test_config.c test_config_files.c test_config_load.c test_config_texts.c
         test_config_validate.c
     LINK config base)
 
-henge_unit_test(test_runtime
+henge_unit_test(test_runtime TIER quick
     SOURCES
         gossip_world.c
         test_data_file.c
@@ -42,24 +42,24 @@ henge_unit_test(test_runtime
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK runtime)
 
-henge_unit_test(test_primary
+henge_unit_test(test_primary TIER quick
     SOURCES gossip_world.c test_gossip_topology.c test_node_topology.c test_primary.c test_routing.c
         topology_world.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
     LINK runtime)
 
-henge_unit_test(test_program_loop
+henge_unit_test(test_program_loop TIER quick
     SOURCES test_begun_calls.c test_program_loop.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK runtime)
 
-henge_unit_test(test_program_versions
+henge_unit_test(test_program_versions TIER quick
     SOURCES test_program_versions.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK runtime)
 
-henge_unit_test(test_seed_source SOURCES test_seed_source.c LINK runtime)
+henge_unit_test(test_seed_source TIER quick SOURCES test_seed_source.c LINK runtime)
 
 # With a resolver of its own.
-henge_unit_test(test_calls
+henge_unit_test(test_calls TIER quick
     SOURCES
         ${PROJECT_SOURCE_DIR}/tests/support/fake_resolver.c
         test_calls.c

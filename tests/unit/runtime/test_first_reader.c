@@ -1,5 +1,6 @@
 /* Views are built for nodes that somebody reads: what the first reader finds, and when. */
 #include "tests/support/nodes.h"
+#include "tests/support/tier.h"
 #include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -61,7 +62,8 @@ static void count_refused(void *context, enum henge_log_level level, const char 
 }
 
 /* So many that their ring would have more than 2^24 points. As nobody reads, none is built. */
-Test(first_reader, a_ring_that_would_be_too_large_is_logged_once_each_time, .timeout = 120) {
+Test(first_reader, a_ring_that_would_be_too_large_is_logged_once_each_time, .timeout = 120,
+     TIER_CI_SANITIZED_LONG) {
     enum { GIANTS = 168 };
     struct henge_config config = nodes_config("n0", 3);
     struct heard heard = {0};

@@ -1,4 +1,5 @@
 /* henge/primary.h on real views, compared with naive models over seeded histories. */
+#include "tests/support/tier.h"
 #include "tests/unit/runtime/topology_world.h"
 #include <criterion/criterion.h>
 
@@ -122,7 +123,7 @@ static void run_history(struct topology_record *record, struct random *random) {
     ring_destroy(&world.memory, ring);
 }
 
-Test(primary, primaries_and_tokens_follow_the_model) {
+Test(primary, primaries_and_tokens_follow_the_model, TIER_CI_SANITIZED_LONG) {
     static const uint32_t sizes[] = {1, 2, 3, 7, 40, 300}; /* the last has a wide ring */
     static const uint32_t fences[] = {1, 2, 50, 1000, TOPOLOGY_FENCES_MAX};
     for (uint32_t seed = 0; seed < 30; seed++) {

@@ -2,6 +2,7 @@
  * loopback and in memory. */
 #include "base/clock.h"
 #include "tests/support/nodes.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
 #include <dirent.h>
@@ -395,7 +396,8 @@ Test(program_loop, a_crash_is_detected_in_simulated_time, .timeout = CASE_LIMIT_
 }
 
 /* Whoever waits for a day need not wait. The program's clock is behind then, which does no harm. */
-Test(program_loop, simulated_time_jumps_while_a_call_waits, .timeout = CASE_LIMIT_S) {
+Test(program_loop, simulated_time_jumps_while_a_call_waits, .timeout = CASE_LIMIT_S,
+     TIER_CI_SANITIZED_LONG) {
     enum { DAY_S = 24 * 60 * 60 };
     const struct henge_config config = config_of(HENGE_TRANSPORT_MEMORY);
     const char *nobody[] = {"127.0.0.1:1"};

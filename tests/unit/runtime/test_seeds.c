@@ -4,6 +4,7 @@
 #include "core/runtime/seed_names.h"
 #include "tests/support/nodes.h"
 #include "tests/support/fake_resolver.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <resolv.h>
 #include <stdio.h>
@@ -77,7 +78,8 @@ static void join_through_many(enum henge_transport transport, bool has_second_se
     henge_runtime_destroy(runtime);
 }
 
-Test(seeds, addresses_beyond_the_first_sixteen_are_asked, .timeout = CASE_LIMIT_S) {
+Test(seeds, addresses_beyond_the_first_sixteen_are_asked, .timeout = CASE_LIMIT_S,
+     TIER_CI_SANITIZED_LONG) {
     join_through_many(HENGE_TRANSPORT_MEMORY, false);
     join_through_many(HENGE_TRANSPORT_MEMORY, true);
     join_through_many(HENGE_TRANSPORT_EPOLL, true);

@@ -1,5 +1,6 @@
 # The tests that henge/storage_check.h offers to the author of an engine.
-henge_unit_test(test_storage_check SOURCES engine.c test_rules.c test_simulation.c LINK replica)
+henge_unit_test(test_storage_check TIER quick
+    SOURCES engine.c test_rules.c test_simulation.c LINK replica)
 
 if(TARGET PkgConfig::LMDB)
     # The example is included as a copy, because clang-tidy rejects including a .c file.
@@ -8,7 +9,5 @@ if(TARGET PkgConfig::LMDB)
     target_link_libraries(example_replica_check PRIVATE henge_admin_shared PkgConfig::LMDB)
     target_compile_options(example_replica_check PRIVATE -Wno-missing-prototypes -Dmain=example_main
         "SHELL:-include ${CMAKE_CURRENT_BINARY_DIR}/replica.inc")
-    add_dependencies(unit_tests example_replica_check)
-    add_test(NAME example_replica_check COMMAND example_replica_check)
-    henge_register_test(example_replica_check unit 300)
+    henge_test(example_replica_check unit 300 TIER ci PROGRAM example_replica_check)
 endif()

@@ -1,5 +1,6 @@
 /* tests/unit/storage_check/test_rules.c - henge_storage_check passes correct engines, and each of
  * its rules catches a broken one. */
+#include "tests/support/tier.h"
 #include "tests/unit/storage_check/engine.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -87,7 +88,7 @@ Test(rules, torn_records_are_found_without_a_crash_hook) {
     cr_assert_eq(run(check), 1, "%s", violations);
 }
 
-Test(rules, each_rule_catches_its_bug) {
+Test(rules, each_rule_catches_its_bug, TIER_CI_SANITIZED_LONG) {
     for (size_t i = 0; i < CASES_COUNT; i++) {
         struct henge_storage_check check = engine_hooks(COMPLETES_IN_POLL, CASES[i].bug);
         check.value_bytes_max = CASES[i].bug == BUG_16_BIT_LENGTH ? 0 : 64;

@@ -1,5 +1,6 @@
 /* tests/unit/storage_check/test_simulation.c - henge_storage_simulate is deterministic, passes a
  * correct engine, and finds bugs in an engine and in an update function. */
+#include "tests/support/tier.h"
 #include "tests/unit/storage_check/engine.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -56,7 +57,7 @@ static void expect_violation(enum bug bug, uint32_t (*update)(void *, struct hen
     cr_assert_not_null(strstr(reported, words), "reported: %s", reported);
 }
 
-Test(simulation, a_correct_engine_passes_with_and_without_a_crash_hook) {
+Test(simulation, a_correct_engine_passes_with_and_without_a_crash_hook, TIER_CI_SANITIZED_LONG) {
     struct henge_simulation_stats total = {0};
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NONE);
@@ -71,7 +72,7 @@ Test(simulation, a_correct_engine_passes_with_and_without_a_crash_hook) {
     cr_assert(total.crashes > 0 && total.partitions > 0);
 }
 
-Test(simulation, the_trace_depends_only_on_the_seed) {
+Test(simulation, the_trace_depends_only_on_the_seed, TIER_CI_SANITIZED_LONG) {
     cr_assert_eq(run(engine_hooks(COMPLETES_INLINE, BUG_NONE), 1, exchange), 0, "%s", reported);
     const uint64_t trace = stats.trace;
     for (enum completion how = COMPLETES_IN_POLL; how <= COMPLETES_ON_THREAD; how++) {
@@ -82,11 +83,11 @@ Test(simulation, the_trace_depends_only_on_the_seed) {
     cr_assert_neq(stats.trace, trace);
 }
 
-Test(simulation, finds_a_sync_that_does_nothing) {
+Test(simulation, finds_a_sync_that_does_nothing, TIER_CI_SANITIZED_LONG) {
     expect_violation(BUG_SYNC_DOES_NOTHING, NULL, "seed ");
 }
 
-Test(simulation, finds_a_sync_that_omits_the_records) {
+Test(simulation, finds_a_sync_that_omits_the_records, TIER_CI_SANITIZED_LONG) {
     expect_violation(BUG_SYNC_OMITS_RECORDS, NULL, "not linearizable");
 }
 
@@ -100,7 +101,7 @@ static uint32_t count_calls(void *context, struct henge_update *update) {
     return ++calls;
 }
 
-Test(simulation, finds_an_update_function_with_side_effects) {
+Test(simulation, finds_an_update_function_with_side_effects, TIER_CI_SANITIZED_LONG) {
     expect_violation(BUG_NONE, count_calls, "explains \"update key");
 }
 

@@ -1,5 +1,5 @@
 # The command with the library's own rings; the daemon with the library replaced by fake_library.c.
-henge_unit_test(test_henge
+henge_unit_test(test_henge TIER quick
     SOURCES
         test_atomic_file.c
         test_cluster_files.c
@@ -17,7 +17,7 @@ henge_unit_test(test_henge
         test_topology_words.c
         test_utf8.c
     LINK henge_command control_client tools_common topology runtime Threads::Threads)
-henge_unit_test(test_henged
+henge_unit_test(test_henged TIER quick
     SOURCES
         ${PROJECT_SOURCE_DIR}/core/metrics/metric_table.c
         fake_library.c
@@ -31,13 +31,13 @@ henge_unit_test(test_henged
         test_loopback_check.c
         test_worker.c
     LINK admin_core admin_log tools_common Threads::Threads)
-henge_unit_test(test_henged_options
+henge_unit_test(test_henged_options TIER quick
     SOURCES test_henged_options.c
     LINK henged_settings daemon_loader admin_settings admin_log tools_common config base)
-henge_unit_test(test_down_sample
+henge_unit_test(test_down_sample TIER quick
     SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/admin/requests/down_sample.c
     LINK ring base)
-henge_unit_test(test_ring_plan
+henge_unit_test(test_ring_plan TIER quick
     SOURCES test_ring_plan.c
     LINK ring_plan tools_common ring base)
 henge_waits(20 test_henged)

@@ -1,4 +1,4 @@
-henge_unit_test(test_transfers
+henge_unit_test(test_transfers TIER quick SANITIZED long
     SOURCES test_calls.c test_guarantees.c test_old_programs.c test_ranges.c
         test_transfers.c test_zones.c stores.c world.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c

@@ -1,5 +1,6 @@
 /* tests/unit/transfers/test_transfers.c - stores join, drain and die, and no write is lost. */
 #include "tests/support/cases.h"
+#include "tests/support/tier.h"
 #include "tests/unit/transfers/world.h"
 #include <criterion/criterion.h>
 
@@ -200,7 +201,8 @@ static bool change(struct world *world) {
     return false;
 }
 
-Test(transfers, with_one_change_at_a_time_every_read_sees_every_write, .timeout = CASE_LIMIT_S) {
+Test(transfers, with_one_change_at_a_time_every_read_sees_every_write, .timeout = CASE_LIMIT_S,
+     TIER_LONG) {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct world *world = world_with(seed, 4);
         for (int i = 0; i < CHANGES; i++) {
@@ -214,7 +216,7 @@ Test(transfers, with_one_change_at_a_time_every_read_sees_every_write, .timeout 
 
 /* Members see changes that come together in different orders, so two quorums can miss each other
  * for a moment. */
-Test(transfers, with_many_changes_at_once_nothing_is_lost, .timeout = CASE_LIMIT_S) {
+Test(transfers, with_many_changes_at_once_nothing_is_lost, .timeout = CASE_LIMIT_S, TIER_LONG) {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct world *world = world_with(seed, 4);
         world->is_careful = true;
