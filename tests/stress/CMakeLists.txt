@@ -1,6 +1,7 @@
 henge_stress_test(stress_queue TIER quick SOURCES stress_queue.c LINK base)
 henge_stress_test(stress_mailbox TIER quick SOURCES stress_mailbox.c LINK base)
 henge_stress_test(stress_epoch TIER quick SOURCES stress_epoch.c LINK base)
+henge_stress_test(stress_ordering TIER quick SOURCES stress_ordering.c LINK runtime)
 
 henge_stress_test(stress_epoch_fenced TIER quick PROGRAM stress_epoch ARGUMENTS --fenced)
 
