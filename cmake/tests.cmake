@@ -153,6 +153,7 @@ function(henge_test name kind timeout)
     endif()
     list(APPEND command ${TEST_ARGUMENTS})
     add_test(NAME ${name} COMMAND ${command})
+    set_property(GLOBAL APPEND_STRING PROPERTY HENGE_TEST_LIST "${name};${tier};${command}\n")
 
     set_tests_properties(${name} PROPERTIES LABELS "${kind};${tier}" RUN_SERIAL ${TEST_SERIAL}
         SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")

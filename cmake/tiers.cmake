@@ -21,6 +21,13 @@ foreach(kind unit stress sim integration example check)
     add_dependencies(${kind}_tests quick_${kind}_tests ci_${kind}_tests)
 endforeach()
 
+# tests.list has a line "NAME;TIER;COMMAND;ARGUMENT..." for each test, for the summary and the checks.
+function(henge_write_test_list)
+    get_property(lines GLOBAL PROPERTY HENGE_TEST_LIST)
+    file(GENERATE OUTPUT ${PROJECT_BINARY_DIR}/tests.list CONTENT "${lines}")
+endfunction()
+cmake_language(DEFER CALL henge_write_test_list)
+
 # Sets `variable` to the tier that a test has in this build.
 function(henge_choose_tier variable name tier sanitized)
     if(NOT tier IN_LIST HENGE_TIERS OR NOT sanitized MATCHES "^(ci|long)?$")

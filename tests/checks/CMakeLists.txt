@@ -8,6 +8,7 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_check_test(check_style TIER ci SCRIPT ${tools}/checks/style)
     henge_check_test(check_symbols TIER ci
         SCRIPT ${tools}/checks/symbols ARGUMENTS ${PROJECT_BINARY_DIR})
+    henge_check_test(check_test_files TIER ci SCRIPT ${tools}/checks/test-files ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_install TIER ci SCRIPT install.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_install_stores TIER ci
         SCRIPT install_stores.sh ARGUMENTS ${PROJECT_BINARY_DIR})
@@ -34,7 +35,7 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
             TIMEOUT 900)
     endforeach()
 
-    foreach(planted links layers setup counting)
+    foreach(planted links layers setup counting test_files)
         henge_check_test(check_planted_${planted} TIER ci SCRIPT ${planted}.sh)
     endforeach()
     foreach(planted cycles style symbols static lint)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Plants include cycles and call cycles in a small tree: tools/dev/checks/cycles must name each.
+# Tier: long.
 . "$(dirname "$0")/common.sh"
 check=$top/tools/dev/checks/cycles
 mkdir -p "$scratch/tree"

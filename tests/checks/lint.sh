@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Plants a finding for each linter in a small tree that has no git history.
+# Tier: long.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
 for program in shellcheck flake8 mypy cargo-clippy go node; do

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Plants a bug for clang-tidy and one for cppcheck in a copy of the tree: each must be found.
+# Tier: long.
 . "$(dirname "$0")/common.sh"
 for program in clang clang-tidy cppcheck; do
     if ! command -v $program >/dev/null; then

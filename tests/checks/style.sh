@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Plants what tools/dev/checks/style must refuse in a small copy of the tree, and what it must let pass.
+# Tier: long.
 . "$(dirname "$0")/common.sh"
 if ! command -v clang-format >/dev/null; then
     echo "skipped: needs the program clang-format" >&2

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Gives tools/dev/checks/symbols libraries that break its rules, one by one.
+# Tier: long.
 . "$(dirname "$0")/common.sh"
 mkdir -p "$scratch/tree/include/henge" "$scratch/tree/tools/dev/checks" "$scratch/build"
 cp "$top/tools/dev/checks/symbols" "$scratch/tree/tools/dev/checks/"

@@ -2,6 +2,7 @@
 # `henge bench messages` runs to its end, which it does only if no message is lost, and reports every way.
 #
 # Exit codes: 0 passed, 1 failed.
+# Tier: long.
 set -euo pipefail
 henge=${HENGE_BIN:?HENGE_BIN names the directory of henge}/henge
 

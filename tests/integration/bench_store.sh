@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # `henge bench store` runs every scenario, repeats a run from its seed, and detects a lost write.
+# Tier: long.
 set -euo pipefail
 henge=${HENGE_BIN:?HENGE_BIN names the directory of henge}/henge
 TMPDIR=$(mktemp -d "$([ -w /dev/shm ] && echo /dev/shm || echo /tmp)/henge-test.XXXXXX")

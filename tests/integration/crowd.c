@@ -1,5 +1,7 @@
 /* crowd N: a cluster of N members for tests of henged. Prints the flags with which a daemon joins
- * it, and runs until its input ends. */
+ * it, and runs until its input ends.
+ *
+ * Tier: long. */
 #include "bench/common/crowd.h"
 #include <stdio.h>
 #include <stdlib.h>

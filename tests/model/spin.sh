@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # Shared by the scripts that verify a Promela model. They exit with 77 if Spin is not installed.
+# Tier: long.
 if ! command -v spin >/dev/null; then
     echo "skipped: needs the program spin"
     exit 77

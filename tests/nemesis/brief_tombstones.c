@@ -1,5 +1,7 @@
 /* tests/nemesis/brief_tombstones.c - preloaded into kv or rocks of any release, so that tombstones
- * are collected during a test. */
+ * are collected during a test.
+ *
+ * Tier: long, started by hand. */
 #include "henge/replica.h"
 #include <dlfcn.h>
 #include <string.h>

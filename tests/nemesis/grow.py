@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long, started by hand.
 """Grows a kv cluster with partitions and a real etcd under load. Meanwhile one member fails
 permanently, and others are killed and restarted. Every acknowledged write must survive.
 

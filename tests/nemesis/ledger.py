@@ -1,3 +1,4 @@
+# Tier: long, started by hand.
 """Clients for a KvCluster that remember every write, and check each read against them."""
 import collections
 import itertools

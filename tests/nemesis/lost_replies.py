@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long.
 """lost_replies.py BUILD ENGINE: requests between members arrive, but their replies are dropped.
 Clients wait for each result, and no timeout expires, so the members must notice that by themselves.
 ENGINE is as for run.py, and should have several shards."""

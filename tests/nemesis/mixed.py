@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long, started by hand.
 """Joins and drains members under load, in a kv cluster with partitions that mixes two releases.
 Every acknowledged write must survive. There are three runs:
 

@@ -1,3 +1,4 @@
+# Tier: long.
 """Clients that use redis-py's Lock and the rate limiter of `limits`, over TLS.
 
 The lock is checked as in locks.py. Each of the limiter's keys may admit LIMIT requests in a window

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # planted.sh BUILD: check.py rejects each kind of broken or untested block.
+# Tier: long.
 # shellcheck source=/dev/null disable=SC2154,SC2016 # common.sh sets top and scratch; Markdown fences
 . "$(dirname "$0")/../common.sh"
 build=$1

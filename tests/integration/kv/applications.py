@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long.
 """applications.py PROGRAM SCENARIO: unmodified applications use kv or rocks through a failover.
 
 These are not part of the test suite. `ccache` needs ccache and gcc. `sessions` needs node, and

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long.
 """bench_store.py BUILD: the open-loop generator counts each outcome exactly, against a scripted
 server, and bench/store/stress and restarts run to their end on kv."""
 import collections

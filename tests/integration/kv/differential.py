@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long, started by hand.
 """Sends the same random commands, valid and invalid, to kv or rocks and to Valkey 9, and compares
 the replies. They are sent alone, in MULTI blocks and from scripts, next to scripts that exercise
 Lua's library. Of an error, only the first word has to match. It is not part of the test suite.

@@ -1,5 +1,7 @@
 /* tests/integration/kv/kv_unfenced.c - linked into the libhenge of servers/kv to remove its
- * fencing: replicas obey any primary. The nemesis test must find the resulting violations. */
+ * fencing: replicas obey any primary. The nemesis test must find the resulting violations.
+ *
+ * Tier: long. */
 #include "henge/primary.h"
 
 /* The linker defines this name. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */

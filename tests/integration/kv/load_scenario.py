@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long, started by hand.
 """load_scenario.py PROGRAM DIRECTORY [SECONDS [OLD_PROGRAM]]: six members of kv or rocks, of which
 one has a slow disk, one a hot key and one a nearly full disk. `henge load`, the status page and the
 dashboard's queries must each identify all three, and no other member.

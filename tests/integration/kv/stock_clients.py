@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Tier: long, started by hand.
 """Stock Redis clients use a password and TLS through a failover, in standalone and cluster mode.
 
     stock_clients.py /usr/bin/henge-kv

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Tier: long.
 """bench_bare.py BUILD: bench/store/bare runs to its end. Both of its sides check each value that
 they read, so this also shows that the members accept a preloaded database."""
 import json

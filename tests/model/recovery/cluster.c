@@ -1,4 +1,6 @@
-/* cluster.c - epochs, fencing, leases and the network. The design changes none of them. */
+/* cluster.c - epochs, fencing, leases and the network. The design changes none of them.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 enum { HANDOVER_STEPS = 16, DELIVERIES_MAX = 10000 };

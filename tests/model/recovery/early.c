@@ -9,7 +9,9 @@
  *
  * The library waits for a fixed time instead, in which that normally happens (aged_floor.h). The
  * model assumes that the other owners are verified and keep running from the snapshot on, since
- * they remember serials only in memory. The rule applies only in runs that have drawn it. */
+ * they remember serials only in memory. The rule applies only in runs that have drawn it.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 static bool is_witnessed(int member, int key, int serial) {

@@ -1,5 +1,7 @@
 /* events.c - random schedules. Each run draws its own mix of events and network faults, as in swarm
- * testing (Groce et al., ISSTA 2012). */
+ * testing (Groce et al., ISSTA 2012).
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 

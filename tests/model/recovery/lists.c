@@ -33,7 +33,9 @@
  * A page is authoritative if its sender's list is complete, and the sender is ready for all shared
  * keys of which it is the primary. Once a shard has had only such pages from the primaries of all
  * of its keys, its own list is complete, although its gap remains. Transfers that began before its
- * last eviction do not count. Every write that it has missed is in those lists. */
+ * last eviction do not count. Every write that it has missed is in those lists.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 /* The steps of a rescan. Those in between scan one key each. */

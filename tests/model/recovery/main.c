@@ -32,7 +32,9 @@
  * - Complete: The list has every committed, unsettled write that the shard stores.
  * - Listed epoch: For each link to another shard: the epoch in which that shard last sent a
  *   complete list.
- * - Serial: A number that increases with every periodic save of the floor. */
+ * - Serial: A number that increases with every periodic save of the floor.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,7 +7,9 @@
  * rule 2 and its own range is not moving or being refilled. Three rules of the library remain
  * necessary: an owner rejects a FORGET while it is copying the key, a FORGET never overtakes a
  * direct write on the same link, and an owner rejects a relayed write that is no newer than a
- * tombstone it has removed, or is from before its start. */
+ * tombstone it has removed, or is from before its start.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 enum { PULL_STEPS = 60 };

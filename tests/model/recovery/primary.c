@@ -54,7 +54,9 @@
  * 3. An owner rejects the CHECK from the time that it requests a copy of the key until that copy
  *    has been merged. An older release never answers.
  * 4. If all have the primary's version, or all lack the key, it settles that version or the noted
- *    one, whichever is newer. If not, it rewrites the key. */
+ *    one, whichever is newer. If not, it rewrites the key.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 uint32_t updated(uint32_t value, uint32_t argument) {

@@ -1,5 +1,7 @@
 /* progress.c - what the design must achieve once the faults have ended. A design that never trusts
- * anything would pass the safety checks. */
+ * anything would pass the safety checks.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 enum { ROUNDS_MAX = 16, HOT_WRITES = 6 };

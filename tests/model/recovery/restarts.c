@@ -17,7 +17,9 @@
  *
  * This detection is best effort. It misses a copy that is newer than the last advertised serial, or
  * whose peers have restarted too. The model restores only copies that it can detect, and leaves the
- * others to rule 10. */
+ * others to rule 10.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 

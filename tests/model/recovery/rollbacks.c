@@ -19,7 +19,9 @@
  * - No tombstone has been collected since the snapshot, unless rule 11 applies.
  * - The writes that were in flight at the crash have ended before the comparison begins.
  *
- * The rule would mask the weakened forms of others, so it applies only in runs with rollbacks. */
+ * The rule would mask the weakened forms of others, so it applies only in runs with rollbacks.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 /* Returns the owners that have a vote. */

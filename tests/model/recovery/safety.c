@@ -24,7 +24,9 @@
  * - A joiner drops its leftovers before it answers any request for the key.
  * - An older release's first save is not interrupted between the write and the sync.
  * - A storage does not silently lose a record while it runs. The primary would take the key for
- *   absent, also as the base of an update. */
+ *   absent, also as the base of an update.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 enum { DEAD_ENDS = 1 << 12 };

@@ -2,7 +2,9 @@
  * A as the primary of both keys, which are settled.
  *
  * A script violates a check if its rule is weakened. The design must pass every script, also with
- * random events between its actions, so an action does nothing if it is not possible. */
+ * random events between its actions, so an action does nothing if it is not possible.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 
 enum { A, B, C, D };

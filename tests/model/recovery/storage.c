@@ -13,7 +13,9 @@
  *   complete list and no gap, and the first write lowers the floor.
  * - A shard that stops with entries but no gap saves its list instead. Only the next process may
  *   load it, and then has no gap either.
- * - Any other start opens a gap up to the epoch that records the start. */
+ * - Any other start opens a gap up to the epoch that records the start.
+ *
+ * Tier: long. */
 #include "tests/model/recovery/model.h"
 #include <string.h>
 
