@@ -6,6 +6,11 @@ if(TARGET henge_static)
         henge_example_test(example_${example} TIER quick PROGRAM example_${example})
     endforeach()
 
+    # tools/demo starts with this one, so it must not wait for the services to compile.
+    add_executable(example_cluster cluster.c)
+    target_link_libraries(example_cluster PRIVATE runtime)
+    henge_example_test(example_cluster TIER quick PROGRAM example_cluster)
+
     add_executable(example_workers workers.c) # tools/demo runs it
     target_link_libraries(example_workers PRIVATE henge_static)
 
@@ -19,7 +24,7 @@ endif()
 
 # The guides start from these single-file examples.
 if(HENGE_INSTALL)
-    install(FILES embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp sessions.c
-        simulate.c watch.c workers.c
+    install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp
+        sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()
