@@ -52,19 +52,22 @@ henge_bench(packet/seal LINK io PkgConfig::SODIUM)
 henge_bench(packet/flood LINK runtime Threads::Threads)
 henge_bench(packet/wire LINK membership)
 target_sources(bench_wire PRIVATE packet/wire_world.c)
-henge_bench(packet/net LINK io PkgConfig::URING)
-target_sources(bench_net PRIVATE packet/net_bare.c)
-henge_bench(packet/idle_floor LINK io PkgConfig::URING)
-target_sources(bench_idle_floor PRIVATE packet/net_bare.c)
-henge_bench(messenger/messages LINK henge_static PkgConfig::URING PkgConfig::SODIUM)
-target_sources(bench_messages PRIVATE
-    messenger/messages_bare.c messenger/messages_beside.c messenger/messages_beside_server.c messenger/messages_henge.c
-    messenger/messages_subjects.c)
-pkg_check_modules(BENCH_TLS IMPORTED_TARGET openssl>=3)
-if(BENCH_TLS_FOUND)
-    target_sources(bench_messages PRIVATE messenger/messages_tls.c)
-    target_compile_definitions(bench_messages PRIVATE HENGE_BENCH_TLS)
-    target_link_libraries(bench_messages PRIVATE PkgConfig::BENCH_TLS)
+if(URING_FOUND) # these compare henge with plain liburing
+    henge_bench(packet/net LINK io PkgConfig::URING)
+    target_sources(bench_net PRIVATE packet/net_bare.c)
+    henge_bench(packet/idle_floor LINK io PkgConfig::URING)
+    target_sources(bench_idle_floor PRIVATE packet/net_bare.c)
+    henge_bench(messenger/messages LINK henge_static PkgConfig::URING PkgConfig::SODIUM)
+    target_sources(bench_messages PRIVATE
+        messenger/messages_bare.c messenger/messages_beside.c messenger/messages_beside_server.c messenger/messages_henge.c
+        messenger/messages_subjects.c)
+    pkg_check_modules(BENCH_TLS IMPORTED_TARGET openssl>=3)
+    if(BENCH_TLS_FOUND)
+        target_sources(bench_messages PRIVATE messenger/messages_tls.c)
+        target_compile_definitions(bench_messages PRIVATE HENGE_BENCH_TLS)
+        target_link_libraries(bench_messages PRIVATE PkgConfig::BENCH_TLS)
+    endif()
+    set(uring_benchmarks net messages)
 endif()
 henge_bench(messenger/fanout LINK henge_static)
 # It uses only the public API, and talks to daemons as the henge command does.
@@ -94,8 +97,8 @@ target_sources(bench_store PRIVATE
     scale/maintenance.c scale/member.c scale/meter.c scale/observer.c scale/options.c
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
-foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
-        topology failover placement route store)
+foreach(name lookup balance ring_change sessions swap queue seal wire cluster single daemon
+        topology failover placement route store ${uring_benchmarks})
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree
@@ -147,7 +150,7 @@ add_dependencies(bench_daemon henged)
 # `bench/peers/messages/run` builds it, if tools/setup --peers was run.
 find_library(ZEROMQ zmq)
 find_library(NNG nng)
-if(ZEROMQ AND NNG)
+if(ZEROMQ AND NNG AND URING_FOUND)
     add_executable(bench_messages_peers EXCLUDE_FROM_ALL
         messenger/messages.c messenger/messages_bare.c messenger/messages_henge.c
         peers/messages/nng.c peers/messages/subjects.c peers/messages/zeromq.c)

@@ -13,7 +13,14 @@ set(HENGE_OBJECTS "")
 foreach(target IN LISTS folder_targets)
     list(APPEND HENGE_OBJECTS $<TARGET_OBJECTS:${target}>)
 endforeach()
-set(HENGE_FOREIGN PkgConfig::URING PkgConfig::CK PkgConfig::XXHASH PkgConfig::SODIUM)
+set(HENGE_FOREIGN PkgConfig::CK PkgConfig::XXHASH PkgConfig::SODIUM)
+set(HENGE_PRIVATE_PACKAGES "ck, libxxhash, libsodium") # for henge.pc
+set(installed_links ck xxhash sodium)
+if(URING_FOUND)
+    list(PREPEND HENGE_FOREIGN PkgConfig::URING)
+    string(PREPEND HENGE_PRIVATE_PACKAGES "liburing, ")
+    list(PREPEND installed_links uring)
+endif()
 
 add_library(henge_shared SHARED ${HENGE_OBJECTS})
 set_target_properties(henge_shared PROPERTIES
@@ -53,9 +60,10 @@ set_target_properties(henge_static PROPERTIES
 foreach(library IN LISTS HENGE_FOREIGN)
     target_link_libraries(henge_static INTERFACE $<BUILD_INTERFACE:${library}>)
 endforeach()
-target_link_libraries(henge_static INTERFACE
-    $<INSTALL_INTERFACE:uring> $<INSTALL_INTERFACE:ck> $<INSTALL_INTERFACE:xxhash>
-    $<INSTALL_INTERFACE:sodium> Threads::Threads)
+foreach(library IN LISTS installed_links)
+    target_link_libraries(henge_static INTERFACE $<INSTALL_INTERFACE:${library}>)
+endforeach()
+target_link_libraries(henge_static INTERFACE Threads::Threads)
 
 foreach(library henge_shared henge_static)
     target_include_directories(${library} INTERFACE

@@ -90,7 +90,10 @@ set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
-libhenge-admin0 (= ${PROJECT_VERSION}), liburing-dev, libck-dev, libxxhash-dev, libsodium-dev, libjansson-dev")
+libhenge-admin0 (= ${PROJECT_VERSION}), libck-dev, libxxhash-dev, libsodium-dev, libjansson-dev")
+if(URING_FOUND)
+    string(APPEND CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", liburing-dev")
+endif()
 # libcurl is loaded at run time, so dpkg-shlibdeps does not see it.
 set(CPACK_DEBIAN_STORES_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_STORES_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION}), libcurl4")

@@ -12,7 +12,6 @@ henge_room(io
         epoll/epoll_stream.c
         epoll/epoll_transport.c
         transport/descriptor_set.c transport/event_set.c
-        uring/kernel_probe.c
         virtual/memory_transport.c
         transport/proactor.c transport/proactor_endpoint.c
         transport/proactor_stream.c
@@ -28,12 +27,20 @@ henge_room(io
         stream/stream_frames.c
         transport/tcp_datagrams.c
         transport_create.c
+    LINK base PkgConfig::SODIUM)
+
+if(URING_FOUND)
+    target_sources(${HENGE_TARGET_PREFIX}io PRIVATE
+        uring/kernel_probe.c
         uring/uring_datagram.c
         uring/uring_endpoint.c
         uring/uring_operations.c
         uring/uring_stream.c
-        uring/uring_transport.c
-    LINK base PkgConfig::URING PkgConfig::SODIUM)
+        uring/uring_transport.c)
+    target_link_libraries(${HENGE_TARGET_PREFIX}io PUBLIC PkgConfig::URING)
+else()
+    target_sources(${HENGE_TARGET_PREFIX}io PRIVATE uring/absent.c)
+endif()
 
 # libgcrypt is loaded at run time, so only its headers are needed here.
 option(HENGE_GCRYPT "encrypt messages with libgcrypt, if it is found" ON)

@@ -13,7 +13,7 @@ from setuptools.command.build_ext import build_ext
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 PREREQUISITES = (
-    "Building libhenge requires a C compiler, CMake 3.25, pkg-config, and the headers of liburing, "
+    "Building libhenge requires a C compiler, CMake 3.22, pkg-config, and the headers of liburing, "
     "libsodium, Concurrency Kit and xxHash. On Debian: apt install gcc cmake ninja-build pkgconf "
     "liburing-dev libsodium-dev libck-dev libxxhash-dev")
 

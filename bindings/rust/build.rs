@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-const PREREQUISITES: &str = "Building libhenge requires a C compiler, CMake 3.25, pkg-config, and \
+const PREREQUISITES: &str = "Building libhenge requires a C compiler, CMake 3.22, pkg-config, and \
     the headers of liburing, libsodium, Concurrency Kit and xxHash. On Debian: apt install gcc \
     cmake ninja-build pkgconf liburing-dev libsodium-dev libck-dev libxxhash-dev\n\
     The feature `replica` also requires those of jansson and libcurl: apt install libjansson-dev \
@@ -89,6 +89,9 @@ fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result
     let mut query = Command::new("pkg-config");
     let flags =
         run(query.args(["--static", "--libs"]).args(packages).env("PKG_CONFIG_PATH", search))?;
+    if !split_words(&flags).iter().any(|flag| flag == "-luring") {
+        println!("cargo:warning=liburing is missing or older than 2.3, so henge will use epoll");
+    }
     emit_link_flags(&flags, "static");
     Ok(())
 }

@@ -23,7 +23,7 @@ cd "$scratch/application" || exit 1
 with_cmake() {
     cp "$top/examples/embed.c" .
     cat >CMakeLists.txt <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(application LANGUAGES C)
 enable_testing()
 # Common names, which henge's own build uses too.
@@ -73,7 +73,7 @@ with_library() {
     rm -rf "$repository" library
     cp "$top/tests/checks/uses_jemalloc.c" .
     cat >CMakeLists.txt <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(application LANGUAGES C)
 find_package(henge REQUIRED)
 add_executable(with_cmake uses_jemalloc.c)

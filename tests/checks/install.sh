@@ -27,7 +27,7 @@ int main(void) {
 }
 END
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(program LANGUAGES C)
 find_package(henge 0.1 REQUIRED)
 foreach(kind henge static jemalloc)
@@ -49,7 +49,7 @@ done
 
 # find_package accepts a request for any release up to this one, and rejects later ones.
 mkdir finder
-printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(finder LANGUAGES C)' \
+printf '%s\n' 'cmake_minimum_required(VERSION 3.22)' 'project(finder LANGUAGES C)' \
     'find_package(henge ${WANTED} REQUIRED)' >finder/CMakeLists.txt
 find_henge() { cmake -S finder -B finder/build -G Ninja -DCMAKE_PREFIX_PATH="$prefix" -DWANTED="$1"; }
 for wanted in 0.1 0.1.0 "$version"; do

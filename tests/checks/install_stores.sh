@@ -23,7 +23,7 @@ int main(int count, char **arguments) {
 }
 END
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.22)
 project(program LANGUAGES C)
 find_package(henge REQUIRED)
 foreach(kind stores stores_static)

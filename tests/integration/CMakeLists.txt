@@ -28,10 +28,11 @@ henge_daemon_test(test_threads TIER ci)
 henge_daemon_test(test_stall TIER ci SANITIZED long)
 target_link_libraries(test_stall PRIVATE henge_static)
 henge_daemon_test(test_transport TIER ci)
+target_compile_definitions(test_transport PRIVATE BUILT_WITH_IO_URING=$<BOOL:${URING_FOUND}>)
 henge_daemon_test(test_isolation TIER ci SANITIZED long)
 henge_daemon_test(test_commands TIER ci SANITIZED long)
 # henge bench runs them.
-add_dependencies(integration_tests bench_cluster bench_lookup bench_messages bench_ring_change bench_swap
+add_dependencies(integration_tests bench_cluster bench_lookup bench_ring_change bench_swap
     bench_topology bench_failover bench_store)
 henge_daemon_test(test_verbs TIER ci SANITIZED long)
 henge_daemon_test(test_status TIER ci SANITIZED long)
@@ -145,16 +146,20 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
-henge_integration_test(bench_messages_lose_none TIER long SCRIPT bench_messages.sh)
+if(TARGET bench_messages)
+    henge_integration_test(bench_messages_lose_none TIER long SCRIPT bench_messages.sh)
+    add_dependencies(integration_tests bench_messages)
+endif()
 henge_integration_test(bench_fanout TIER ci SANITIZED long PROGRAM bench_fanout ARGUMENTS --members 200)
 henge_integration_test(flood TIER ci SCRIPT flood.sh)
 add_dependencies(integration_tests bench_flood)
 henge_integration_test(link_local TIER ci SANITIZED long SCRIPT link_local.sh)
 henge_integration_test(configuration TIER ci SANITIZED long SCRIPT configuration.py)
 henge_integration_test(demo TIER ci SANITIZED long SCRIPT demo.sh TIMEOUT 300)
-add_dependencies(integration_tests example_workers)
+add_dependencies(integration_tests example_cluster example_workers)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
     "HENGE_DEMO_KV=$<TARGET_FILE:example_kv>" "HENGE_DEMO_WORKERS=$<TARGET_FILE:example_workers>"
+    "HENGE_DEMO_CLUSTER=$<TARGET_FILE:example_cluster>"
     "HENGE_DEMO_NODES=200" "HENGE_DEMO_READING_SECONDS=0")
 henge_waits(5 readme find_daemon link_local demo http keys remote top web_page web_page_storage)
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)

@@ -32,6 +32,7 @@ static void refuse_io_uring(void) {
 static bool kernel_has_io_uring(void) {
     long result = syscall(SYS_io_uring_setup, 0, NULL);
     bool has = result >= 0 || (errno != EPERM && errno != ENOSYS && errno != EACCES);
+    has = has && BUILT_WITH_IO_URING;
     if (!has) {
         fprintf(stderr, "skipped one transport: needs io_uring\n");
     }

@@ -20,23 +20,26 @@ henge_unit_test(test_io TIER quick
 
 # The rules of henge/transport.h, for every transport and for an adapter.
 henge_unit_test(test_transport_rules TIER quick SOURCES ${rules} transport_world.c LINK io)
+henge_waits(40 test_io test_transport_rules)
 
-# io_uring without memory: the program puts itself between io and liburing. A small submission queue
-# is full often.
-henge_unit_test(test_io_lost TIER quick
-    SOURCES test_uring_lost.c transport_world.c ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c
-    LINK io ${CMAKE_DL_LIBS})
-target_compile_definitions(test_io_lost PRIVATE URING_SUBMISSIONS=8)
+if(URING_FOUND)
+    # io_uring without memory: the program puts itself between io and liburing. A small submission queue
+    # is full often.
+    henge_unit_test(test_io_lost TIER quick
+        SOURCES test_uring_lost.c transport_world.c ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c
+        LINK io ${CMAKE_DL_LIBS})
+    target_compile_definitions(test_io_lost PRIVATE URING_SUBMISSIONS=8)
 
-# The same conformance suite over an io_uring whose queues are full all the time, and which sends as
-# before Linux 6.1.
-henge_unit_test(test_io_small TIER quick
-    SOURCES ${conformance} ${rules} ${PROJECT_SOURCE_DIR}/io/uring/uring_datagram.c
-        ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c
-    LINK io)
-target_compile_definitions(test_io_small PRIVATE URING_SUBMISSIONS=4 URING_COMPLETIONS_MAX=4
-    URING_SENDS_BY_ADDRESS=0)
-henge_waits(40 test_io test_io_small test_transport_rules)
+    # The same conformance suite over an io_uring whose queues are full all the time, and which sends as
+    # before Linux 6.1.
+    henge_unit_test(test_io_small TIER quick
+        SOURCES ${conformance} ${rules} ${PROJECT_SOURCE_DIR}/io/uring/uring_datagram.c
+            ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c
+        LINK io)
+    target_compile_definitions(test_io_small PRIVATE URING_SUBMISSIONS=4 URING_COMPLETIONS_MAX=4
+        URING_SENDS_BY_ADDRESS=0)
+    henge_waits(40 test_io_small)
+endif()
 
 henge_unit_test(test_seal_session TIER quick SOURCES test_seal_session.c LINK io)
 target_link_options(test_seal_session PRIVATE LINKER:--wrap=sodium_init,--wrap=crypto_generichash_update)
