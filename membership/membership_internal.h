@@ -102,11 +102,14 @@ struct merge_result membership_apply_to_self(struct membership *membership,
 
 /* Declares a member dead because its suspicion has expired. Returns false if out of memory. */
 bool membership_declare_dead(struct membership *membership, uint32_t slot);
+/* Removes a DEAD or LEFT member from the table. */
+void membership_forget(struct membership *membership, uint32_t slot);
 
 /* returns.c */
 
 /* Reacts to a merge in which another member died, returned or was discovered. */
-void returns_react(struct membership *membership, const struct merge_result *result);
+void returns_react(struct membership *membership, uint32_t slot,
+                   const struct member_transition *transition);
 /* `sender` considers this node DEAD in its current generation. */
 void returns_declared_dead(struct membership *membership, const struct update *death,
                            uint64_t sender);

@@ -1,64 +1,41 @@
 /* membership/reactions.c - merges updates and triggers the reactions to each change.
  *
- * The modules in protocol/ are independent of each other. `react` is the one place that calls them
- * when another member changes, and membership_apply_to_self does the same for an update about this
- * node. */
+ * The modules in protocol/ are independent of each other, so this file calls them after a merge.
+ * `react` runs all reactions to an update about another member. membership_apply_to_self does so
+ * for an update about this node, and membership_forget for a member that leaves the table. */
 #include "base/assert.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/suspicion.h"
 
+/* What was merged, and where it came from. */
+struct merge_cause {
+    const struct update *update;
+    const struct record_fields *fields; /* the update's record, or NULL */
+    enum merge_origin origin;
+    const struct incoming_message *incoming; /* NULL for a local finding or command */
+    bool is_shared_death;                    /* see gossip_enqueue */
+};
+
 /* True if this node should gossip the change. */
 static bool should_gossip(struct membership *membership, const struct merge_result *result,
                           enum merge_origin origin) {
+    const struct member_transition *transition = &result->transition;
     /* Records from a snapshot or a sync are not gossiped, since other nodes can fetch them in the
      * same way. There are two exceptions: a suspicion must reach the suspect, and a revival must
      * reach every node that considers the member dead. */
     if (origin == MERGE_SYNC) {
-        return membership->state.settings.profile->is_sync_full || result->is_suspicion ||
-               result->is_revived;
+        return membership->state.settings.profile->is_sync_full || result->is_downgraded ||
+               transition_revives_slot(transition);
     }
     /* The members of a join burst are announced together, in an OFFER. */
-    if (result->is_new && !result->has_returned &&
-        member_at(&membership->state, result->slot)->status == HENGE_ALIVE) {
+    if (transition_admits(transition) && !transition_refutes_death(transition) &&
+        transition->after.status == HENGE_ALIVE) {
         return !lazy_push_holds_back(&membership->lazy_push, &membership->state);
     }
     /* A member that was not suspected disseminates its new version itself. */
-    return origin != MERGE_DIRECT || result->before_status != HENGE_ALIVE ||
-           member_at(&membership->state, result->slot)->status != HENGE_ALIVE;
-}
-
-/* Runs all reactions to a change in another member, in order. */
-static void react(struct membership *membership, const struct update *update,
-                  const struct merge_result *result, enum merge_origin origin) {
-    if (result->is_table_full && origin == MERGE_SYNC) {
-        anti_entropy_table_full(&membership->anti_entropy, &membership->state);
-    }
-    if (result->outcome != MERGE_CHANGED) {
-        return;
-    }
-    partition_healing_former_add(&membership->partition_healing, &membership->state,
-                                 &result->dropped);
-    returns_react(membership, result);
-    const bool is_from_peer = origin == MERGE_GOSSIP || origin == MERGE_SYNC;
-    if (is_from_peer && result->slot != NO_SLOT &&
-        member_at(&membership->state, result->slot)->status == HENGE_SUSPECT &&
-        !membership->refutation.is_suspected) {
-        suspicion_check_reported(&membership->suspicion_check, &membership->state, result->slot);
-    }
-    if (result->slot != NO_SLOT && should_gossip(membership, result, origin)) {
-        gossip_enqueue(&membership->gossip, &membership->state, result);
-    }
-    if (result->is_tombstone && origin != MERGE_SYNC) {
-        gossip_tombstone(&membership->gossip, &membership->state, update);
-    }
-}
-
-struct merge_result membership_merge(struct membership *membership, const struct update *update,
-                                     enum merge_origin origin) {
-    struct merge_result result = merge_update(&membership->state, update, NULL, origin, 0);
-    react(membership, update, &result, origin);
-    return result;
+    return origin != MERGE_DIRECT || transition->before.status != HENGE_ALIVE ||
+           transition->after.status != HENGE_ALIVE;
 }
 
 /* Notifies a process that its name now belongs to another address, since it no longer receives
@@ -66,7 +43,7 @@ struct merge_result membership_merge(struct membership *membership, const struct
  * SYNC reaches the process. */
 static void notify_loser(struct membership *membership, const struct merge_result *result) {
     struct node_state *state = &membership->state;
-    bool is_notifier = result->is_conflict ||
+    bool is_notifier = result->rivalry == RIVALRY_CONFLICT ||
                        random_below(&state->random, table_size(&state->table)) < LOSER_NOTIFIERS;
     if (!is_notifier || !token_bucket_take(&state->replies, state->now_ns)) {
         return;
@@ -88,6 +65,73 @@ static void notify_dead(struct membership *membership, const struct update *rece
         return;
     }
     (void)message_send_update(state, &death, &fields->address);
+}
+
+static void react_to_change(struct membership *membership, const struct merge_cause *cause,
+                            const struct merge_result *result) {
+    struct node_state *state = &membership->state;
+    const struct member_transition *transition = &result->transition;
+    partition_healing_former_add(&membership->partition_healing, state, &result->dropped);
+    /* A member that is not in the table needs only its tombstone passed on. */
+    if (transition->to == HELD_IN_TOMBSTONE) {
+        if (cause->origin != MERGE_SYNC) {
+            gossip_tombstone(&membership->gossip, state, cause->update);
+        }
+        return;
+    }
+    returns_react(membership, result->slot, transition);
+    const bool is_from_peer = cause->origin == MERGE_GOSSIP || cause->origin == MERGE_SYNC;
+    if (is_from_peer && transition->after.status == HENGE_SUSPECT &&
+        !membership->refutation.is_suspected) {
+        suspicion_check_reported(&membership->suspicion_check, state, result->slot);
+    }
+    if (should_gossip(membership, result, cause->origin)) {
+        gossip_enqueue(&membership->gossip, state, result->slot, transition,
+                       cause->is_shared_death);
+    }
+}
+
+/* A peer's update can call for a reaction even if it has changed nothing here. */
+static void react_to_message(struct membership *membership, const struct merge_cause *cause,
+                             const struct merge_result *result) {
+    struct node_state *state = &membership->state;
+    const struct pulls *pulls = &membership->anti_entropy.pulls;
+    const bool is_sync = cause->origin == MERGE_SYNC;
+    if (is_sync && result->is_table_full) {
+        anti_entropy_table_full(&membership->anti_entropy, state);
+    }
+    if (transition_admits(&result->transition)) {
+        death_times_discovered(&membership->death_times, state, pulls, result->slot,
+                               cause->incoming);
+    }
+    if (is_sync && cause->update->liveness.status == HENGE_DEAD) {
+        death_times_receive(&membership->death_times, state, pulls, cause->update, cause->incoming);
+    }
+    if (result->rivalry != RIVALRY_NONE) {
+        notify_loser(membership, result);
+    }
+    if (is_sync && result->outcome == MERGE_BEHIND && cause->fields != NULL) {
+        notify_dead(membership, cause->update, cause->fields);
+    }
+}
+
+/* Runs all reactions to an update about another member, in order. */
+static void react(struct membership *membership, const struct merge_cause *cause,
+                  const struct merge_result *result) {
+    if (result->outcome == MERGE_CHANGED) {
+        react_to_change(membership, cause, result);
+    }
+    if (cause->incoming != NULL) {
+        react_to_message(membership, cause, result);
+    }
+}
+
+struct merge_result membership_merge(struct membership *membership, const struct update *update,
+                                     enum merge_origin origin) {
+    const struct merge_cause cause = {.update = update, .origin = origin};
+    struct merge_result result = merge_update(&membership->state, update, NULL, origin, 0);
+    react(membership, &cause, &result);
+    return result;
 }
 
 /* An operator has evicted this generation. The node does not refute that, and only a new join
@@ -203,22 +247,9 @@ static struct merge_result merge_received(struct membership *membership,
     struct merge_result result =
         merge_update(state, update, fields, origin, incoming->header.source_name_hash);
     state->counters.updates_applied += result.outcome == MERGE_CHANGED;
-    if (result.outcome != MERGE_SAME) { /* the common case needs no reaction */
-        react(membership, update, &result, origin);
-    }
-    const struct pulls *pulls = &membership->anti_entropy.pulls;
-    if (result.is_new) {
-        death_times_discovered(&membership->death_times, state, pulls, result.slot, incoming);
-    }
-    if (origin == MERGE_SYNC && update->liveness.status == HENGE_DEAD) {
-        death_times_receive(&membership->death_times, state, pulls, update, incoming);
-    }
-    if (result.is_replaced) {
-        notify_loser(membership, &result);
-    }
-    if (origin == MERGE_SYNC && result.outcome == MERGE_BEHIND && fields != NULL) {
-        notify_dead(membership, update, fields);
-    }
+    const struct merge_cause cause = {
+        .update = update, .fields = fields, .origin = origin, .incoming = incoming};
+    react(membership, &cause, &result);
     return result;
 }
 
@@ -237,14 +268,21 @@ bool membership_declare_dead(struct membership *membership, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), member->version, HENGE_DEAD}};
-    const bool is_shared = suspicion_expiry_is_shared(state, slot);
+    const struct merge_cause cause = {.update = &update,
+                                      .origin = MERGE_DETECTED,
+                                      .is_shared_death = suspicion_expiry_is_shared(state, slot)};
     struct merge_result result = merge_update(state, &update, NULL, MERGE_DETECTED, 0);
     if (result.outcome == MERGE_REFUSED) {
         return false;
     }
     ASSERT(result.outcome == MERGE_CHANGED);
-    result.is_shared_death = is_shared;
     state->counters.verdicts++;
-    react(membership, &update, &result, MERGE_DETECTED);
+    react(membership, &cause, &result);
     return true;
+}
+
+void membership_forget(struct membership *membership, uint32_t slot) {
+    gossip_drop(&membership->gossip, slot);
+    const struct henge_address dropped = merge_forget(&membership->state, slot);
+    partition_healing_former_add(&membership->partition_healing, &membership->state, &dropped);
 }

@@ -21,60 +21,69 @@ static bool may_be_forgotten(const struct membership *membership, const struct m
 }
 
 static void notice_schedule(struct membership *membership, const struct member *member,
-                            const struct merge_result *result, uint32_t side) {
+                            const struct member_transition *transition, uint32_t side) {
     struct node_state *state = &membership->state;
+    const bool is_refuted = transition_refutes_death(transition);
     /* Older releases see only the status, and would accept a DEAD from a minority at face value. */
     const bool is_authoritative =
-        result->has_returned && 2 * side > membership->absence.partition.size && side > 1;
+        is_refuted && 2 * side > membership->absence.partition.size && side > 1;
     const struct return_notice notice = {
         .name_hash = member->record->name_hash,
-        .liveness = {member_generation(member), result->has_returned ? result->dead_version : 0,
+        .liveness = {member_generation(member), is_refuted ? transition->before.version : 0,
                      is_authoritative ? HENGE_DEAD : HENGE_ALIVE},
-        .dead_ms = result->was_dead ? update_age_ms(result->dead_ns) : UINT32_MAX,
+        .dead_ms = transition_ends_death(transition) ? update_age_ms(transition->before_age_ns)
+                                                     : UINT32_MAX,
         .side = (uint16_t)side,
-        .kind = result->has_returned ? NOTICE_RETURNED : NOTICE_FOUND};
+        .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
 
-void returns_react(struct membership *membership, const struct merge_result *result) {
+/* A member that was DEAD, or not in the table, is live now. */
+static void react_to_arrival(struct membership *membership, uint32_t slot,
+                             const struct member_transition *transition) {
     struct node_state *state = &membership->state;
-    if (result->is_lost) {
-        absence_lost(&membership->absence, state, result->members_before);
-    }
-    if (result->suspect_ns > 0) {
-        absence_refuted(&membership->absence, state,
-                        member_at(state, result->slot)->record->name_hash, result->suspect_ns);
-    }
-    if (result->slot == NO_SLOT || (!result->was_dead && !result->is_new)) {
-        return;
-    }
-    const struct member *member = member_at(state, result->slot);
+    const struct member *member = member_at(state, slot);
     const uint64_t name_hash = member->record->name_hash;
-    if (member->status >= HENGE_DEAD) {
-        return;
+    const bool is_new = transition_admits(transition);
+    const bool was_dead = transition_ends_death(transition);
+    if (was_dead && membership->topology != NULL) {
+        topology_spread_returned(membership->topology, state, slot);
     }
-    if (result->was_dead && membership->topology != NULL) {
-        topology_spread_returned(membership->topology, state, result->slot);
-    }
-    const bool is_found = (result->was_dead || may_be_forgotten(membership, member)) &&
+    const bool is_found = (was_dead || may_be_forgotten(membership, member)) &&
                           has_run_for(state, member, 2 * dissemination_bound_ns(state));
-    if (!result->has_returned && !is_found) {
-        if (result->is_new) {
+    /* An ordinary join or restart needs no notice. */
+    if (!transition_refutes_death(transition) && !is_found) {
+        if (is_new) {
             absence_discovered(&membership->absence, state, name_hash);
         }
-        if (result->was_dead) {
+        if (was_dead) {
             absence_recovered(&membership->absence, state);
         }
         return;
     }
     /* A node that has only just learned of the death, perhaps from a stale table, has no
      * evidence. */
-    if (result->is_unconfirmed_death) {
+    if (was_dead && transition->is_before_unconfirmed) {
         return;
     }
     absence_returned(&membership->absence, state, name_hash,
-                     result->is_new ? TIME_NEVER : result->dead_ns);
-    notice_schedule(membership, member, result, absence_side(&membership->absence, state));
+                     is_new ? TIME_NEVER : transition->before_age_ns);
+    notice_schedule(membership, member, transition, absence_side(&membership->absence, state));
+}
+
+void returns_react(struct membership *membership, uint32_t slot,
+                   const struct member_transition *transition) {
+    struct node_state *state = &membership->state;
+    if (transition_is_death(transition)) {
+        const uint32_t live_before = table_size(&state->table) + 1;
+        absence_lost(&membership->absence, state, live_before);
+    } else if (transition_clears_suspicion(transition) && transition->before_age_ns > 0) {
+        absence_refuted(&membership->absence, state, member_at(state, slot)->record->name_hash,
+                        transition->before_age_ns);
+    } else if (transition_ends_death(transition) ||
+               (transition_admits(transition) && transition->after.status < HENGE_DEAD)) {
+        react_to_arrival(membership, slot, transition);
+    }
 }
 
 static void absence_apply(struct membership *membership, struct absence_result result,

@@ -5,12 +5,6 @@
 #include "membership/state/isolation.h"
 #include "membership/state/suspicion.h"
 
-/* Gossips one of this node's suspicions again, as if it were new. */
-static void regossip(struct membership *membership, uint32_t slot) {
-    struct merge_result again = {.outcome = MERGE_CHANGED, .slot = slot};
-    gossip_enqueue(&membership->gossip, &membership->state, &again);
-}
-
 /* A suspicion was not confirmed in time, so the suspect is probed again. If this node is the only
  * reporter, it also gossips the suspicion again, which prompts a reply from any member that knows
  * of a refutation. */
@@ -20,7 +14,7 @@ static void recheck_suspect(struct membership *membership, uint32_t slot) {
         suspicion_check_repeat(&membership->suspicion_check, &membership->state, slot);
     }
     if (state->suspicions.entries[suspicion_of(&state->suspicions, slot)].reporters_count == 1) {
-        regossip(membership, slot);
+        gossip_repeat(&membership->gossip, &membership->state, slot);
     }
 }
 
@@ -53,7 +47,7 @@ static void repeat_suspicions(struct membership *membership) {
     for (uint32_t id = 0; id < suspicions->reached; id++) {
         if (suspicions->entries[id].slot != NO_SLOT &&
             suspicion_has(suspicions, id, membership->state.name_hash)) {
-            regossip(membership, suspicions->entries[id].slot);
+            gossip_repeat(&membership->gossip, &membership->state, suspicions->entries[id].slot);
         }
     }
 }
@@ -64,9 +58,7 @@ static void forget_members(struct membership *membership) {
     struct forgetting_walk walk = {.slot = 0};
     uint32_t slot;
     while (forgetting_is_due(state, &walk) && (slot = forgetting_next(state, &walk)) != NO_SLOT) {
-        gossip_drop(&membership->gossip, slot);
-        struct merge_result result = merge_forget(state, slot);
-        partition_healing_former_add(healing, state, &result.dropped);
+        membership_forget(membership, slot);
     }
     struct henge_address address;
     while (tombstones_expire(&state->tombstones, state->now_ns, &address)) {

@@ -25,13 +25,13 @@ bool merge_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) {
     return true;
 }
 
-struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
+struct henge_address merge_forget(struct node_state *state, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const struct record *record = member->record;
     const struct liveness liveness = member_liveness(member);
-    struct merge_result result = {.outcome = MERGE_CHANGED, .slot = NO_SLOT};
+    struct henge_address dropped;
     tombstones_put(&state->tombstones, record->name_hash, &liveness, &record->address, false,
-                   state->now_ns, &result.dropped);
+                   state->now_ns, &dropped);
     tombstones_date(&state->tombstones, record->name_hash,
                     update_age_ms(table_status_age_ns(&state->table, slot, state->now_ns)));
     if (member->status == HENGE_DEAD && record->generation == liveness.generation) {
@@ -40,7 +40,7 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
         tombstones_prove(&state->tombstones, record->name_hash, &proof);
     }
     change_forget(state, slot);
-    return result;
+    return dropped;
 }
 
 bool merge_is_plausible(const struct node_state *state, uint64_t generation) {
@@ -104,12 +104,47 @@ static struct merge_result refused(struct node_state *state, uint32_t slot) {
     return (struct merge_result){.outcome = MERGE_REFUSED, .slot = slot};
 }
 
+/* The transition of a member that is not in the table. Call it before changing the tombstone. */
+static struct member_transition transition_of_unknown(const struct node_state *state,
+                                                      const struct update *update,
+                                                      enum held_in to) {
+    struct member_transition transition = {
+        .to = to, .after = update->liveness, .has_new_payload = to == HELD_IN_TABLE};
+    const struct tombstones *tombstones = &state->tombstones;
+    const struct tombstone *tombstone = tombstones_find(tombstones, update->name_hash);
+    if (tombstone != NULL) {
+        transition.from = HELD_IN_TOMBSTONE;
+        transition.before = tombstone->liveness;
+        transition.before_age_ns = tombstone_age_ns(tombstones, tombstone, state->now_ns);
+        transition.is_before_unconfirmed =
+            tombstone->is_second_hand &&
+            tombstone_kept_ns(tombstones, tombstone, state->now_ns) < suspicion_min_ns(state);
+    }
+    return transition;
+}
+
+/* The transition of the member in a slot. Call it before changing the member. */
+static struct member_transition transition_of_known(const struct node_state *state, uint32_t slot,
+                                                    const struct liveness *after,
+                                                    bool has_new_payload) {
+    return (struct member_transition){.from = HELD_IN_TABLE,
+                                      .to = HELD_IN_TABLE,
+                                      .before = member_liveness(member_at(state, slot)),
+                                      .after = *after,
+                                      .before_age_ns =
+                                          table_status_age_ns(&state->table, slot, state->now_ns),
+                                      .has_new_payload = has_new_payload};
+}
+
 /* Stores a DEAD or LEFT about an unknown member as a tombstone, so that an older update cannot
  * admit the member. */
 static struct merge_result merge_tombstone(struct node_state *state, const struct update *update,
                                            const struct record_fields *fields,
                                            enum merge_origin origin) {
-    struct merge_result result = {.outcome = MERGE_CHANGED, .slot = NO_SLOT, .is_tombstone = true};
+    struct merge_result result = {.outcome = MERGE_CHANGED,
+                                  .slot = NO_SLOT,
+                                  .transition =
+                                      transition_of_unknown(state, update, HELD_IN_TOMBSTONE)};
     tombstones_put(&state->tombstones, update->name_hash, &update->liveness,
                    fields != NULL ? &fields->address : NULL, origin == MERGE_SYNC, state->now_ns,
                    &result.dropped);
@@ -142,14 +177,6 @@ static bool reserve(struct node_state *state, const struct liveness *after, uint
            (after->status != HENGE_SUSPECT || suspicions_reserve(&state->suspicions));
 }
 
-static void note_return(const struct liveness *dead, const struct liveness *after, uint64_t dead_ns,
-                        struct merge_result *result) {
-    result->was_dead = true;
-    result->has_returned = after->generation == dead->generation;
-    result->dead_version = dead->version;
-    result->dead_ns = dead_ns;
-}
-
 static struct merge_result admit(struct node_state *state, const struct update *update,
                                  const struct record_fields *fields, enum merge_origin origin) {
     const bool is_suspect = update->liveness.status == HENGE_SUSPECT;
@@ -167,17 +194,10 @@ static struct merge_result admit(struct node_state *state, const struct update *
         record_release(state->store, record);
         return no_slot(state);
     }
-    const struct tombstone *tombstone = tombstones_find(&state->tombstones, update->name_hash);
-    struct merge_result result = {
-        .outcome = MERGE_CHANGED, .slot = slot, .is_new = true, .is_new_payload = true};
-    if (tombstone != NULL && tombstone->liveness.status == HENGE_DEAD &&
-        update->liveness.status < HENGE_DEAD) {
-        note_return(&tombstone->liveness, &update->liveness,
-                    tombstone_age_ns(&state->tombstones, tombstone, state->now_ns), &result);
-        result.is_unconfirmed_death =
-            tombstone->is_second_hand && tombstone_kept_ns(&state->tombstones, tombstone,
-                                                           state->now_ns) < suspicion_min_ns(state);
-    }
+    const struct merge_result result = {.outcome = MERGE_CHANGED,
+                                        .slot = slot,
+                                        .transition =
+                                            transition_of_unknown(state, update, HELD_IN_TABLE)};
     tombstones_remove(&state->tombstones, update->name_hash);
     change_member(state, slot, &update->liveness, record, update, change_origins[origin]);
     if (is_suspect) {
@@ -263,12 +283,13 @@ static bool downgrade_unproven(const struct member *member, struct update *updat
 
 /* Records the address of the process that has lost this name, so that it can be notified. */
 static void note_loser(const struct member *member, const struct record_fields *fields,
-                       bool has_held_lost, struct merge_result *result) {
+                       enum merge_rivalry rivalry, bool has_held_lost,
+                       struct merge_result *result) {
     const struct henge_address *held = &member->record->address;
     if (member->status >= HENGE_DEAD || memcmp(&fields->address, held, sizeof(*held)) == 0) {
         return;
     }
-    result->is_replaced = true;
+    result->rivalry = rivalry;
     result->loser = has_held_lost ? *held : fields->address;
 }
 
@@ -283,16 +304,15 @@ static void note_conflict(struct node_state *state, uint32_t slot, const struct 
         return;
     }
     if (received->generation > held->generation) {
-        note_loser(member, fields, true, result);
+        note_loser(member, fields, RIVALRY_SUPERSEDED, true, result);
     }
     if (received->generation != held->generation ||
         received->payload_version != held->payload_version) {
         return;
     }
     state->counters.conflicts++;
-    result->is_conflict = true;
-    note_loser(member, fields, order > 0, result);
-    if (state->observer.on_conflict != NULL && result->is_replaced) {
+    note_loser(member, fields, RIVALRY_CONFLICT, order > 0, result);
+    if (state->observer.on_conflict != NULL && result->rivalry == RIVALRY_CONFLICT) {
         state->observer.on_conflict(state->observer.context, slot, &fields->address,
                                     fields->generation);
     }
@@ -306,24 +326,14 @@ static bool is_other_name(const struct member *member, const struct update *upda
             memcmp(fields->name, member->record->name, fields->name_bytes) != 0);
 }
 
-/* Records whether the member dies, returns or leaves, and updates its tombstone. The table still
- * has the old state at this point. */
-static void note_transition(struct node_state *state, const struct liveness *after,
-                            const struct update *update, int order, struct merge_result *result) {
+/* Gives a member that leaves a tombstone with its proof, and removes that of a member that is live
+ * again. The table still has the old state at this point. */
+static void update_tombstone(struct node_state *state, const struct update *update, int order,
+                             struct merge_result *result) {
     const struct member *member = member_at(state, result->slot);
-    result->is_lost = member->status < HENGE_DEAD && after->status == HENGE_DEAD;
-    result->is_revived = member->status >= HENGE_DEAD && after->status < HENGE_DEAD;
-    if (member->status == HENGE_SUSPECT && after->status == HENGE_ALIVE) {
-        result->suspect_ns = table_status_age_ns(&state->table, result->slot, state->now_ns);
-    }
-    if (result->is_revived) {
+    if (transition_revives_slot(&result->transition)) {
         tombstones_remove(&state->tombstones, update->name_hash);
-        if (member->status == HENGE_DEAD) {
-            const struct liveness dead = member_liveness(member);
-            note_return(&dead, after,
-                        table_status_age_ns(&state->table, result->slot, state->now_ns), result);
-        }
-    } else if (after->status == HENGE_LEFT && order > 0) {
+    } else if (result->transition.after.status == HENGE_LEFT && order > 0) {
         tombstones_put(&state->tombstones, update->name_hash, &update->liveness,
                        &member->record->address, false, state->now_ns, &result->dropped);
         tombstones_prove(&state->tombstones, update->name_hash, &update->proof);
@@ -343,17 +353,17 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
     const struct member_state received = {update->liveness, payload_key_of_update(update, fields)};
     const struct member_state after = member_state_merge(&held, &received);
     const int order = liveness_compare(&received.liveness, &held.liveness);
-    struct merge_result result = {
-        .slot = slot, .before_status = member->status, .members_before = table_size(&state->table)};
+    struct merge_result result = {.slot = slot};
     note_conflict(state, slot, &held.payload, &received.payload, fields, &result);
-    result.is_new_payload = payload_compare(&after.payload, &held.payload) != 0;
+    const bool has_new_payload = payload_compare(&after.payload, &held.payload) != 0;
     /* With neither a newer incarnation nor a newer payload, the update can only add reporters. */
-    if (order <= 0 && !result.is_new_payload) {
-        result.is_confirmation = order == 0 && held.liveness.status == HENGE_SUSPECT &&
-                                 suspicion_add_reporters(state, slot, update);
-        result.outcome = result.is_confirmation ? MERGE_CHANGED
-                         : order < 0            ? MERGE_BEHIND
-                                                : MERGE_SAME;
+    if (order <= 0 && !has_new_payload) {
+        result.outcome = order < 0 ? MERGE_BEHIND : MERGE_SAME;
+        if (order == 0 && held.liveness.status == HENGE_SUSPECT &&
+            suspicion_add_reporters(state, slot, update)) {
+            result.outcome = MERGE_CHANGED;
+            result.transition = transition_of_known(state, slot, &held.liveness, false);
+        }
         return result;
     }
     /* A new generation is accepted only with its payload. */
@@ -361,13 +371,14 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
         return refused(state, slot);
     }
     struct record *record =
-        record_after(state, member_at(state, slot)->record, update,
-                     result.is_new_payload ? fields : NULL, after.liveness.generation);
+        record_after(state, member_at(state, slot)->record, update, has_new_payload ? fields : NULL,
+                     after.liveness.generation);
     if (record == NULL) {
         return refused(state, slot);
     }
     result.outcome = MERGE_CHANGED;
-    note_transition(state, &after.liveness, update, order, &result);
+    result.transition = transition_of_known(state, slot, &after.liveness, has_new_payload);
+    update_tombstone(state, update, order, &result);
     change_member(state, slot, &after.liveness, record, update, change_origins[origin]);
     if (order >= 0 && after.liveness.status == HENGE_SUSPECT) {
         (void)suspicion_add_reporters(state, slot, update);
@@ -412,11 +423,11 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     const bool is_unverified = state->settings.verifies_deaths &&
                                (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
                                downgrade_unproven(member, &received, sender);
-    const bool is_suspicion = is_unverified || (origin == MERGE_SYNC &&
-                                                downgrade_to_suspicion(member, &received, sender));
+    const bool is_downgraded = is_unverified || (origin == MERGE_SYNC &&
+                                                 downgrade_to_suspicion(member, &received, sender));
     struct merge_result result =
         merge_known(state, slot, &received, is_unverified ? NULL : fields, origin);
-    result.is_suspicion = is_suspicion && result.outcome == MERGE_CHANGED;
+    result.is_downgraded = is_downgraded && result.outcome == MERGE_CHANGED;
     return result;
 }
 

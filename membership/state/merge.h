@@ -7,6 +7,7 @@
 #define MEMBERSHIP_STATE_MERGE_H
 
 #include "henge/address.h"
+#include "membership/state/transition.h"
 #include "membership/state/update.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -29,32 +30,22 @@ enum merge_outcome {
     MERGE_REFUSED /* a limit, out of memory, a generation too far ahead, or no payload */
 };
 
-/* What a merge has changed. */
+/* Whether the merge has found two processes, at different addresses, that use the member's name. */
+enum merge_rivalry {
+    RIVALRY_NONE = 0,
+    RIVALRY_SUPERSEDED, /* the later generation wins */
+    RIVALRY_CONFLICT    /* they have the same generation and payload version */
+};
+
 struct merge_result {
     enum merge_outcome outcome;
-    uint32_t slot;        /* NO_SLOT if the member is not in the table */
-    bool is_new;          /* the member was not in the table */
-    bool is_new_payload;  /* other members may lack the record too */
-    bool is_confirmation; /* only the set of reporters has grown */
-    bool is_shared_death; /* this node declared a death that other members are declaring too */
-    bool is_suspicion;    /* a DEAD from a peer's table was downgraded to a suspicion */
-    bool is_tombstone;    /* DEAD or LEFT of a member that is not in the table */
-    bool is_table_full;   /* rejected because every slot has a live member */
+    uint32_t slot;                       /* NO_SLOT if the member is not in the table */
+    struct member_transition transition; /* zero unless another member has changed */
+    bool is_downgraded; /* with MERGE_CHANGED: a DEAD or LEFT was merged as a suspicion */
+    bool is_table_full; /* with MERGE_REFUSED: every slot has a live member */
 
-    uint8_t before_status;     /* of a member that was in the table */
-    uint32_t members_before;   /* ALIVE and SUSPECT members, including this node */
-    bool is_lost;              /* it was ALIVE or SUSPECT and is DEAD now */
-    bool is_revived;           /* it was DEAD or LEFT in the table and is alive again */
-    uint64_t suspect_ns;       /* the length of the suspicion that it has just refuted, or 0 */
-    bool was_dead;             /* it was DEAD here, or a DEAD tombstone, and is alive again */
-    bool has_returned;         /* likewise, in the same generation */
-    bool is_unconfirmed_death; /* the tombstone has only just come from a peer's table */
-    uint32_t dead_version;     /* with was_dead: the version that was DEAD */
-    uint64_t dead_ns;          /* with was_dead: for how long */
-
-    bool is_replaced; /* the process at `loser` has lost this name to another address */
-    bool is_conflict; /* with is_replaced: both processes use the same payload version */
-    struct henge_address loser;
+    enum merge_rivalry rivalry;
+    struct henge_address loser; /* of the rivalry */
 
     /* The address of a former peer whose tombstone was displaced. The family is 0 if there is
      * none. */
@@ -78,8 +69,9 @@ void merge_self(struct node_state *state, const struct liveness *liveness, struc
 /* Adopts a peer's time of death for a DEAD member, unless the two agree to within a probe period.
  * Returns true if it did. */
 bool merge_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns);
-/* Removes a DEAD or LEFT member, leaving only its tombstone. */
-struct merge_result merge_forget(struct node_state *state, uint32_t slot);
+/* Removes a DEAD or LEFT member, leaving only its tombstone. Returns the address that this has
+ * displaced, as in merge_result.dropped. */
+struct henge_address merge_forget(struct node_state *state, uint32_t slot);
 
 /* False if the generation is too far in the future to be accepted. */
 bool merge_is_plausible(const struct node_state *state, uint64_t generation);

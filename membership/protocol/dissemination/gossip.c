@@ -176,18 +176,18 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state,
 }
 
 /* Sets the class and the number of waves (see gossip.h). */
-static void set_waves(const struct node_state *state, const struct merge_result *result,
+static void set_waves(const struct node_state *state, uint8_t status,
+                      const struct member_transition *transition, bool is_shared_death,
                       struct gossip_entry *entry) {
-    uint8_t status = member_at(state, result->slot)->status;
-    if (!state->settings.profile->is_event_driven || result->is_new_payload) {
+    if (!state->settings.profile->is_event_driven || transition->has_new_payload) {
         return;
     }
-    if (status == HENGE_SUSPECT) {
-        entry->waves = result->is_confirmation ? 1 : 2;
-        if (result->is_confirmation) {
-            entry->class = GOSSIP_LATER;
-        }
-    } else if (status == HENGE_DEAD && result->is_shared_death) {
+    if (transition_confirms_suspicion(transition)) {
+        entry->waves = 1;
+        entry->class = GOSSIP_LATER;
+    } else if (status == HENGE_SUSPECT) {
+        entry->waves = 2;
+    } else if (is_shared_death) {
         entry->waves = 2;
         /* Skips the first wave, whose targets are random. */
         entry->transmissions = gossip_first_width(state) & 0xffu;
@@ -195,21 +195,24 @@ static void set_waves(const struct node_state *state, const struct merge_result 
     }
 }
 
-void gossip_enqueue(struct gossip *gossip, struct node_state *state,
-                    const struct merge_result *result) {
-    if (result->outcome != MERGE_CHANGED || result->slot == NO_SLOT) {
-        return;
-    }
-    uint8_t status = member_at(state, result->slot)->status;
+void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
+                    const struct member_transition *transition, bool is_shared_death) {
+    const uint8_t status = member_at(state, slot)->status;
+    const bool is_revived = transition_revives_slot(transition);
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
-                                 .is_full = result->is_new_payload || result->is_revived};
+                                 .is_full = transition->has_new_payload || is_revived};
     if (status == HENGE_LEFT) {
         entry.class = GOSSIP_OWN;
-    } else if (result->is_new || (result->is_new_payload && !result->is_revived)) {
+    } else if (transition->has_new_payload && !is_revived) {
         entry.class = GOSSIP_PAYLOAD;
     }
-    set_waves(state, result, &entry);
-    enqueue_slot(gossip, state, result->slot, entry);
+    set_waves(state, status, transition, is_shared_death, &entry);
+    enqueue_slot(gossip, state, slot, entry);
+}
+
+void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot) {
+    static const struct member_transition unchanged;
+    gossip_enqueue(gossip, state, slot, &unchanged, false);
 }
 
 void gossip_enqueue_own(struct gossip *gossip, struct node_state *state) {

@@ -89,9 +89,12 @@ struct node_state;
 void gossip_init(struct gossip *gossip, struct node_state *state);
 void gossip_deinit(struct gossip *gossip);
 
-/* Queues the update that resulted from a merge. */
-void gossip_enqueue(struct gossip *gossip, struct node_state *state,
-                    const struct merge_result *result);
+/* Queues the update that resulted from a merge. A death is shared if this node has declared it and
+ * other members are doing so too. */
+void gossip_enqueue(struct gossip *gossip, struct node_state *state, uint32_t slot,
+                    const struct member_transition *transition, bool is_shared_death);
+/* Queues a member's status again, as if it were new. */
+void gossip_repeat(struct gossip *gossip, struct node_state *state, uint32_t slot);
 /* Queues an update about this node, ahead of all others. */
 void gossip_enqueue_own(struct gossip *gossip, struct node_state *state);
 void gossip_tombstone(struct gossip *gossip, struct node_state *state, const struct update *update);

@@ -267,8 +267,8 @@ Test(dissemination, status_leaves_room_for_payloads) {
                       cluster->now_ns);
     }
     uint32_t slot = membership_slots(membership) - 1;
-    struct merge_result news = {.outcome = MERGE_CHANGED, .slot = slot, .is_new_payload = true};
-    gossip_enqueue(&membership->gossip, &membership->state, &news);
+    struct member_transition news = {.has_new_payload = true};
+    gossip_enqueue(&membership->gossip, &membership->state, slot, &news, false);
     cr_assert_eq(gossip_entry_of(&membership->gossip, slot)->class, GOSSIP_PAYLOAD);
     cluster->loss_permille = 1000;
     cluster->nodes[0].is_dirty = true;

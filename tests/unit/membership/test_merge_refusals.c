@@ -55,6 +55,6 @@ Test(merge_refusals, a_name_with_the_same_hash_does_not_take_a_members_place) {
 
 Test(merge_refusals, nothing_is_held_about_an_unknown_name_until_it_has_a_tombstone) {
     cr_expect_eq(merge_held_update(state, hash64_text("first"), true).liveness.generation, 0);
-    cr_assert(merge_as_first("first", 5, HENGE_DEAD).is_tombstone);
+    cr_assert_eq(merge_as_first("first", 5, HENGE_DEAD).transition.to, HELD_IN_TOMBSTONE);
     cr_expect_eq(merge_held_update(state, hash64_text("first"), true).liveness.generation, 5);
 }
