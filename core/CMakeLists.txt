@@ -13,13 +13,16 @@ henge_room(runtime
         health/application_conditions.c health/condition_readers.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c health/majority.c health/zone_balance.c
-        runtime/address_watch.c runtime/broadcasts.c runtime/control.c runtime/inbox.c
-        runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
-        runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c
-        runtime/versions.c runtime/view_holders.c runtime/node_census.c runtime/node_hints.c
-        runtime/node_topology.c runtime/evidence.c runtime/link_table.c runtime/offload.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/suppression.c faults/zones.c
+        service/node_census.c service/node_hints.c service/node_topology.c
+        events/broadcasts.c events/node_event.c events/subscriptions.c
+        background/maintenance.c background/offload.c background/seed_names.c
+        runtime/registry.c runtime/versions.c runtime/view_holders.c
+        queues/control.c queues/inbox.c queues/role_queues.c
+        admission/io_admission.c
+        evidence/evidence.c evidence/link_table.c
+        diagnostics/address_watch.c diagnostics/node_log.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c

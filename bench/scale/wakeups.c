@@ -1,7 +1,7 @@
 /* bench/scale/wakeups.c - see wakeups.h. */
 #include "bench/scale/wakeups.h"
 #include "core/runtime/runtime_internal.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 
 bool wakeups_has_events(const struct henge_node *node) {
     const struct subscriptions *subscriptions = node->subscriptions;

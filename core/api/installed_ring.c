@@ -2,7 +2,7 @@
  * thread validates and serializes the members. The gossip thread then installs the bytes, just as
  * it does with those from other nodes (core/node/gossip_installed.c). */
 #include "henge/installed_ring.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
 #include "ring/member_list.h"
 #include <inttypes.h>

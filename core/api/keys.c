@@ -2,7 +2,7 @@
  * (key_spread.h), and the calling thread saves the keys between them. */
 #include "henge/keys.h"
 #include "core/roles/key_spread.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
 #include <stdio.h>
 #include <string.h>

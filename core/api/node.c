@@ -12,13 +12,13 @@
 #include "core/health/health_report.h"
 #include "core/config/config.h"
 #include "core/roles/node_lifecycle.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/api/node_check.h"
 #include "core/api/node_internal.h"
 #include "core/api/node_join.h"
 #include "core/runtime/registry.h"
-#include "core/runtime/seed_names.h"
-#include "core/runtime/subscriptions.h"
+#include "core/background/seed_names.h"
+#include "core/events/subscriptions.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* core/api/node_calls.c - the remaining functions of henge/node.h: leaving, and operator changes.
  * Most are control calls, which gossip_control.c executes. */
 #include "base/clock.h"
-#include "core/runtime/maintenance.h"
-#include "core/runtime/node_hints.h"
+#include "core/background/maintenance.h"
+#include "core/service/node_hints.h"
 #include "core/runtime/registry.h"
-#include "core/runtime/seed_names.h"
+#include "core/background/seed_names.h"
 #include "henge/node.h"
 #include <string.h>
 

@@ -2,9 +2,9 @@
 #include "core/api/node_join.h"
 #include "base/clock.h"
 #include "core/config/config.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
-#include "core/runtime/seed_names.h"
+#include "core/background/seed_names.h"
 #include "henge/node.h"
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #include "core/api/node_maintain.h"
 #include "base/log.h"
 #include "core/api/node_join.h"
-#include "core/runtime/maintenance.h"
-#include "core/runtime/offload.h"
+#include "core/background/maintenance.h"
+#include "core/background/offload.h"
 #include "core/runtime/registry.h"
 #include <signal.h>
 

@@ -4,9 +4,9 @@
  * read the seeds from it. Only this file writes node->config, under the seeds' lock, and it writes
  * only the reloadable settings. The others can therefore be read without the lock. */
 #include "core/config/config.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
-#include "core/runtime/seed_names.h"
+#include "core/background/seed_names.h"
 #include "henge/node.h"
 #include <string.h>
 

@@ -15,7 +15,7 @@
 #include "core/api/node_maintain.h"
 #include "core/runtime/registry.h"
 #include "core/api/runtime_parts.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -11,7 +11,7 @@
 #include "core/api/node_internal.h"
 #include "core/api/node_maintain.h"
 #include "core/api/runtime_tables.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* core/api/watchdog.c - creates a watchdog. The other functions of henge/watchdog.h are in
- * core/runtime/evidence.c. */
+ * core/evidence/evidence.c. */
 #include "core/runtime/registry.h"
 #include "core/runtime/runtime_internal.h"
 

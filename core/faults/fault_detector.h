@@ -1,4 +1,4 @@
-/* core/faults/fault_detector.h - turns a node's evidence (core/runtime/evidence.h) into its fault
+/* core/faults/fault_detector.h - turns a node's evidence (core/evidence/evidence.h) into its fault
  * report (core/record/fault_report.h), and advertises that.
  *
  * It runs on the gossip thread, which keeps working when the application's threads hang. A healthy

@@ -9,7 +9,7 @@
  * partitioned once four links between them fail that have no member in common, and a third zone
  * needs at least four owners to bridge them. */
 #include "core/faults/observations.h"
-#include "core/runtime/node_hints.h"
+#include "core/service/node_hints.h"
 #include <string.h>
 
 /* --- A zone that may have failed --- */

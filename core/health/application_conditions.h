@@ -6,7 +6,7 @@
 #ifndef CORE_HEALTH_APPLICATION_CONDITIONS_H
 #define CORE_HEALTH_APPLICATION_CONDITIONS_H
 
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 
 struct application_condition {
     /* Any thread. */

@@ -3,7 +3,7 @@
 #ifndef CORE_HEALTH_CONDITION_INPUTS_H
 #define CORE_HEALTH_CONDITION_INPUTS_H
 
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 #include "henge/node.h"
 
 bool member_has_trouble(const struct record *record, enum member_trouble trouble);

@@ -8,7 +8,7 @@
 #define CORE_HEALTH_CONDITION_POSTS_H
 
 #include "core/health/condition_text.h"
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 
 /* Posts the cause and the remedy of `state`, or withdraws the condition if that is NULL. Repeating
  * a post costs only a hash, so call it on every evaluation; that also retries a post for which

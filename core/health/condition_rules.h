@@ -4,7 +4,7 @@
 #ifndef CORE_HEALTH_CONDITION_RULES_H
 #define CORE_HEALTH_CONDITION_RULES_H
 
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 #include "core/health/condition_text.h"
 #include "henge/conditions.h"
 

@@ -1,5 +1,5 @@
 /* core/health/conditions.h - evaluates the health conditions of a node (henge/conditions.h), logs
- * their changes and emits the events for them. core/runtime/condition_list.h lists them.
+ * their changes and emits the events for them. core/diagnostics/condition_list.h lists them.
  *
  * The rules are evaluated after every step of the node, before a call that affects them returns,
  * and once a second while any of them holds; a healthy idle node is never woken for them.

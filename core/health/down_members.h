@@ -9,7 +9,7 @@
 #ifndef CORE_HEALTH_DOWN_MEMBERS_H
 #define CORE_HEALTH_DOWN_MEMBERS_H
 
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 #include "henge/conditions.h"
 #include "membership/departures.h"
 

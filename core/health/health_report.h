@@ -7,7 +7,7 @@
 #ifndef CORE_HEALTH_HEALTH_REPORT_H
 #define CORE_HEALTH_HEALTH_REPORT_H
 
-#include "core/runtime/condition_state.h"
+#include "core/diagnostics/condition_state.h"
 #include "henge/conditions.h"
 
 /* Gossip thread. Publishes the lists that are not current; a failed allocation is retried.

@@ -4,7 +4,7 @@
  * needs escaping. */
 #include "base/clock.h"
 #include "core/metrics/metric_table.h"
-#include "core/runtime/condition_list.h"
+#include "core/diagnostics/condition_list.h"
 #include "henge/conditions.h"
 #include "henge/stats.h"
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "core/metrics/metric_list.h"
 #include "core/runtime/runtime_internal.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include "core/runtime/view_holders.h"
 #include <string.h>
 

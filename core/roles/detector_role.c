@@ -2,7 +2,7 @@
 #include "core/roles/detector_role.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "core/runtime/node_hints.h"
+#include "core/service/node_hints.h"
 
 enum { BATCH = 256 };
 #define APPLICATION_HINTS_INTERVAL_NS (5 * NS_PER_MS)

@@ -5,7 +5,7 @@
 #include "core/health/conditions.h"
 #include "core/faults/fault_detector.h"
 #include "core/roles/store_link.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include "core/roles/placement_writer.h"
 #include <string.h>
 

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/roles/placement_writer.h"
-#include "core/runtime/node_event.h"
+#include "core/events/node_event.h"
 #include "membership/wire/message.h"
 #include <inttypes.h>
 #include <stdio.h>

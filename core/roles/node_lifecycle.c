@@ -3,7 +3,7 @@
 #include "base/random.h"
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
-#include "core/runtime/broadcasts.h"
+#include "core/events/broadcasts.h"
 #include "core/faults/fault_detector.h"
 #include "core/health/condition_inputs.h"
 #include "core/roles/detector_role.h"
@@ -15,8 +15,8 @@
 #include "membership/state/record_marks.h"
 #include "base/hash.h"
 #include "core/config/config.h"
-#include "core/runtime/maintenance.h"
-#include "core/runtime/subscriptions.h"
+#include "core/background/maintenance.h"
+#include "core/events/subscriptions.h"
 #include <string.h>
 
 static bool to_detector(void *context, const struct role_message *message) {

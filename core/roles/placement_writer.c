@@ -1,7 +1,7 @@
 /* core/roles/placement_writer.c - see placement_writer.h. */
 #include "core/roles/placement_writer.h"
 #include "base/hash.h"
-#include "core/runtime/maintenance.h"
+#include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
 #include <pthread.h>
 #include <sched.h>

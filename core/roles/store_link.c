@@ -5,7 +5,7 @@
 #include "core/node/own_record.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include "membership/wire/message.h"
 #include "ring/zone_risk.h"
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* services/messenger/broadcasts.c - short messages to all members: henge_broadcast, and the events
- * for received broadcasts. They travel through the gossip thread (core/runtime/broadcasts.h), not
+ * for received broadcasts. They travel through the gossip thread (core/events/broadcasts.h), not
  * over the messenger's connections. */
 #include "services/messenger/messenger_internal.h"
-#include "core/runtime/broadcasts.h"
+#include "core/events/broadcasts.h"
 #include "core/runtime/registry.h"
 #include <string.h>
 

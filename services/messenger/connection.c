@@ -6,7 +6,7 @@
  *     server   OPEN -> CLOSING
  *
  * The client sends its hello first, and the peer's I/O thread hands the connection to one of its
- * messengers (core/runtime/inbox.h). That messenger replies with its own hello, after which both
+ * messengers (core/queues/inbox.h). That messenger replies with its own hello, after which both
  * sides have the session keys.
  *
  * The I/O thread drops a connection whose hello is late, or that arrives in a large burst. No

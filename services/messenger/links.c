@@ -1,5 +1,5 @@
 /* services/messenger/links.c - records the symptoms of connections in the node's link table
- * (core/runtime/link_table.h), under a managed topology.
+ * (core/evidence/link_table.h), under a managed topology.
  *
  * A reply may be slow by design, so silence alone is not a failure. The failures are a connection
  * that cannot be established, packets that the peer's kernel does not acknowledge, and a request

@@ -46,7 +46,7 @@
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
-#include "core/runtime/inbox.h"
+#include "core/queues/inbox.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/messenger.h"
 #include "io/crypto/seal.h"

@@ -11,7 +11,7 @@
  * A silence check (detector_check_silence) comes much sooner, and only from a replica's messenger.
  * That also expects input after a steady stream of messages, which covers a primary that only sends
  * requests to this member. */
-#include "core/runtime/node_hints.h"
+#include "core/service/node_hints.h"
 #include "services/messenger/messenger_internal.h"
 
 enum {

@@ -29,7 +29,7 @@
 #include "base/caller_struct.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/events.h"
 #include <stdlib.h>

@@ -8,7 +8,7 @@ cd "$top" || exit 1
 # Prints "name SEVERITY [R] [S]" for each row.
 awk -F'[(), ]+' '/^    (NODE|SERVICE)\(/ {
     print $4, $5 (/UNREADY/ ? " R" : "") (/UNSTABLE/ ? " S" : "")
-}' core/runtime/condition_list.h | sort >"$scratch/listed"
+}' core/diagnostics/condition_list.h | sort >"$scratch/listed"
 awk -F' *[|] *' '/^#/ { severity = "" }
     $2 == "Critical" || $2 == "Warning" { severity = toupper($2) }
     severity && $2 ~ /^`/ && $4 != "" {

@@ -1,8 +1,8 @@
 /* Three whole nodes. The input says what their operators do, and what becomes of each packet
  * between them. */
 #include "base/hash.h"
-#include "core/runtime/node_census.h"
-#include "core/runtime/node_topology.h"
+#include "core/service/node_census.h"
+#include "core/service/node_topology.h"
 #include "core/record/topology_record.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/meddling.h"

@@ -1,7 +1,7 @@
 /* tests/fuzz/small_runtime.c - a runtime without threads has room for thousands of streams. To
  * allocate and to scan them would be most of a fuzzer's work, so it gets the pools of one with
  * threads. */
-#include "core/runtime/role_queues.h"
+#include "core/queues/role_queues.h"
 
 __typeof__(pool_sizes_of) __real_pool_sizes_of, __wrap_pool_sizes_of;
 struct pool_sizes __wrap_pool_sizes_of(const struct henge_config *config) {

@@ -1,9 +1,9 @@
 /* conditions.h - the rules of the health conditions that a replica posts to its
- * node (core/runtime/condition_list.h). Shard 0. */
+ * node (core/diagnostics/condition_list.h). Shard 0. */
 #ifndef SERVICES_REPLICA_MEMBER_CONDITIONS_H
 #define SERVICES_REPLICA_MEMBER_CONDITIONS_H
 
-#include "core/runtime/condition_list.h"
+#include "core/diagnostics/condition_list.h"
 #include "henge/conditions.h"
 #include "services/replica/rules/clock_judge.h"
 

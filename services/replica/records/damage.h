@@ -15,7 +15,7 @@
 #ifndef SERVICES_REPLICA_RECORDS_DAMAGE_H
 #define SERVICES_REPLICA_RECORDS_DAMAGE_H
 
-#include "core/runtime/offload.h"
+#include "core/background/offload.h"
 #include "henge/config.h"
 #include "henge/status.h"
 #include "services/replica/memory/blocks.h"

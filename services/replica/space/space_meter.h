@@ -4,7 +4,7 @@
 #ifndef SERVICES_REPLICA_SPACE_SPACE_METER_H
 #define SERVICES_REPLICA_SPACE_SPACE_METER_H
 
-#include "core/runtime/offload.h"
+#include "core/background/offload.h"
 #include "services/replica/space/volumes.h"
 
 struct space_meter; /* opaque */

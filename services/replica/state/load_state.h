@@ -4,7 +4,7 @@
 #ifndef SERVICES_REPLICA_STATE_LOAD_STATE_H
 #define SERVICES_REPLICA_STATE_LOAD_STATE_H
 
-#include "core/runtime/durations.h"
+#include "core/diagnostics/durations.h"
 #include "henge/load.h"
 
 enum { LOAD_RUNS_MAX = 64, HOT_CANDIDATES = 64 };

@@ -1,11 +1,11 @@
 /* health_state.h - what a member has observed about its topology, and the rules
- * of the health conditions that it posts to its node (core/runtime/condition_list.h). Only the
+ * of the health conditions that it posts to its node (core/diagnostics/condition_list.h). Only the
  * thread that polls the topology uses it. */
 #ifndef SERVICES_TOPOLOGY_MEMBER_HEALTH_STATE_H
 #define SERVICES_TOPOLOGY_MEMBER_HEALTH_STATE_H
 
 #include "core/health/condition_text.h"
-#include "core/runtime/condition_list.h"
+#include "core/diagnostics/condition_list.h"
 #include "services/topology/member/outage.h"
 #include "services/topology/coordinator/interface.h"
 

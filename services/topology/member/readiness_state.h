@@ -7,7 +7,7 @@
 #define SERVICES_TOPOLOGY_MEMBER_READINESS_STATE_H
 
 #include "base/log_pace.h"
-#include "core/runtime/offload.h"
+#include "core/background/offload.h"
 #include "services/topology/member/member_file.h"
 
 /* Every poll checks these in order, and stops at the first that applies. */

@@ -4,7 +4,7 @@
  * Roll calls are numbered, and concurrent checks share them. A node has one census at a time, so a
  * roll call yields to the coordinator and starts over afterwards: it never delays a failover. */
 #include "base/hash.h"
-#include "core/runtime/node_census.h"
+#include "core/service/node_census.h"
 #include "services/topology/member/topology_internal.h"
 
 #define COLLECT_NS (10 * NS_PER_MS)

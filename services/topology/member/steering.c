@@ -2,9 +2,9 @@
  * view, store results and census answers, and executes its requests. */
 #include "services/topology/member/extensions.h"
 #include "base/hash.h"
-#include "core/runtime/node_census.h"
-#include "core/runtime/node_hints.h"
-#include "core/runtime/subscriptions.h"
+#include "core/service/node_census.h"
+#include "core/service/node_hints.h"
+#include "core/events/subscriptions.h"
 #include "io/transport/descriptor_set.h"
 #include "core/record/space_report.h"
 #include "services/topology/member/topology_internal.h"

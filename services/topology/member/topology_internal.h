@@ -1,6 +1,6 @@
 /* topology_internal.h - the state behind henge/topology.h. One application thread
  * at a time uses it. A replica's topology leaves its disk writes and the coordinator's steps to
- * other threads (core/runtime/offload.h).
+ * other threads (core/background/offload.h).
  *
  * Invariant: the node answers requests in an epoch only after it has synced that epoch, no thread
  * holds an older view, and the epoch names this member's disk.
@@ -40,10 +40,10 @@
 #include "base/random.h"
 #include "core/record/change_phase.h"
 #include "core/roles/topology_link.h"
-#include "core/runtime/node_topology.h"
-#include "core/runtime/offload.h"
+#include "core/service/node_topology.h"
+#include "core/background/offload.h"
 #include "core/runtime/registry.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include "henge/health.h"
 #include "core/record/fault_report.h"
 #include "core/record/range_walk.h"

@@ -1,5 +1,5 @@
 /* Operations that pass between the shards of a member, and the connections that this saves. */
-#include "core/runtime/inbox.h"
+#include "core/queues/inbox.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/scan.h"
 #include "services/replica/state/state.h"

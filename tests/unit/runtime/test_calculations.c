@@ -1,7 +1,7 @@
 /* The calculations around a node: when to publish, its own record, timers, affinity. */
 #include "base/clock.h"
 #include "core/threads/affinity.h"
-#include "core/runtime/durations.h"
+#include "core/diagnostics/durations.h"
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
 #include "core/node/publication.h"

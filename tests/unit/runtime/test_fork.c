@@ -1,6 +1,6 @@
 /* A forked child has its parent's runtimes, but not their threads. Its calls return, and whatever
  * it does the parent's node goes on. */
-#include "core/runtime/seed_names.h"
+#include "core/background/seed_names.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
 #include <signal.h>

@@ -1,6 +1,6 @@
 /* What the log says about senders whose packets are refused. */
 #include "base/clock.h"
-#include "core/runtime/node_log.h"
+#include "core/diagnostics/node_log.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* What the topology service asks of a node, with real threads. */
-#include "core/runtime/node_topology.h"
+#include "core/service/node_topology.h"
 #include "core/runtime/registry.h"
 #include "henge/installed_ring.h"
 #include "henge/primary.h"

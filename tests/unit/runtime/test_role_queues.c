@@ -1,5 +1,5 @@
 /* The pools of a runtime follow the nodes it is configured for, within bounds. */
-#include "core/runtime/role_queues.h"
+#include "core/queues/role_queues.h"
 #include <criterion/criterion.h>
 
 static struct pool_sizes limits(uint32_t nodes, uint32_t receive_buffers) {

@@ -1,7 +1,7 @@
 /* Seeds of a join: every one of them gets its turn, and the log says so once and not every second.
  */
 #include "core/roles/gossip_role.h"
-#include "core/runtime/seed_names.h"
+#include "core/background/seed_names.h"
 #include "tests/support/nodes.h"
 #include "tests/support/fake_resolver.h"
 #include "tests/support/tier.h"

@@ -2,7 +2,7 @@
  * other, and does not wake for nothing. */
 #include "base/clock.h"
 #include "core/runtime/runtime_internal.h"
-#include "core/runtime/subscriptions.h"
+#include "core/events/subscriptions.h"
 #include <criterion/criterion.h>
 #include <poll.h>
 #include <pthread.h>

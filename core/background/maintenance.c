@@ -1,0 +1,150 @@
+/* core/background/maintenance.c - see maintenance.h. */
+#include "core/background/maintenance.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "core/runtime/registry.h"
+#include "core/background/seed_names.h"
+#include <string.h>
+
+static bool has_files(const struct henge_node *node) {
+    return node->config.data_dir[0] != '\0';
+}
+
+void maintenance_open(struct henge_node *node) {
+    struct node_files *files = &node->files;
+    const uint64_t wall_ms = runtime_wall_ms(node->runtime);
+    node->first_generation = wall_ms;
+    if (!has_files(node)) {
+        return;
+    }
+    files->config = &node->config;
+    files->clock = &node->runtime->loop.clock;
+    files->keys = node->runtime->keys.configured.id != 0 ? &node->runtime->keys : NULL;
+    files->log = &node->runtime->maintainer.log;
+    files->memory = &node->runtime->maintainer.memory;
+    node_files_open(files, wall_ms);
+    node->first_generation = files->generations.latest;
+}
+
+uint32_t maintenance_peers(struct henge_node *node,
+                           struct henge_address peers_out[PEERS_FILE_MAX]) {
+    return has_files(node) ? node_files_peers(&node->files, peers_out) : 0;
+}
+
+static struct tokens tokens_of(const struct gossip_node *gossip) {
+    struct tokens tokens = {.are_chosen = false};
+    const uint8_t *choices;
+    tokens.are_chosen = gossip_node_token_selection_of(gossip, &choices, &tokens.choices_bytes);
+    memcpy(tokens.choices, choices, tokens.choices_bytes);
+    return tokens;
+}
+
+void maintenance_install(struct henge_node *node, uint64_t now_ns) {
+    const struct installed_ring *ring = node->files.installed;
+    if (ring == NULL) {
+        return;
+    }
+    const enum henge_status status =
+        gossip_node_install_ring(node->gossip, ring->id.version, ring->bytes, ring->size, now_ns);
+    if (status != HENGE_OK) {
+        log_write(&node->runtime->log, HENGE_LOG_WARN,
+                  "%s: ignoring the installed ring in data_dir: %s", node->config.name,
+                  henge_status_text(status));
+    }
+}
+
+static struct installed_ring *installed_copy(struct henge_node *node,
+                                             const struct ring_id *written) {
+    const struct installed_ring *ring = membership_installed_ring(node->gossip->membership);
+    return ring == NULL || written == NULL || ring_id_is_equal(&ring->id, written)
+               ? NULL
+               : installed_ring_create(node->files.memory, ring->id.version, ring->bytes,
+                                       ring->size);
+}
+
+void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
+    struct gossip_node *gossip = node->gossip;
+    const struct member *self = membership_member(gossip->membership, 0);
+    struct record_fields own;
+    membership_own_fields(gossip->membership, &own);
+    facts->generation = member_generation(self);
+    facts->is_accepted = counter_get(&gossip->counters.is_joined) != 0;
+    facts->weight = own.weight;
+    facts->is_draining = self->record->ring_state == HENGE_RING_DRAINING;
+    facts->tokens = tokens_of(gossip);
+    facts->peers_count =
+        membership_former_addresses(gossip->membership, facts->peers, PEERS_FILE_MAX);
+    facts->installed = installed_copy(node, facts->installed_written);
+}
+
+/* Passes the resolved seeds to the gossip thread, and collects the state to save. */
+static enum henge_status ask(struct henge_node *node, const struct henge_address *seeds,
+                             size_t seeds_count, struct node_facts *facts_out) {
+    struct control control = {
+        .kind = CONTROL_MAINTAIN, .seeds = seeds, .seeds_count = seeds_count, .facts = facts_out};
+    return node_control(node, &control);
+}
+
+/* Do not call this after the runtime has stopped: in a forked child, a lock held by one of the
+ * parent's threads is never released. */
+static enum henge_status maintain(struct henge_node *node, bool is_last) {
+    struct node_files *files = &node->files;
+    struct henge_address seeds[HENGE_SEEDS_MAX];
+    struct node_facts facts = {.peers_count = 0};
+    const size_t seeds_count = is_last ? 0 : seed_names_refresh(node, seeds);
+    if (!has_files(node)) {
+        return seeds_count == 0 ? HENGE_OK : ask(node, seeds, seeds_count, &facts);
+    }
+    app_loop_lock(&files->lock);
+    const struct ring_id written =
+        files->installed != NULL ? files->installed->id : (struct ring_id){0};
+    facts.installed_written = &written;
+    enum henge_status status = ask(node, seeds, seeds_count, &facts);
+    if (status == HENGE_OK) {
+        status = node_files_write(files, &facts, is_last);
+    }
+    installed_ring_release(files->memory, facts.installed);
+    pthread_mutex_unlock(&files->lock);
+    return status;
+}
+
+enum henge_status maintenance_keep_ring_settings(struct henge_node *node) {
+    struct node_files *files = &node->files;
+    struct node_facts facts = {.peers_count = 0};
+    if (!has_files(node)) {
+        return HENGE_OK;
+    }
+    if (!control_is_open(&node->runtime->controls)) {
+        return HENGE_STOPPED;
+    }
+    app_loop_lock(&files->lock);
+    enum henge_status status = ask(node, facts.peers, 0, &facts);
+    if (status == HENGE_OK) {
+        status = node_files_keep_ring(files, &facts);
+    }
+    pthread_mutex_unlock(&files->lock);
+    return status;
+}
+
+enum henge_status maintenance_run(struct henge_node *node) {
+    return maintain(node, false);
+}
+
+enum henge_status maintenance_write(struct henge_node *node) {
+    return has_files(node) && control_is_open(&node->runtime->controls) ? maintain(node, true)
+                                                                        : HENGE_OK;
+}
+
+enum henge_status maintenance_keep_keys(struct henge_node *node) {
+    if (!has_files(node)) {
+        return HENGE_OK;
+    }
+    app_loop_lock(&node->files.lock);
+    const enum henge_status status = node_files_keep_keys(&node->files);
+    pthread_mutex_unlock(&node->files.lock);
+    return status;
+}
+
+void maintenance_finish(struct henge_node *node) {
+    (void)maintenance_write(node); /* write failures are logged */
+}

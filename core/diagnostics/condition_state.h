@@ -1,0 +1,110 @@
+/* core/diagnostics/condition_state.h - the part of a node's state that its health model keeps: see
+ * conditions.h, condition_inputs.h and down_members.h. Owned by the gossip thread, except for the
+ * counters and the mailboxes. */
+#ifndef CORE_DIAGNOSTICS_CONDITION_STATE_H
+#define CORE_DIAGNOSTICS_CONDITION_STATE_H
+
+#include "base/map.h"
+#include "core/node/counters.h"
+#include "henge/conditions.h"
+#include "core/diagnostics/condition_list.h"
+#include "membership/membership.h"
+
+/* The health marks of a live member (henge/health.h). */
+enum member_trouble { TROUBLE_FAILING = 0, TROUBLE_DEGRADED, TROUBLE_SLOW, TROUBLE_COUNT };
+
+/* A counter whose increments keep a condition active for a while. */
+struct recent_count {
+    uint64_t count, until_ns;
+};
+
+struct head_count {
+    uint64_t alive, suspect, down;
+};
+
+struct condition_inputs {
+    struct membership_counters counters; /* as of the current evaluation */
+    struct recent_count members_rejected, rings_rejected, name_challenges;
+    struct head_count owners; /* see majority.h */
+    uint32_t troubled[TROUBLE_COUNT];
+    char seeds[128];         /* "a:7946, b:7946, ...", for messages */
+    bool has_other_seeds;    /* the configuration names a seed other than this node */
+    bool has_requested_join; /* the application has named seeds in a call */
+    bool has_unscanned_changes;
+    bool has_failing_links; /* a live member's fault report names a peer */
+    uint32_t fault_flags;   /* of all those reports */
+    uint32_t scanned_down;  /* down members at the last scan */
+    uint32_t zones_down;    /* zones with several down members and no live one */
+    uint32_t zone_members;  /* of the first such zone */
+    char zone[HENGE_LABEL_BYTES];
+    uint32_t zone_load_percent; /* see zone_balance.h */
+    bool is_zone_load_stale;
+    uint64_t zone_load_due_ns;
+    double zone_risk; /* the highest among the stores of gossip mode: see ring/zone_risk.h */
+    uint32_t zone_risk_replicas;                /* of that store */
+    uint64_t epoch;                             /* of the newest record */
+    uint64_t unsynced_epoch, unsynced_since_ns; /* the epoch that the topology service owes */
+};
+
+struct condition_post {
+    char cause[HENGE_CONDITION_TEXT_BYTES], remedy[HENGE_CONDITION_TEXT_BYTES];
+};
+
+/* condition_posts.h */
+struct condition_mailbox {
+    uint64_t posted_hash;                          /* the posting thread; 0: withdrawn */
+    _Atomic(const struct condition_post *) posted; /* not yet seen by the gossip thread */
+    const struct condition_post *taken;            /* NULL: there is none */
+};
+
+/* health_report.h */
+struct report_mailbox {
+    _Atomic(struct report_list *) posted; /* not yet seen by a reader */
+    struct report_list *taken;            /* under the registry's lock */
+    bool is_current;
+};
+
+struct health_report {
+    bool is_wanted;            /* an application has asked */
+    _Atomic bool is_available; /* both lists have been published */
+    struct report_mailbox conditions, down;
+};
+
+struct condition_status {
+    _Atomic bool is_active; /* any thread */
+    bool is_present;        /* the rule holds, possibly not yet for its hold_ms */
+    bool is_logged;         /* the log says that it is active */
+    uint64_t present_since_ns, raised_ms;
+};
+
+/* application_conditions.h */
+struct application_conditions {
+    _Atomic(struct application_condition *) first; /* any thread */
+    uint32_t active_count;
+    bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
+};
+
+struct conditions {
+    struct condition_status each[CONDITION_COUNT];
+    uint32_t present_count, active_count;
+    uint64_t tick_ns; /* when the periodic work is due */
+    struct condition_inputs inputs;
+    struct condition_mailbox mailboxes[CONDITION_COUNT], next_step;
+    _Atomic bool has_posts; /* some mailbox has a post that is not taken yet */
+    struct application_conditions application;
+    struct health_report report;
+};
+
+struct down_members {
+    struct down_member **entries; /* oldest first, with NULL where one was removed */
+    uint32_t first, used, capacity;
+    struct map by_name;    /* name hash -> index in `entries` */
+    uint32_t query_next;   /* index at which the next DEPARTURE_QUERY starts */
+    uint64_t query_ns;     /* when that query is due */
+    uint64_t updates_seen; /* of the membership, when departures were last looked for */
+    uint32_t awaited;      /* entries in their grace period, which `count` excludes */
+    uint64_t grace_end_ns;
+    counter count; /* any thread */
+};
+
+#endif

@@ -1,0 +1,33 @@
+/* core/service/node_topology.c - see node_topology.h. */
+#include "core/service/node_topology.h"
+#include "core/runtime/registry.h"
+
+enum henge_status node_topology_adopt(struct henge_node *node, const void *bytes, size_t size) {
+    struct control control = {
+        .kind = CONTROL_ADOPT_TOPOLOGY, .payload = bytes, .payload_bytes = size};
+    return node_control(node, &control);
+}
+
+enum henge_status node_topology_restore(struct henge_node *node, const void *bytes, size_t size) {
+    struct control control = {.kind = CONTROL_ADOPT_TOPOLOGY,
+                              .is_restored = true,
+                              .payload = bytes,
+                              .payload_bytes = size};
+    return node_control(node, &control);
+}
+
+/* Release: pairs with the acquire loads in core/api/primary.c, so that a request admitted in this
+ * epoch sees the writes that were admitted under older views. */
+void node_topology_set_ready_epoch(struct henge_node *node, uint64_t epoch) {
+    atomic_store_explicit(&node->live_status.ready_epoch, epoch, memory_order_release);
+}
+
+/* Release: pairs with the acquire load in henge_quorum_begin. */
+void node_topology_set_run_epoch(struct henge_node *node, uint64_t epoch) {
+    atomic_store_explicit(&node->live_status.run_epoch, epoch, memory_order_release);
+}
+
+bool node_suspicion_is_firm(const struct henge_view *view, size_t index) {
+    const struct view_member *member = view_member_at(view, index);
+    return live_status_is_firm(view->live_status, member->slot, member->record->held_generation);
+}

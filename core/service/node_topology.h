@@ -1,0 +1,28 @@
+/* core/service/node_topology.h - the node functions that the topology service uses.
+ *
+ * Any application thread. The record itself is in the view: view->topology. */
+#ifndef CORE_SERVICE_NODE_TOPOLOGY_H
+#define CORE_SERVICE_NODE_TOPOLOGY_H
+
+#include "core/node/view.h"
+#include "henge/node.h"
+
+/* Adopts and spreads a record that was read from the store. The caller has entered the node. After
+ * HENGE_OK the view has the epoch, or will have it once fewer than live_views_max views are pinned.
+ *
+ *   HENGE_CORRUPT, HENGE_UNSUPPORTED  As topology_record_decode.
+ *   HENGE_FULL                        It exceeds ring.installed_bytes_max or ring.points_max.
+ *
+ * Otherwise as membership_install_topology. */
+enum henge_status node_topology_adopt(struct henge_node *node, const void *bytes, size_t size);
+/* The same for a record from data_dir: see membership_topology_restored. */
+enum henge_status node_topology_restore(struct henge_node *node, const void *bytes, size_t size);
+
+/* Returns whether the member with this index in the view is SUSPECT, and the suspicion is firm. */
+bool node_suspicion_is_firm(const struct henge_view *view, size_t index);
+
+/* See struct live_status. Wait-free. */
+void node_topology_set_ready_epoch(struct henge_node *node, uint64_t epoch);
+void node_topology_set_run_epoch(struct henge_node *node, uint64_t epoch);
+
+#endif
