@@ -101,7 +101,7 @@ static enum henge_status advertise(struct henge_replica *replica, char *reason) 
 static enum henge_status replica_open(struct henge_replica *replica,
                                       const struct henge_replica_options *options,
                                       struct henge_topology_options *topology, char *reason) {
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     enum henge_status status = shards_create(replica, options->storages, reason);
     if (status == HENGE_OK && (topology->is_observer || topology->has_no_data)) {
         status = fail(HENGE_INVALID, "a replica's topology cannot be without data", reason);

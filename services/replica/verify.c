@@ -18,7 +18,7 @@ static void count_charge(struct census *census, struct charge charge) {
     census->visits++;
 }
 
-static void verify_queue(const struct queue *queue, struct census *census) {
+static void verify_queue(const struct key_queue *queue, struct census *census) {
     const enum queue_state state = queue->state;
     bool has_batch_last = queue->batch_last == NULL;
     ASSERT((queue->forward != NULL) == (state == QUEUE_FORWARDING));
@@ -46,7 +46,7 @@ static void verify_queues(const struct queues *queues, struct census *census) {
     for (size_t i = 0; i <= WHEEL_TICKS; i++) {
         const struct list_link *reviews = i < WHEEL_TICKS ? &queues->wheel[i] : &queues->due;
         LIST_FOR_EACH(link, reviews) {
-            verify_queue(LIST_ITEM(link, struct queue, review), census);
+            verify_queue(LIST_ITEM(link, struct key_queue, review), census);
         }
     }
     ASSERT(census->queues == queues->count);

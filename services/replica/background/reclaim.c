@@ -60,7 +60,7 @@ static bool take_turn(struct henge_shard *shard, struct reclaim *reclaim, enum d
     return turn_take(shard, &reclaim->turn, &key, duty, ended);
 }
 
-static bool is_replaced(const struct reclaim *reclaim, const struct queue *queue) {
+static bool is_replaced(const struct reclaim *reclaim, const struct key_queue *queue) {
     const struct henge_record_version version = record_in(&queue->base).version;
     return version.high != reclaim->key->version.high || version.low != reclaim->key->version.low;
 }
@@ -68,7 +68,7 @@ static bool is_replaced(const struct reclaim *reclaim, const struct queue *queue
 /* The stored version is usually newer, and has been noted by its write. But it is older if that
  * write was rolled back, and the index has then ignored it. */
 static void follow_copy(struct henge_shard *shard, struct reclaim *reclaim,
-                        const struct queue *queue) {
+                        const struct key_queue *queue) {
     struct henge_record copy = queue_copy(queue);
     copy.is_deleted = record_in(&queue->base).is_deleted;
     reclaim_free(shard, reclaim);
@@ -95,7 +95,7 @@ static uint64_t expiry_ready_ns(const struct henge_shard *shard, uint64_t hash) 
     return shard_steady_ns(shard) + (has_quorum ? 0 : RETRY_NS);
 }
 
-static void expired(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+static void expired(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
     struct reclaim *reclaim = (struct reclaim *)turn;
     if (queue == NULL) {
         retry_after(shard, reclaim, RETRY_NS);
@@ -263,10 +263,10 @@ static void written(struct henge_shard *shard, void *owner, struct round_result 
     }
 }
 
-static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue);
+static void loaded(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue);
 
 /* An old tombstone is not left to age again, because the token may change once more. */
-static void rewritten(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+static void rewritten(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
     struct reclaim *reclaim = (struct reclaim *)turn;
     reclaim->is_rewritten = true;
     if (queue == NULL) {
@@ -279,7 +279,8 @@ static void rewritten(struct henge_shard *shard, struct turn *turn, const struct
 }
 
 /* Returns false if it has to be tried again later. */
-static bool collect(struct henge_shard *shard, struct reclaim *reclaim, const struct queue *queue) {
+static bool collect(struct henge_shard *shard, struct reclaim *reclaim,
+                    const struct key_queue *queue) {
     const struct henge_record copy = queue_copy(queue);
     if (henge_quorum_begin(shard->view, copy.hash, &reclaim->quorum) != HENGE_OK ||
         !may_collect(shard, &reclaim->quorum)) {
@@ -298,7 +299,7 @@ static bool collect(struct henge_shard *shard, struct reclaim *reclaim, const st
                 : send_round(shard, reclaim, REQUEST_WRITE, written));
 }
 
-static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+static void loaded(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
     struct reclaim *reclaim = (struct reclaim *)turn;
     if (queue != NULL && (queue->base.size == 0 || !record_in(&queue->base).is_deleted ||
                           (is_replaced(reclaim, queue) && !reclaim->is_rewritten))) {

@@ -99,7 +99,7 @@ static void attempt_end(struct henge_shard *shard, struct attempt *attempt, bool
     attempt_free(shard, attempt);
 }
 
-static void rewritten(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+static void rewritten(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
     (void)queue;
     attempt_end(shard, (struct attempt *)turn, true);
 }
@@ -134,7 +134,7 @@ static void checked(struct henge_shard *shard, void *owner, struct round_result 
     }
 }
 
-static void loaded(struct henge_shard *shard, struct turn *turn, const struct queue *queue) {
+static void loaded(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
     struct attempt *attempt = (struct attempt *)turn;
     const struct entry *entry = entry_of(shard, attempt);
     if (queue == NULL || entry == NULL || !may_settle(shard, &queue->quorum)) {

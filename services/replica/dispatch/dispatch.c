@@ -33,7 +33,7 @@ static bool has_quorum_in_sight(struct henge_shard *shard, const struct henge_qu
     return true;
 }
 
-static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
+static void begin_as_primary(struct henge_shard *shard, struct key_queue *queue) {
     if (!queue->is_in_doubt) {
         queue->batch_last = queue->last;
     }
@@ -46,7 +46,7 @@ static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
+static bool is_misdirected(struct henge_shard *shard, const struct key_queue *queue,
                            const struct operation *operation, bool is_own) {
     /* An older primary might execute the later put under a token that precedes this one's. */
     if (operation->is_superseded) {
@@ -63,7 +63,7 @@ static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
 
 /* Fails the operations that have expired, that their senders should redirect to another member, or
  * that the primary's release lacks. Returns whether any operation has completed. */
-static bool fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
+static bool fail_unwanted(struct henge_shard *shard, struct key_queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
     bool has_completed = false;
     for (struct operation *operation = queue->first;; operation = operation->next) {
@@ -82,7 +82,7 @@ static bool fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
     }
 }
 
-static void begin(struct henge_shard *shard, struct queue *queue) {
+static void begin(struct henge_shard *shard, struct key_queue *queue) {
     const bool is_first_attempt = queue->began_ns == 0;
     queue->primary = henge_view_primary(shard->view, queue->hash, &queue->token);
     queue->lead_ns = queue->epoch == shard->epoch ? queue->lead_ns : 0;
@@ -110,7 +110,7 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
 }
 
 /* If the engine has answered already, this continues while the queue is in the CPU's cache. */
-static void begin_and_continue(struct henge_shard *shard, struct queue *queue) {
+static void begin_and_continue(struct henge_shard *shard, struct key_queue *queue) {
     begin(shard, queue);
     (void)storage_complete(shard);
 }
@@ -121,7 +121,7 @@ bool dispatch_scheduled(struct henge_shard *shard) {
     list_take_all(&shard->queues.scheduled, &scheduled);
     has_any |= !list_is_empty(&scheduled);
     while (!list_is_empty(&scheduled)) {
-        struct queue *queue = LIST_ITEM(scheduled.next, struct queue, pending);
+        struct key_queue *queue = LIST_ITEM(scheduled.next, struct key_queue, pending);
         list_remove(&queue->pending);
         begin_and_continue(shard, queue);
     }
@@ -129,7 +129,7 @@ bool dispatch_scheduled(struct henge_shard *shard) {
 }
 
 void dispatch_turn(struct henge_shard *shard, const struct turn *turn) {
-    struct queue *queue = turn->queue;
+    struct key_queue *queue = turn->queue;
     if (queue->state == QUEUE_SCHEDULED && queue->first->context == turn) {
         list_remove(&queue->pending);
         begin(shard, queue);
@@ -140,7 +140,7 @@ void dispatch_turn(struct henge_shard *shard, const struct turn *turn) {
 
 /* Fails the operations that expire by `until_ns`. Returns whether any operation of the batch
  * remains. */
-static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t until_ns,
+static bool expire(struct henge_shard *shard, struct key_queue *queue, uint64_t until_ns,
                    enum henge_status status) {
     bool is_in_batch = queue->batch_last != NULL;
     bool has_batch = false;
@@ -165,13 +165,13 @@ static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t unti
     return has_batch;
 }
 
-static bool may_write(const struct queue *queue) {
+static bool may_write(const struct key_queue *queue) {
     return queue->state == QUEUE_WRITING ||
            (queue->state == QUEUE_FORWARDING && batch_may_write(queue));
 }
 
 /* Abandons an attempt that an epoch has made obsolete, instead of waiting for its timeout. */
-static void follow_epoch(struct henge_shard *shard, struct queue *queue) {
+static void follow_epoch(struct henge_shard *shard, struct key_queue *queue) {
     const bool is_forward = queue->state == QUEUE_FORWARDING;
     uint64_t token = 0;
     if ((henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
@@ -204,7 +204,7 @@ static void follow_epoch(struct henge_shard *shard, struct queue *queue) {
 }
 
 /* Leaves a failing link, once a request could use a relay. */
-static void reroute(struct henge_shard *shard, struct queue *queue) {
+static void reroute(struct henge_shard *shard, struct key_queue *queue) {
     if (relay_has_better_path(shard, queue->forward)) {
         queue->stalls++;
         forward_abandon(shard, queue);
@@ -214,7 +214,7 @@ static void reroute(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static void review_attempt(struct henge_shard *shard, struct queue *queue) {
+static void review_attempt(struct henge_shard *shard, struct key_queue *queue) {
     if (queue->epoch != shard->epoch) {
         follow_epoch(shard, queue);
         return;
@@ -228,7 +228,7 @@ static void review_attempt(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static void review(struct henge_shard *shard, struct queue *queue) {
+static void review(struct henge_shard *shard, struct key_queue *queue) {
     if (shard->now_ns >= queue->expiry_ns) {
         if (!expire(shard, queue, shard->now_ns, HENGE_TIMEOUT)) {
             queue_review_at(shard, queue, 0);
@@ -255,8 +255,8 @@ void dispatch_tick(struct henge_shard *shard) {
     queues_turn(&shard->queues, shard->now_ns);
     list_take_all(&shard->queues.due, &due);
     while (!list_is_empty(&due)) {
-        blocks_prefetch(due.next->next, sizeof(struct queue));
-        review(shard, LIST_ITEM(due.next, struct queue, review));
+        blocks_prefetch(due.next->next, sizeof(struct key_queue));
+        review(shard, LIST_ITEM(due.next, struct key_queue, review));
     }
 }
 
@@ -264,7 +264,7 @@ void dispatch_tick(struct henge_shard *shard) {
 static struct list_link *all_due(struct henge_shard *shard) {
     for (size_t i = 0; i < WHEEL_TICKS; i++) {
         LIST_FOR_EACH(link, &shard->queues.wheel[i]) {
-            queue_review_now(shard, LIST_ITEM(link, struct queue, review));
+            queue_review_now(shard, LIST_ITEM(link, struct key_queue, review));
         }
     }
     return &shard->queues.due;
@@ -273,7 +273,7 @@ static struct list_link *all_due(struct henge_shard *shard) {
 void dispatch_wake_all(struct henge_shard *shard) {
     const struct list_link *all = all_due(shard);
     LIST_FOR_EACH(link, all) {
-        LIST_ITEM(link, struct queue, review)->since_ns = shard->now_ns;
+        LIST_ITEM(link, struct key_queue, review)->since_ns = shard->now_ns;
     }
 }
 
@@ -281,7 +281,7 @@ void dispatch_wake_all(struct henge_shard *shard) {
 
 bool dispatch_is_writing(const struct henge_shard *shard) {
     for (size_t i = 0; i < QUEUE_BUCKETS && shard->queues.count > 0; i++) {
-        for (const struct queue *queue = shard->queues.buckets[i]; queue != NULL;
+        for (const struct key_queue *queue = shard->queues.buckets[i]; queue != NULL;
              queue = queue->next_in_bucket) {
             if (queue->is_in_doubt) {
                 return true;
@@ -294,7 +294,7 @@ bool dispatch_is_writing(const struct henge_shard *shard) {
 void dispatch_end_all(struct henge_shard *shard, enum henge_status status) {
     const struct list_link *all = all_due(shard);
     while (!list_is_empty(all)) {
-        struct queue *queue = LIST_ITEM(all->next, struct queue, review);
+        struct key_queue *queue = LIST_ITEM(all->next, struct key_queue, review);
         for (struct operation *operation = queue->first; status == HENGE_OK && operation != NULL;
              operation = operation->next) {
             operation->is_completed = true;

@@ -65,7 +65,8 @@ static bool result_of(struct henge_record *record, struct terms *terms,
     return legacy_result_decode(record->version.high, result_out);
 }
 
-static void deliver(struct henge_shard *shard, struct queue *queue, const struct answer *answer) {
+static void deliver(struct henge_shard *shard, struct key_queue *queue,
+                    const struct answer *answer) {
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_result last = {.value = NULL};
     struct henge_record record;
@@ -89,7 +90,7 @@ static void deliver(struct henge_shard *shard, struct queue *queue, const struct
     queue_advance(shard, queue);
 }
 
-void forward_abandon(struct henge_shard *shard, struct queue *queue) {
+void forward_abandon(struct henge_shard *shard, struct key_queue *queue) {
     if (batch_may_write(queue) && !MUTANT(FORWARD_REPEATED)) {
         queue_fail_batch(shard, queue, HENGE_GONE);
     } else {
@@ -99,7 +100,7 @@ void forward_abandon(struct henge_shard *shard, struct queue *queue) {
 
 HOT_PATH static void forwarded(struct henge_shard *shard, void *owner,
                                const struct answer *answer) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     queue->forward = NULL;
     if (answer->status == ANSWER_DONE) {
         deliver(shard, queue, answer);
@@ -132,7 +133,7 @@ static bool is_plain_put(const struct operation *operation) {
 
 /* Once the later put is done, each of the batch's has either taken effect before it or never will,
  * and then counts as immediately overwritten. So they are done too, without an answer. */
-bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
+bool forward_supersede(struct henge_shard *shard, struct key_queue *queue) {
     struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
     if (put == NULL || !is_plain_put(put) || put->is_completed ||
         !forward_is_fenced(shard, queue->primary)) {
@@ -162,7 +163,7 @@ static size_t terms_bytes(const struct operation *operation) {
 /* The buffer has the capacity. */
 static void put_operation(struct henge_shard *shard, struct byte_buffer *body,
                           const struct operation *operation) {
-    const struct queue *queue = operation->queue;
+    const struct key_queue *queue = operation->queue;
     uint64_t kind = (uint64_t)operation->kind + 1;
     uint8_t terms[TERMS_BYTES];
     if (operation->terms != NULL) {
@@ -188,7 +189,7 @@ struct batch_summary {
 };
 
 /* An older primary is sent only one time. It is the last cutoff, so that it answers in time. */
-static struct batch_summary choose_batch(struct queue *queue, bool has_two_times) {
+static struct batch_summary choose_batch(struct key_queue *queue, bool has_two_times) {
     struct batch_summary batch = {.start_ns = TIME_NEVER};
     for (struct operation *operation = queue->first;
          operation != NULL && batch.bytes < BATCH_BYTES && batch.count < BATCH_OPERATIONS;
@@ -207,8 +208,8 @@ static struct batch_summary choose_batch(struct queue *queue, bool has_two_times
     return batch;
 }
 
-static struct call *send_batch(struct henge_shard *shard, struct queue *queue, struct route route,
-                               const struct batch_summary *batch) {
+static struct call *send_batch(struct henge_shard *shard, struct key_queue *queue,
+                               struct route route, const struct batch_summary *batch) {
     const bool may_write = batch->start_ns != TIME_NEVER;
     const uint64_t remaining_ms =
         (time_later(batch->end_ns, shard->now_ns) - shard->now_ns) / NS_PER_MS;
@@ -237,7 +238,7 @@ static struct call *send_batch(struct henge_shard *shard, struct queue *queue, s
     return call;
 }
 
-HOT_PATH void forward_begin(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void forward_begin(struct henge_shard *shard, struct key_queue *queue) {
     const struct batch_summary batch =
         choose_batch(queue, forward_is_fenced(shard, queue->primary));
     const size_t bytes =

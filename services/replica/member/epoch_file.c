@@ -43,7 +43,7 @@ static void write_run(struct offload *offload) {
 }
 
 void epoch_file_step(struct henge_replica *replica) {
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     struct file_job *job = &member->epoch_job;
     (void)offload_take(&job->offload);
     if (member->unwritten_epoch != 0 && !job->offload.is_pending) {

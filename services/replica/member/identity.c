@@ -111,7 +111,7 @@ static void take_digest(struct henge_replica *replica, const struct order *order
 
 /* Returns false while the order is unfinished, or if it has failed. */
 static bool take_result(struct henge_replica *replica) {
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     struct order *order = member->identity_order;
     if (order == NULL || !order_is_finished(order)) {
         return order == NULL;
@@ -173,7 +173,7 @@ static void reject_old_records(struct henge_replica *replica) {
 }
 
 bool identity_allows_fetch(struct henge_replica *replica) {
-    const struct member_state *member = &replica->member;
+    const struct local_member *member = &replica->member;
     const uint64_t refill_epoch = topology_disk_of(member->topology).refill_epoch;
     const bool would_mix =
         refill_epoch != 0 && refill_epoch == member->inspected_refill && member->has_old_records;
@@ -183,7 +183,7 @@ bool identity_allows_fetch(struct henge_replica *replica) {
     return !would_mix;
 }
 
-static bool confirm_refill(struct member_state *member, uint64_t refill_epoch) {
+static bool confirm_refill(struct local_member *member, uint64_t refill_epoch) {
     member->confirmed_refill = refill_epoch;
     return henge_topology_confirm_refill(member->topology, refill_epoch) == HENGE_OK;
 }
@@ -191,7 +191,7 @@ static bool confirm_refill(struct member_state *member, uint64_t refill_epoch) {
 /* A refill is saved only while the storages are empty, so that the records that it fetches are not
  * mistaken for old ones after a restart. */
 static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch) {
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     struct henge_storage_state state = member->saved;
     state.refill_epoch = refill_epoch;
     if (member->saved.refill_epoch == refill_epoch) {
@@ -214,7 +214,7 @@ static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch)
 /* A storage saves epochs only once its records have been accepted. The description also waits for
  * the leases of the previous process, because a joiner must be able to answer. */
 static void describe_records(struct henge_replica *replica) {
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     struct order order = {.kind = ORDER_DIGEST};
     if (member->lease_wait_ns != 0 ||
         !topology_asks_for_records(member->topology, &order.question)) {
@@ -229,7 +229,7 @@ static void describe_records(struct henge_replica *replica) {
 
 bool identity_step(struct henge_replica *replica) {
     const struct topology_disk disk = topology_disk_of(replica->member.topology);
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     const uint32_t shards = replica->options.shards;
     char reason[HENGE_REASON_BYTES];
     if (replica_status(replica) == HENGE_OK &&

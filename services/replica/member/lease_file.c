@@ -52,7 +52,7 @@ static bool write_setting(const struct henge_config *config) {
 
 enum henge_status lease_file_open(struct henge_replica *replica, char reason[HENGE_REASON_BYTES]) {
     const struct henge_config *config = &replica->node->config;
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     member->saved_lease_ms = MUTANT(LEASE_RESTART_USES_SETTING) ? 0 : read_ms(config);
     const bool is_new = replica->shards[0]->storage.engine.state.disk_id == 0;
     const uint64_t wait_ms =
@@ -79,7 +79,7 @@ static void shorten_run(struct offload *offload) {
 
 uint64_t lease_file_step(struct henge_replica *replica) {
     const struct henge_config *config = &replica->node->config;
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     if (member->lease_wait_ns == 0) {
         return 0;
     }

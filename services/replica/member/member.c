@@ -50,7 +50,7 @@ static bool take_event(struct henge_shard *shard, const struct henge_topology_ev
 
 static void poll_topology(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     member->polled_ns = shard->now_ns;
     if (henge_topology_poll(member->topology, shard->now_ns, &member->topology_ns) ==
             HENGE_STOPPED ||
@@ -118,7 +118,7 @@ static void check_conflicts(struct henge_replica *replica) {
 
 void member_step(struct henge_shard *shard, bool is_idle) {
     struct henge_replica *replica = shard->replica;
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     if (orders_collect(replica) || is_idle || shard->now_ns >= member->topology_ns ||
         shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
         poll_topology(shard);

@@ -62,7 +62,7 @@ static bool has_other_coordinator(const struct henge_replica *replica) {
 
 void stop_member_step(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
-    struct member_state *member = &replica->member;
+    struct local_member *member = &replica->member;
     uint32_t step = STOP_FINISHED;
     if (!shard->is_stopping) {
         return;

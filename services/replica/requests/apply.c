@@ -14,7 +14,7 @@ enum { RESULTS_BYTES = 1 << 20 };
 enum { SHOWN_BYTES = 32 << 20 };
 
 /* A key that a quorum lacks may need one too: see delete_unknown in primary.c. */
-static bool needs_tombstone(const struct queue *queue, const struct value *value) {
+static bool needs_tombstone(const struct key_queue *queue, const struct value *value) {
     return value->bytes != NULL || queue->base.size == 0;
 }
 
@@ -23,7 +23,7 @@ static bool needs_tombstone(const struct queue *queue, const struct value *value
 /* A batch that is being applied. */
 struct application {
     struct henge_shard *shard;
-    const struct queue *queue;
+    const struct key_queue *queue;
     struct value value;
     bool has_time;   /* it has been read, which happens on first use */
     bool lacks_time; /* a result depends on it while it is unknown, so the batch is repeated */
@@ -73,7 +73,8 @@ static struct henge_key_info result_info_of(struct application *batch,
 }
 
 /* The sequence doubles as the age of a record. */
-struct henge_record_version version_assign(struct henge_shard *shard, const struct queue *queue) {
+struct henge_record_version version_assign(struct henge_shard *shard,
+                                           const struct key_queue *queue) {
     const uint64_t unused = queue->has_expiry ? LIFETIME_MASK : 0;
     const uint64_t sequence =
         time_later((shard->sequence | unused) + 1, shard_steady_ns(shard) & ~unused);
@@ -255,7 +256,7 @@ static enum henge_status run_update(struct application *batch, struct operation 
 
 /* --- Applying the batch --- */
 
-enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
+enum henge_status check_limits(struct henge_shard *shard, const struct key_queue *queue,
                                const struct operation *operation) {
     const struct henge_replica_options *options = &shard->replica->options;
     if (operation->is_cancelled) {
@@ -333,7 +334,7 @@ static enum henge_status apply_one(struct application *batch, struct operation *
 
 /* Ends the batch after `last`. All results of a forwarded request share one answer, so the rest of
  * such a request goes back to its sender, which submits it again. */
-static void shorten_batch(struct queue *queue, struct operation *last) {
+static void shorten_batch(struct key_queue *queue, struct operation *last) {
     while (last != queue->batch_last && last->is_forwarded && last->next->is_forwarded &&
            last->next->context == last->context) {
         last = last->next;
@@ -343,7 +344,7 @@ static void shorten_batch(struct queue *queue, struct operation *last) {
     queue->batch_last = last;
 }
 
-SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct queue *queue,
+SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_queue *queue,
                                        struct value *value_out) {
     struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
     const bool expires = has_expired(&batch, batch.value.expires_ms);
@@ -393,7 +394,7 @@ SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct queue *
 }
 
 /* The most common batch is a single get of a value that does not expire. */
-HOT_PATH enum effect batch_apply(struct henge_shard *shard, struct queue *queue,
+HOT_PATH enum effect batch_apply(struct henge_shard *shard, struct key_queue *queue,
                                  struct value *value_out) {
     struct operation *get = queue->first;
     if (get->kind != HENGE_OP_GET || get->terms != NULL || !is_single_request(queue)) {

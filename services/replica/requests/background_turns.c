@@ -30,7 +30,7 @@ bool turn_take(struct henge_shard *shard, struct turn *turn, const struct henge_
     return true;
 }
 
-bool turns_end_loads(struct henge_shard *shard, struct queue *queue, bool is_damaged) {
+bool turns_end_loads(struct henge_shard *shard, struct key_queue *queue, bool is_damaged) {
     const struct henge_result damaged = {HENGE_NOT_EXECUTED, .status = HENGE_SYSTEM};
     const struct henge_result loaded = {.outcome = HENGE_DONE};
     bool has_others = false;

@@ -19,7 +19,7 @@ enum { ROUND_BYTES = 512, GUESSED_BYTES = 512 };
 /* How long a deletion waits for the last owner before it writes a tombstone instead. */
 enum { ALL_OWNERS_MS = 250 };
 
-static void complete(struct henge_shard *shard, struct queue *queue) {
+static void complete(struct henge_shard *shard, struct key_queue *queue) {
     BATCH_FOR_EACH(operation, queue) {
         operation_complete(shard, operation, &operation->result);
     }
@@ -30,7 +30,7 @@ static void complete(struct henge_shard *shard, struct queue *queue) {
 
 /* Keys that lack a quorum hold their memory until they time out, so each set of owners is a
  * separate user of the budgets. */
-static uint32_t owners_id(const struct queue *queue) {
+static uint32_t owners_id(const struct key_queue *queue) {
     uint32_t id = 0;
     for (uint32_t i = 0; i < queue->quorum.count; i++) {
         id += queue->quorum.slots[i];
@@ -38,13 +38,13 @@ static uint32_t owners_id(const struct queue *queue) {
     return id;
 }
 
-static bool reserve(struct henge_shard *shard, struct queue *queue, size_t bytes) {
+static bool reserve(struct henge_shard *shard, struct key_queue *queue, size_t bytes) {
     return bytes <= queue->charge.bytes || queue->is_in_doubt ||
            queue_reserve(shard, queue, charge_of(BUDGET_ATTEMPTS, owners_id(queue), bytes));
 }
 
 /* Writes wait in line while their garbage is being reclaimed too slowly (sweep.c). */
-static bool admit_write(struct henge_shard *shard, struct queue *queue) {
+static bool admit_write(struct henge_shard *shard, struct key_queue *queue) {
     if (!budgets_are_writes_limited(&shard->budgets) || queue->write_charge.bytes > 0 ||
         queue->is_in_doubt || !batch_may_write(queue)) {
         return true;
@@ -60,7 +60,7 @@ static bool admit_write(struct henge_shard *shard, struct queue *queue) {
 
 /* An operation that expires loses its own charge, but the batch keeps its argument until the last
  * one has ended. */
-static size_t held_bytes(const struct queue *queue) {
+static size_t held_bytes(const struct key_queue *queue) {
     size_t bytes = ROUND_BYTES + queue->base.size + queue->question.size;
     BATCH_FOR_EACH(operation, queue) {
         bytes += operation->value.size + operation->reply.size +
@@ -69,7 +69,7 @@ static size_t held_bytes(const struct queue *queue) {
     return bytes;
 }
 
-SLOW_PATH static void start(struct henge_shard *shard, struct queue *queue,
+SLOW_PATH static void start(struct henge_shard *shard, struct key_queue *queue,
                             struct round_options options) {
     if (options.kind != REQUEST_WRITE && !reserve(shard, queue, held_bytes(queue))) {
         return;
@@ -89,7 +89,7 @@ SLOW_PATH static void start(struct henge_shard *shard, struct queue *queue,
 }
 
 /* Returns whether the round has succeeded. If not, the attempt has ended. */
-static bool take_result(struct henge_shard *shard, struct queue *queue,
+static bool take_result(struct henge_shard *shard, struct key_queue *queue,
                         const struct round_result *result) {
     queue->round = NULL;
     if (result->status == HENGE_BUSY) {
@@ -108,7 +108,7 @@ static void write_ended(struct henge_shard *shard, void *queue, struct round_res
 
 /* A write that no other owner has admitted, and that the storage has yet to see, has no effect. */
 static void first_write_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     const struct henge_record write = record_in(&queue->write);
     if (result->status != HENGE_OK && result->fenced + 1 == queue->quorum.count &&
         commit_withdraw(shard, result->own_call, queue->hash, write.version)) {
@@ -117,7 +117,8 @@ static void first_write_ended(struct henge_shard *shard, void *owner, struct rou
     write_ended(shard, queue, result);
 }
 
-SLOW_PATH static void send_write(struct henge_shard *shard, struct queue *queue, bool is_first) {
+SLOW_PATH static void send_write(struct henge_shard *shard, struct key_queue *queue,
+                                 bool is_first) {
     COUNT(shard, write_rounds, 1);
     start(shard, queue,
           (struct round_options){.kind = REQUEST_WRITE,
@@ -126,8 +127,8 @@ SLOW_PATH static void send_write(struct henge_shard *shard, struct queue *queue,
 }
 
 /* Returns the version under which to store the value. */
-static struct henge_record_version stored_version(struct henge_shard *shard, struct queue *queue,
-                                                  const struct value *value) {
+static struct henge_record_version
+stored_version(struct henge_shard *shard, struct key_queue *queue, const struct value *value) {
     struct henge_record_version version =
         value->is_new ? value->version : version_assign(shard, queue);
     /* A read reports the version of its rewrite, so that a write can be conditional on it. */
@@ -145,7 +146,7 @@ static struct henge_record_version stored_version(struct henge_shard *shard, str
     return version;
 }
 
-SLOW_PATH static void write_version(struct henge_shard *shard, struct queue *queue,
+SLOW_PATH static void write_version(struct henge_shard *shard, struct key_queue *queue,
                                     struct value value, bool changes) {
     if (!value.is_new && MUTANT(EXPIRY_LOST_BY_REWRITE)) {
         value.expires_ms = 0;
@@ -193,22 +194,22 @@ SLOW_PATH static void write_version(struct henge_shard *shard, struct queue *que
     send_write(shard, queue, is_first);
 }
 
-static bool is_base_current(const struct queue *queue) {
+static bool is_base_current(const struct key_queue *queue) {
     return version_epoch(record_in(&queue->base).version) >= queue->quorum.since_epoch;
 }
 
-static bool is_base_trusted(struct henge_shard *shard, const struct queue *queue) {
+static bool is_base_trusted(struct henge_shard *shard, const struct key_queue *queue) {
     const struct henge_record copy = queue_copy(queue);
     return trust_of(shard, &queue->quorum, &copy) != TRUST_NONE;
 }
 
 /* Such a version was written by a later primary that this one does not know about yet. */
-static bool is_from_the_future(const struct queue *queue, const struct byte_buffer *record) {
+static bool is_from_the_future(const struct key_queue *queue, const struct byte_buffer *record) {
     return version_epoch(record_in(record).version) > queue->quorum.epoch;
 }
 
 /* Asks the owners how their versions compare with that of `known`. */
-SLOW_PATH static void read_versions(struct henge_shard *shard, struct queue *queue,
+SLOW_PATH static void read_versions(struct henge_shard *shard, struct key_queue *queue,
                                     const struct byte_buffer *known, struct round_options options) {
     const struct henge_record key = {.version = record_in(known).version,
                                      .key = queue->key,
@@ -226,7 +227,7 @@ SLOW_PATH static void read_versions(struct henge_shard *shard, struct queue *que
 }
 
 static void all_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     queue->round = NULL;
     if ((result->status == HENGE_OK && result->is_same) || MUTANT(UNKNOWN_KEY_SURVIVES)) {
         complete(shard, queue);
@@ -256,7 +257,7 @@ static bool may_ask_all(const struct henge_shard *shard, const struct henge_quor
  * Linearizability does not need that, since a write in doubt may take effect at any time. So an
  * owner that is marked down is left out: no tombstone is collected until it returns, and deletions
  * of absent keys would fill the disks. */
-static void delete_unknown(struct henge_shard *shard, struct queue *queue) {
+static void delete_unknown(struct henge_shard *shard, struct key_queue *queue) {
     if (!may_ask_all(shard, &queue->quorum)) {
         write_version(shard, queue, (struct value){0}, false);
         return;
@@ -271,7 +272,7 @@ static void delete_unknown(struct henge_shard *shard, struct queue *queue) {
 }
 
 static void read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     struct value value;
     if (!take_result(shard, queue, result)) {
         return;
@@ -298,7 +299,7 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
 /* A barrier also fails because of an epoch that does not affect this key, whereas a READ ignores
  * such an epoch. */
 static void barrier_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     queue->round = NULL;
     if (result->status == HENGE_OK) {
         complete(shard, queue);
@@ -310,7 +311,8 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
 
 /* --- Beginning an attempt --- */
 
-static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, bool is_trusted) {
+static void execute_on_own_copy(struct henge_shard *shard, struct key_queue *queue,
+                                bool is_trusted) {
     struct value value;
     const enum effect effect = batch_apply(shard, queue, &value);
     if (effect == EFFECT_RETRY) {
@@ -336,7 +338,7 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue, 
 }
 
 /* In a damaged range, only a version that this shard has written since is sure to be the newest. */
-static bool may_have_lost_newer(const struct henge_shard *shard, const struct queue *queue,
+static bool may_have_lost_newer(const struct henge_shard *shard, const struct key_queue *queue,
                                 const struct henge_storage_call *load) {
     return load->is_incomplete && !MUTANT(DAMAGED_COPY_TRUSTED) &&
            !(is_base_current(queue) &&
@@ -346,12 +348,12 @@ static bool may_have_lost_newer(const struct henge_shard *shard, const struct qu
 /* The storage may have lost the record silently. A write would make that loss permanent, and an
  * engine without `discard` has no way to report one. Such an engine's reads therefore ask a quorum
  * too, unless a lease spares them the round altogether. */
-static bool may_trust_absence(struct henge_shard *shard, const struct queue *queue) {
+static bool may_trust_absence(struct henge_shard *shard, const struct key_queue *queue) {
     return !batch_may_write(queue) && (shard->storage.engine.discard != NULL ||
                                        leases_cover(shard, &queue->quorum, queue->hash));
 }
 
-static void choose_base(struct henge_shard *shard, struct queue *queue) {
+static void choose_base(struct henge_shard *shard, struct key_queue *queue) {
     const bool is_absent = queue->base.size == 0;
     const bool may_be_outdated =
         may_have_lost_writes(shard, &queue->quorum) && !is_base_current(queue);
@@ -368,7 +370,7 @@ static void choose_base(struct henge_shard *shard, struct queue *queue) {
 }
 
 HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
-    struct queue *queue = call->owner;
+    struct key_queue *queue = call->owner;
     /* Rule 2: a failure of the storage may have rolled the copy back. */
     const bool is_outdated =
         queue->failures != (uint32_t)shard->commit.failures && !MUTANT(LOAD_SURVIVES_FAILURE);
@@ -393,7 +395,7 @@ HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call
 /* Another primary may have built on the write, or have deleted the key and collected the tombstone.
  * Only if neither has happened can the write be repeated under the new token. */
 static void doubt_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
+    struct key_queue *queue = owner;
     if (!take_result(shard, queue, result)) {
         return;
     }
@@ -404,11 +406,11 @@ static void doubt_read_ended(struct henge_shard *shard, void *owner, struct roun
     }
 }
 
-SLOW_PATH static void write_without_base(struct henge_shard *shard, struct queue *queue) {
+SLOW_PATH static void write_without_base(struct henge_shard *shard, struct key_queue *queue) {
     execute_on_own_copy(shard, queue, false);
 }
 
-static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) {
+static bool needs_no_base(struct henge_shard *shard, const struct key_queue *queue) {
     const struct operation *first = queue->first;
     return first->kind == HENGE_OP_PUT && !first->is_completed &&
            (first->terms == NULL || !first->terms->given.is_conditional ||
@@ -416,7 +418,7 @@ static bool needs_no_base(struct henge_shard *shard, const struct queue *queue) 
            check_limits(shard, queue, first) == HENGE_OK;
 }
 
-HOT_PATH void primary_begin(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void primary_begin(struct henge_shard *shard, struct key_queue *queue) {
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
     if (!admit_write(shard, queue) ||

@@ -24,13 +24,13 @@ void queues_init(struct queues *queues) {
 
 /* --- Reviews --- */
 
-void queue_review_now(struct henge_shard *shard, struct queue *queue) {
+void queue_review_now(struct henge_shard *shard, struct key_queue *queue) {
     list_remove(&queue->review);
     list_insert_last(&shard->queues.due, &queue->review);
     queue->review_tick = 0;
 }
 
-void queue_review_at(struct henge_shard *shard, struct queue *queue, uint64_t ns) {
+void queue_review_at(struct henge_shard *shard, struct key_queue *queue, uint64_t ns) {
     struct queues *queues = &shard->queues;
     const uint64_t tick =
         time_earlier(time_later(ns / TICK_NS, queues->tick + 1), queues->tick + WHEEL_TICKS);
@@ -55,7 +55,7 @@ void queues_turn(struct queues *queues, uint64_t now_ns) {
 }
 
 /* Leaves a queue that is due where it is. */
-static void review_soon(struct henge_shard *shard, struct queue *queue) {
+static void review_soon(struct henge_shard *shard, struct key_queue *queue) {
     if (queue->review_tick > shard->queues.tick + 1) {
         queue_review_at(shard, queue, 0);
     }
@@ -63,7 +63,8 @@ static void review_soon(struct henge_shard *shard, struct queue *queue) {
 
 /* --- Keys --- */
 
-static struct queue *find(struct queue *queue, const struct henge_record *key, bool is_part) {
+static struct key_queue *find(struct key_queue *queue, const struct henge_record *key,
+                              bool is_part) {
     while (queue != NULL && (queue->hash != key->hash || queue->is_part != is_part ||
                              !record_has_key(key, queue->key, queue->key_bytes))) {
         queue = queue->next_in_bucket;
@@ -71,10 +72,10 @@ static struct queue *find(struct queue *queue, const struct henge_record *key, b
     return queue;
 }
 
-static struct queue *queue_for(struct henge_shard *shard, uint16_t index,
-                               const struct henge_record *key, bool is_part) {
-    struct queue **bucket = &shard->queues.buckets[index];
-    struct queue *queue = MUTANT(ROUNDS_OVERLAP) ? NULL : find(*bucket, key, is_part);
+static struct key_queue *queue_for(struct henge_shard *shard, uint16_t index,
+                                   const struct henge_record *key, bool is_part) {
+    struct key_queue **bucket = &shard->queues.buckets[index];
+    struct key_queue *queue = MUTANT(ROUNDS_OVERLAP) ? NULL : find(*bucket, key, is_part);
     if (queue == NULL &&
         (queue = blocks_alloc(&shard->blocks, sizeof(*queue) + key->key_bytes)) != NULL) {
         /* With a size that is not constant, GCC calls memset instead of its own slower loop. */
@@ -100,8 +101,8 @@ bool queue_exists(struct henge_shard *shard, const struct henge_record *key) {
     return find(shard->queues.buckets[bucket_of(shard, key)], key, false) != NULL;
 }
 
-static void queue_free(struct henge_shard *shard, struct queue *queue) {
-    struct queue **link = &shard->queues.buckets[queue->bucket];
+static void queue_free(struct henge_shard *shard, struct key_queue *queue) {
+    struct key_queue **link = &shard->queues.buckets[queue->bucket];
     while (*link != queue) {
         link = &(*link)->next_in_bucket;
     }
@@ -148,7 +149,7 @@ static void operation_free(struct henge_shard *shard, struct operation *operatio
 }
 
 /* Returns the block that has this value in place, unless an earlier attempt still shares it. */
-static struct shared_bytes *block_with(const struct queue *queue,
+static struct shared_bytes *block_with(const struct key_queue *queue,
                                        const struct henge_record *record) {
     BATCH_FOR_EACH(operation, queue) {
         if (operation->argument == record->value && record_of(operation) != NULL) {
@@ -160,7 +161,7 @@ static struct shared_bytes *block_with(const struct queue *queue,
     return NULL;
 }
 
-bool queue_put_record(struct henge_shard *shard, const struct queue *queue,
+bool queue_put_record(struct henge_shard *shard, const struct key_queue *queue,
                       struct byte_buffer *buffer, const struct henge_record *record,
                       uint64_t expires_ms) {
     const uint64_t expiry = htole64(expires_ms);
@@ -193,7 +194,7 @@ HOT_PATH struct operation *queue_add_with(struct henge_shard *shard, uint64_t ha
     uint8_t *record = is_large ? blocks_alloc(&shard->blocks, capacity) : NULL;
     struct operation *operation =
         is_large && record == NULL ? NULL : blocks_alloc(&shard->blocks, size);
-    struct queue *queue =
+    struct key_queue *queue =
         operation != NULL ? queue_for(shard, bucket, &key, given->kind == OP_PART) : NULL;
     if (queue == NULL) {
         blocks_release(&shard->blocks, operation, size);
@@ -231,7 +232,7 @@ HOT_PATH struct operation *queue_add_with(struct henge_shard *shard, uint64_t ha
 }
 
 /* An operation that fails while it waits or is being forwarded has not been executed here. */
-static bool is_executing(const struct queue *queue) {
+static bool is_executing(const struct key_queue *queue) {
     return queue->state > QUEUE_FORWARDING;
 }
 
@@ -242,7 +243,7 @@ static uint32_t failure_class(const struct henge_result *result) {
 
 static void measure(struct henge_shard *shard, const struct operation *operation,
                     const struct henge_result *result) {
-    const struct queue *queue = operation->queue;
+    const struct key_queue *queue = operation->queue;
     const struct operation_traits traits = operation_traits(operation->kind);
     const uint32_t kind = operation->is_superseded ? HENGE_LOAD_PUT : traits.load_kind;
     const uint32_t failed = failure_class(result);
@@ -334,7 +335,7 @@ HOT_PATH void operation_complete(struct henge_shard *shard, struct operation *op
     report(shard, operation, operation->is_superseded ? &doubt : result);
 }
 
-void operation_fail(struct henge_shard *shard, const struct queue *queue,
+void operation_fail(struct henge_shard *shard, const struct key_queue *queue,
                     struct operation *operation, bool is_in_batch, enum henge_status status) {
     const bool may_have_happened = queue->state == QUEUE_FORWARDING
                                        ? !operation_is_read(operation)
@@ -349,7 +350,7 @@ void operation_fail(struct henge_shard *shard, const struct queue *queue,
 
 /* --- Batches --- */
 
-void queue_abandon(struct henge_shard *shard, struct queue *queue) {
+void queue_abandon(struct henge_shard *shard, struct key_queue *queue) {
     call_abandon(&queue->forward);
     storage_abandon(&queue->load);
     if (queue->round != NULL) {
@@ -358,7 +359,7 @@ void queue_abandon(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-void queue_release(struct henge_shard *shard, struct queue *queue) {
+void queue_release(struct henge_shard *shard, struct key_queue *queue) {
     if (queue->part != NULL) {
         queue->part->release(shard, queue->part);
         queue->part = NULL;
@@ -370,7 +371,7 @@ void queue_release(struct henge_shard *shard, struct queue *queue) {
     budget_release(&shard->budgets, &queue->write_charge);
 }
 
-void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
+void queue_free_completed(struct henge_shard *shard, struct key_queue *queue) {
     queue->last = queue->batch_last;
     for (struct operation **link = queue->last != NULL ? &queue->last->next : &queue->first;
          *link != NULL;) {
@@ -385,7 +386,7 @@ void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-bool queue_prune(struct henge_shard *shard, struct queue *queue) {
+bool queue_prune(struct henge_shard *shard, struct key_queue *queue) {
     queue_release(shard, queue);
     queue->is_in_doubt = false;
     queue->stalls = 0;
@@ -398,7 +399,7 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue) {
     return true;
 }
 
-HOT_PATH void queue_advance(struct henge_shard *shard, struct queue *queue) {
+HOT_PATH void queue_advance(struct henge_shard *shard, struct key_queue *queue) {
     if (queue_prune(shard, queue)) {
         queue->state = QUEUE_SCHEDULED;
         queue->wanted_bytes = queue->awaited.bytes = 0;
@@ -410,7 +411,8 @@ HOT_PATH void queue_advance(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status) {
+void queue_fail_batch(struct henge_shard *shard, struct key_queue *queue,
+                      enum henge_status status) {
     queue_abandon(shard, queue);
     BATCH_FOR_EACH(operation, queue) {
         operation_fail(shard, queue, operation, true, status);
@@ -418,7 +420,7 @@ void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge
     queue_advance(shard, queue);
 }
 
-uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
+uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct key_queue *queue,
                             bool is_first) {
     uint64_t first_ns = TIME_NEVER;
     uint64_t last_ns = 0;

@@ -123,7 +123,7 @@ enum duty { DUTY_NONE = 0, DUTY_LOAD, DUTY_REWRITE, DUTY_EXPIRE, DUTY_READ };
 
 struct operation {
     struct operation *next;
-    struct queue *queue;
+    struct key_queue *queue;
     enum henge_operation_kind kind;
     uint32_t command;
     bool is_forwarded; /* by another shard, which retries it if the primary changes */
@@ -169,10 +169,10 @@ struct part_handle {
 
 /* The pending operations on one key. It exists only while there are any. Those up to batch_last are
  * being executed together. */
-struct queue {
+struct key_queue {
     struct list_link review;  /* in queues.wheel or queues.due */
     struct list_link pending; /* in queues.scheduled or queues.blocked */
-    struct queue *next_in_bucket;
+    struct key_queue *next_in_bucket;
     uint64_t hash;
     struct operation *first, *last, *batch_last;
     uint64_t expiry_ns; /* a lower bound on the cutoffs */
@@ -219,7 +219,7 @@ struct queue {
          operation != NULL; operation = operation == (queue)->batch_last ? NULL : operation->next)
 
 /* Returns the key with the version of its base, and no value. */
-static inline struct henge_record queue_copy(const struct queue *queue) {
+static inline struct henge_record queue_copy(const struct key_queue *queue) {
     return (struct henge_record){.hash = queue->hash,
                                  .version = record_in(&queue->base).version,
                                  .key = queue->key,
@@ -232,12 +232,12 @@ static inline bool operation_is_read(const struct operation *operation) {
 }
 
 /* Returns whether the batch is just one pending operation, and that is no background work. */
-static inline bool is_single_request(const struct queue *queue) {
+static inline bool is_single_request(const struct key_queue *queue) {
     return queue->first == queue->batch_last && queue->first->duty == DUTY_NONE &&
            !queue->first->is_completed;
 }
 
-static inline bool batch_may_write(const struct queue *queue) {
+static inline bool batch_may_write(const struct key_queue *queue) {
     BATCH_FOR_EACH(operation, queue) {
         if (!operation_is_read(operation)) {
             return true;
@@ -248,7 +248,7 @@ static inline bool batch_may_write(const struct queue *queue) {
 
 /* Returns the memory that operations on one key occupy, given the size of their bytes. */
 static inline size_t operations_bytes(uint32_t count, size_t bytes) {
-    return blocks_rounded(sizeof(struct queue)) +
+    return blocks_rounded(sizeof(struct key_queue)) +
            (count > 0 ? count * blocks_rounded(sizeof(struct operation) + bytes / count) : 0);
 }
 
@@ -268,7 +268,7 @@ static inline struct operation *queue_add(struct henge_shard *shard, uint64_t ha
 }
 /* Puts a record of the queue's key in an empty buffer, which may then only be freed. The value of
  * a large put in the batch is usually not copied. Returns false if out of memory. */
-bool queue_put_record(struct henge_shard *shard, const struct queue *queue,
+bool queue_put_record(struct henge_shard *shard, const struct key_queue *queue,
                       struct byte_buffer *buffer, const struct henge_record *record,
                       uint64_t expires_ms);
 /* Returns whether the key has operations. */
@@ -277,25 +277,25 @@ bool queue_exists(struct henge_shard *shard, const struct henge_record *key);
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result);
 /* Completes an operation as either in doubt or not executed, depending on its current state. */
-void operation_fail(struct henge_shard *shard, const struct queue *queue,
+void operation_fail(struct henge_shard *shard, const struct key_queue *queue,
                     struct operation *operation, bool is_in_batch, enum henge_status status);
 /* Stops waiting for the attempt in progress, if there is one. */
-void queue_abandon(struct henge_shard *shard, struct queue *queue);
+void queue_abandon(struct henge_shard *shard, struct key_queue *queue);
 /* Frees the records of that attempt, and releases its charge. */
-void queue_release(struct henge_shard *shard, struct queue *queue);
+void queue_release(struct henge_shard *shard, struct key_queue *queue);
 /* Frees the completed operations that follow the batch. */
-void queue_free_completed(struct henge_shard *shard, struct queue *queue);
+void queue_free_completed(struct henge_shard *shard, struct key_queue *queue);
 /* Forgets the batch and frees the completed operations. Returns false if that freed the queue. */
-bool queue_prune(struct henge_shard *shard, struct queue *queue);
+bool queue_prune(struct henge_shard *shard, struct key_queue *queue);
 /* The same, and schedules the remaining operations. */
-void queue_advance(struct henge_shard *shard, struct queue *queue);
-void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status);
+void queue_advance(struct henge_shard *shard, struct key_queue *queue);
+void queue_fail_batch(struct henge_shard *shard, struct key_queue *queue, enum henge_status status);
 /* Returns the time until the batch's last deadline, or its first cutoff. It is at least 1. */
-uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
+uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct key_queue *queue,
                             bool is_first);
 /* Replace the time of the queue's next review. A distant one may come early. */
-void queue_review_now(struct henge_shard *shard, struct queue *queue);
-void queue_review_at(struct henge_shard *shard, struct queue *queue, uint64_t ns);
+void queue_review_now(struct henge_shard *shard, struct key_queue *queue);
+void queue_review_at(struct henge_shard *shard, struct key_queue *queue, uint64_t ns);
 /* Makes the reviews up to this time due. */
 void queues_turn(struct queues *queues, uint64_t now_ns);
 
@@ -304,36 +304,37 @@ void queues_turn(struct queues *queues, uint64_t now_ns);
 /* Returns the charge for an operation that occupies this much memory. Its user is the flow. */
 struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes);
 /* Ends the attempt. The next one starts at the queue's next review. */
-void queue_retry(struct henge_shard *shard, struct queue *queue);
+void queue_retry(struct henge_shard *shard, struct key_queue *queue);
 /* Returns true if the budget admits the charge. Otherwise ends the attempt, and the next one starts
  * once it does. The batch must not be in doubt. */
-bool queue_admit_in_line(struct henge_shard *shard, struct queue *queue, struct charge charge);
-static inline bool queue_admit(struct henge_shard *shard, struct queue *queue,
+bool queue_admit_in_line(struct henge_shard *shard, struct key_queue *queue, struct charge charge);
+static inline bool queue_admit(struct henge_shard *shard, struct key_queue *queue,
                                struct charge charge) {
     return (!shard->queues.has_blocked && budget_admits(&shard->budgets, charge)) ||
            queue_admit_in_line(shard, queue, charge);
 }
 /* Like queue_admit, and raises the attempt's charge to this one. */
-bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge charge);
+bool queue_reserve(struct henge_shard *shard, struct key_queue *queue, struct charge charge);
 /* Returns true if the key's flow admits the operations that are held. Otherwise they wait. */
-bool queue_unhold(struct henge_shard *shard, struct queue *queue);
+bool queue_unhold(struct henge_shard *shard, struct key_queue *queue);
 static inline bool queues_may_unblock(const struct henge_shard *shard) {
     return shard->queues.has_blocked && shard->budgets.has_released;
 }
 /* Calls `begin` for each blocked key that is admitted now. Returns false if there were none. */
 bool queues_unblock(struct henge_shard *shard,
-                    void (*begin)(struct henge_shard *shard, struct queue *queue));
+                    void (*begin)(struct henge_shard *shard, struct key_queue *queue));
 
 /* --- background_turns.c --- */
 
 struct turn;
 /* `queue` is NULL if the turn has failed. After a load, it has the copy and the quorum. */
-typedef void turn_ended(struct henge_shard *shard, struct turn *turn, const struct queue *queue);
+typedef void turn_ended(struct henge_shard *shard, struct turn *turn,
+                        const struct key_queue *queue);
 
 /* Embedded in its owner. */
 struct turn {
     struct henge_shard *shard;
-    struct queue *queue;
+    struct key_queue *queue;
     turn_ended *ended;
     enum henge_status status; /* why it has failed */
 };
@@ -343,7 +344,7 @@ struct turn {
 bool turn_take(struct henge_shard *shard, struct turn *turn, const struct henge_record *key,
                enum duty duty, turn_ended *ended);
 /* Completes the batch's loads. Returns whether it has other operations. */
-bool turns_end_loads(struct henge_shard *shard, struct queue *queue, bool is_damaged);
+bool turns_end_loads(struct henge_shard *shard, struct key_queue *queue, bool is_damaged);
 
 /* --- apply.c --- */
 
@@ -375,16 +376,18 @@ enum effect {
 };
 
 /* Returns a version for the key that is newer than all that this shard has assigned. */
-struct henge_record_version version_assign(struct henge_shard *shard, const struct queue *queue);
+struct henge_record_version version_assign(struct henge_shard *shard,
+                                           const struct key_queue *queue);
 /* Returns why an operation is rejected whatever the key's value, or HENGE_OK. */
-enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
+enum henge_status check_limits(struct henge_shard *shard, const struct key_queue *queue,
                                const struct operation *operation);
 /* Prepares the results of the operations, and finds the final value. It may shorten the batch. */
-enum effect batch_apply(struct henge_shard *shard, struct queue *queue, struct value *value_out);
+enum effect batch_apply(struct henge_shard *shard, struct key_queue *queue,
+                        struct value *value_out);
 
 /* --- primary.c --- */
 
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
-void primary_begin(struct henge_shard *shard, struct queue *queue);
+void primary_begin(struct henge_shard *shard, struct key_queue *queue);
 
 #endif

@@ -60,7 +60,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
         round->storage_status != HENGE_OK && (round->has_own_failure || !round->has_rejection);
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
     round->is_decided = true;
-    blocks_prefetch(round->owner, sizeof(struct queue));
+    blocks_prefetch(round->owner, sizeof(struct key_queue));
     if (round->entry_id != 0) {
         unsettled_prefetch_bucket(&shard->unsettled, round->entry_id);
     }

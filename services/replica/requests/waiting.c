@@ -8,7 +8,7 @@
 #define OVERLOAD_NS (100 * NS_PER_MS) /* lasts this long after a new operation was held */
 
 /* The next attempt starts over, and other keys may be waiting for this memory. */
-static void give_up(struct henge_shard *shard, struct queue *queue) {
+static void give_up(struct henge_shard *shard, struct key_queue *queue) {
     queue_abandon(shard, queue);
     if (!queue->is_in_doubt) {
         queue_release(shard, queue);
@@ -20,12 +20,12 @@ static void give_up(struct henge_shard *shard, struct queue *queue) {
     list_remove(&queue->pending);
 }
 
-void queue_retry(struct henge_shard *shard, struct queue *queue) {
+void queue_retry(struct henge_shard *shard, struct key_queue *queue) {
     give_up(shard, queue);
     queue->state = QUEUE_WAITING;
 }
 
-SLOW_PATH bool queue_admit_in_line(struct henge_shard *shard, struct queue *queue,
+SLOW_PATH bool queue_admit_in_line(struct henge_shard *shard, struct key_queue *queue,
                                    struct charge charge) {
     struct list_link *line = &shard->queues.blocked[charge.budget * BUDGET_USERS + charge.user];
     const bool has_waited = queue->awaited.bytes != 0;
@@ -41,7 +41,7 @@ SLOW_PATH bool queue_admit_in_line(struct henge_shard *shard, struct queue *queu
     return false;
 }
 
-bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge charge) {
+bool queue_reserve(struct henge_shard *shard, struct key_queue *queue, struct charge charge) {
     if (charge.bytes <= queue->charge.bytes) {
         return true;
     }
@@ -90,7 +90,7 @@ static bool is_stale(const struct henge_shard *shard, const struct operation *op
 }
 
 /* The newest operation decides. The oldest one of a busy key would always be stale. */
-static bool may_start(struct henge_shard *shard, const struct queue *queue) {
+static bool may_start(struct henge_shard *shard, const struct key_queue *queue) {
     for (const struct operation *operation = queue->first; operation != NULL;
          operation = operation->next) {
         if (!is_held(operation)) {
@@ -104,7 +104,7 @@ static bool may_start(struct henge_shard *shard, const struct queue *queue) {
 }
 
 /* A key's operations keep their order, so those that do not join its batch have to fail. */
-bool queue_unhold(struct henge_shard *shard, struct queue *queue) {
+bool queue_unhold(struct henge_shard *shard, struct key_queue *queue) {
     if (shard->budgets.of[BUDGET_HELD].used == 0) {
         return true;
     }
@@ -129,7 +129,7 @@ bool queue_unhold(struct henge_shard *shard, struct queue *queue) {
 
 /* The lines take turns at being first. */
 bool queues_unblock(struct henge_shard *shard,
-                    void (*begin)(struct henge_shard *shard, struct queue *queue)) {
+                    void (*begin)(struct henge_shard *shard, struct key_queue *queue)) {
     enum { LINES = BUDGETS_AWAITED * BUDGET_USERS };
     struct queues *queues = &shard->queues;
     const uint32_t first = queues->blocked_cursor;
@@ -141,7 +141,7 @@ bool queues_unblock(struct henge_shard *shard,
     for (uint32_t i = 0; i < LINES; i++) {
         struct list_link *line = &queues->blocked[(first + i) % LINES];
         while (!list_is_empty(line)) {
-            struct queue *queue = LIST_ITEM(line->next, struct queue, pending);
+            struct key_queue *queue = LIST_ITEM(line->next, struct key_queue, pending);
             if (!budget_admits(&shard->budgets, queue->awaited)) {
                 break;
             }

@@ -23,7 +23,7 @@ struct part {
     struct list_link link;
     struct task task;
     struct henge_shard *shard;
-    struct queue *queue;         /* NULL once the attempt has ended, while gets are in flight */
+    struct key_queue *queue;     /* NULL once the attempt has ended, while gets are in flight */
     struct part_request request; /* points into the queue */
     uint64_t failures, resets, epoch; /* when the scan began */
     bool is_ready;
@@ -62,7 +62,7 @@ static void release(struct henge_shard *shard, struct part_handle *handle) {
 }
 
 /* Frees the answer, and ends the attempt. */
-static void complete(struct henge_shard *shard, struct queue *queue, struct byte_buffer *answer,
+static void complete(struct henge_shard *shard, struct key_queue *queue, struct byte_buffer *answer,
                      bool is_built) {
     const struct henge_result result = {.value = answer->bytes, .value_bytes = answer->size};
     if (is_built) {
@@ -239,7 +239,7 @@ static void confirmed(struct henge_shard *shard, void *owner, struct round_resul
 }
 
 static void confirm(struct henge_shard *shard, struct part *part) {
-    struct queue *queue = part->queue;
+    struct key_queue *queue = part->queue;
     const struct round_options options = {.kind = REQUEST_BARRIER,
                                           .quorum = &queue->quorum,
                                           .hash = queue->hash,
@@ -280,7 +280,7 @@ static void surveyed(struct henge_shard *shard, void *owner, bool is_complete) {
 }
 
 static void survey(struct henge_shard *shard, struct part *part, bool has_own_vote) {
-    struct queue *queue = part->queue;
+    struct key_queue *queue = part->queue;
     const struct survey_options options = {.request = part->request,
                                            .quorum = &queue->quorum,
                                            .has_own_vote = has_own_vote,
@@ -306,7 +306,7 @@ static bool is_void(const struct henge_shard *shard, const struct part *part) {
 
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
     struct part *part = call->owner;
-    struct queue *queue = part->queue;
+    struct key_queue *queue = part->queue;
     queue->load = NULL;
     watch_end(shard, &part->watch, call->listing);
     candidates_take(shard, &part->candidates, &part->request, call, &part->watch);
@@ -322,7 +322,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 }
 
 /* Readiness is kept for each link, and another owner may spread the lane over several shards. */
-static bool is_ready(struct henge_shard *shard, const struct queue *queue, struct lane lane) {
+static bool is_ready(struct henge_shard *shard, const struct key_queue *queue, struct lane lane) {
     const uint64_t high = queue->hash & ~(uint64_t)UINT32_MAX;
     bool is_ready = is_ready_for(shard, &queue->quorum, high | lane.first);
     for (uint32_t i = 0; i < queue->quorum.count; i++) {
@@ -338,7 +338,7 @@ static bool is_ready(struct henge_shard *shard, const struct queue *queue, struc
 /* The quorum is taken again, because it must be from the same view as the end of the scan. */
 static void scan(struct henge_shard *shard, struct task *task) {
     struct part *part = LIST_ITEM(task, struct part, task);
-    struct queue *queue = part->queue;
+    struct key_queue *queue = part->queue;
     if (henge_quorum_begin(shard->view, queue->hash, &queue->quorum) != HENGE_OK) {
         queue_retry(shard, queue);
         return;
@@ -366,7 +366,8 @@ static void scan(struct henge_shard *shard, struct task *task) {
 /* --- Beginning an attempt --- */
 
 /* Returns false if it has ended the attempt. */
-static bool admit(struct henge_shard *shard, struct queue *queue, struct part_request *request) {
+static bool admit(struct henge_shard *shard, struct key_queue *queue,
+                  struct part_request *request) {
     const struct part_answer other_lanes = {.shards = shard->replica->options.shards,
                                             .end = PART_OTHER_LANES};
     struct byte_buffer answer = {0};
@@ -391,7 +392,7 @@ static bool admit(struct henge_shard *shard, struct queue *queue, struct part_re
                                    PART_BYTES + (is_group ? (size_t)request->bytes_max : 0)));
 }
 
-void part_begin(struct henge_shard *shard, struct queue *queue) {
+void part_begin(struct henge_shard *shard, struct key_queue *queue) {
     struct part_request request;
     if (!admit(shard, queue, &request)) {
         return;

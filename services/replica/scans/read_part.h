@@ -7,7 +7,7 @@
 
 void parts_init(struct henge_shard *shard);
 /* Like primary_begin, for a queue with is_part. */
-void part_begin(struct henge_shard *shard, struct queue *queue);
+void part_begin(struct henge_shard *shard, struct key_queue *queue);
 void parts_free(struct henge_shard *shard);
 
 #endif

@@ -216,7 +216,7 @@ struct queues {
     struct list_link scheduled;
     struct list_link blocked[BUDGETS_AWAITED * BUDGET_USERS]; /* each in order of arrival */
     uint32_t blocked_cursor;                                  /* the list that is served first */
-    struct queue *buckets[QUEUE_BUCKETS];
+    struct key_queue *buckets[QUEUE_BUCKETS];
 };
 
 /* A walk over the damaged ranges. */
@@ -349,7 +349,7 @@ struct file_job {
 };
 
 /* What only shard 0 uses. */
-struct member_state {
+struct local_member {
     struct henge_topology *topology;
     uint64_t topology_ns, polled_ns;
     uint64_t counted_ns;  /* when the topology last got the fetches' byte counts */
@@ -406,7 +406,7 @@ struct henge_replica {
 
     _Alignas(CACHE_LINE_BYTES) struct scan_budget scan_budget;
     _Alignas(CACHE_LINE_BYTES) struct memory memory;
-    struct member_state member;
+    struct local_member member;
 };
 
 #define STAT(shard, field)                                                                         \

@@ -165,7 +165,7 @@ static uint32_t longest_chain(const struct henge_shard *shard) {
     uint32_t longest = 0;
     for (size_t i = 0; i < QUEUE_BUCKETS; i++) {
         uint32_t length = 0;
-        for (const struct queue *queue = shard->queues.buckets[i]; queue != NULL;
+        for (const struct key_queue *queue = shard->queues.buckets[i]; queue != NULL;
              queue = queue->next_in_bucket) {
             length++;
         }
