@@ -11,11 +11,11 @@
 #include "core/health/condition_posts.h"
 #include "core/health/health_report.h"
 #include "core/config/config.h"
-#include "core/roles/node_lifecycle.h"
 #include "core/background/maintenance.h"
 #include "core/api/node_check.h"
 #include "core/api/node_internal.h"
 #include "core/api/node_join.h"
+#include "core/runtime/node_random.h"
 #include "core/runtime/registry.h"
 #include "core/background/seed_names.h"
 #include "core/events/subscriptions.h"
@@ -51,7 +51,7 @@ void node_free(struct henge_node *node) {
     health_report_free(node);
     condition_posts_free(node);
     application_conditions_free(node);
-    evidence_deinit(&node->evidence, memory);
+    evidence_deinit(&node->env.evidence, memory);
     node_files_close(&node->files);
     seed_names_destroy(node->seeds, memory);
     inboxes_destroy(inboxes, node->runtime->transport, memory);
@@ -92,7 +92,7 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
         return HENGE_NO_MEMORY;
     }
     node->live_status.clock = &runtime->loop.clock;
-    evidence_init(&node->evidence, &runtime->loop.clock, &node->config);
+    evidence_init(&node->env.evidence, &runtime->loop.clock, &node->config);
     *node_out = node;
     return HENGE_OK;
 }

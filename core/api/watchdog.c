@@ -8,7 +8,7 @@ enum henge_status henge_watchdog_create(struct henge_node *node,
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
-    *watchdog_out = evidence_add_watchdog(&node->evidence, &node->runtime->memory);
+    *watchdog_out = evidence_add_watchdog(&node->env.evidence, &node->runtime->memory);
     node_exit(node);
     return *watchdog_out != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }

@@ -1,5 +1,5 @@
-/* core/background/maintenance.h - a node's periodic blocking work, which its event loops must not do:
- * re-resolving seed names and writing the files in data_dir. It runs on the maintenance thread
+/* core/background/maintenance.h - a node's periodic blocking work, which its event loops must not
+ * do: re-resolving seed names and writing the files in data_dir. It runs on the maintenance thread
  * (core/api/node_maintain.h) or in a caller of henge_node_maintain, and reaches the gossip thread
  * through control calls. */
 #ifndef CORE_BACKGROUND_MAINTENANCE_H

@@ -1,5 +1,5 @@
-/* core/diagnostics/durations.h - a histogram of durations that other threads may read while its owner
- * updates it, like the counters of counters.h. */
+/* core/diagnostics/durations.h - a histogram of durations that other threads may read while its
+ * owner updates it, like the counters of counters.h. */
 #ifndef CORE_DIAGNOSTICS_DURATIONS_H
 #define CORE_DIAGNOSTICS_DURATIONS_H
 

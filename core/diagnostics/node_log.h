@@ -1,5 +1,5 @@
-/* core/diagnostics/node_log.h - a node's log messages: that it is out of its cluster, that its table or
- * ring is full, what is wrong with the network, and who sends the packets that it rejects.
+/* core/diagnostics/node_log.h - a node's log messages: that it is out of its cluster, that its
+ * table or ring is full, what is wrong with the network, and who sends the packets that it rejects.
  *
  * Each line names the remedy. It is written when the condition appears, and repeated at growing
  * intervals while it lasts (base/log_pace.h). No memory is allocated. */

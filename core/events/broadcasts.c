@@ -1,5 +1,6 @@
 /* core/events/broadcasts.c - see broadcasts.h. */
 #include "core/events/broadcasts.h"
+#include "core/runtime/runtime_internal.h"
 #include "membership/rules/limits.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/wire/wire.h"

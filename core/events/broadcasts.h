@@ -9,7 +9,10 @@
 #define CORE_EVENTS_BROADCASTS_H
 
 #include "base/queue.h"
-#include "core/runtime/runtime_internal.h"
+#include "henge/messenger.h"
+#include <stdatomic.h>
+
+struct broadcast_message;
 
 struct broadcast_item {
     _Alignas(8) uint8_t payload[HENGE_BROADCAST_BYTES_MAX];

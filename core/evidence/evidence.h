@@ -1,5 +1,5 @@
-/* core/evidence/evidence.h - what the threads of a node record about its data path: the state behind
- * henge/watchdog.h. The gossip thread samples it (core/faults/fault_detector.h).
+/* core/evidence/evidence.h - what the threads of a node record about its data path: the state
+ * behind henge/watchdog.h. The gossip thread samples it (core/faults/fault_detector.h).
  *
  * Recording is wait-free, and any thread may do it. Atomics are relaxed unless noted, because each
  * value stands alone and a lost update only delays a detection. */

@@ -75,11 +75,11 @@ void fault_detector_member_changed(struct henge_node *node, const struct member_
 
 void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
-    const bool is_enabled = node->evidence.stall_ns != 0 && node->gossip->topology != NULL;
-    const bool is_watching = is_enabled && evidence_is_watched(&node->evidence);
+    const bool is_enabled = node->env.evidence.stall_ns != 0 && node->gossip->topology != NULL;
+    const bool is_watching = is_enabled && evidence_is_watched(&node->env.evidence);
     const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
     if (is_enabled && view != NULL) {
-        link_table_grow(&node->evidence.links, &node->runtime->memory, view->slots);
+        link_table_grow(&node->env.evidence.links, &node->runtime->memory, view->slots);
     }
     zone_check_step(node, now_ns);
     const uint32_t storage = storage_faults(node);

@@ -72,7 +72,7 @@ static bool identify_peer(const struct henge_node *node, struct observed_link *l
 
 /* Returns the flags that say how a link is failing. */
 static uint32_t failure_flags(const struct henge_node *node, const struct link_status *status) {
-    const struct link_table *table = &node->evidence.links;
+    const struct link_table *table = &node->env.evidence.links;
     const bool is_hole = status->symptoms[SYMPTOM_BLACK_HOLE].span_ns >= table->failing_ns;
     const bool has_contact = node->faults.contact_ns > status->failures.first_ns + NS_PER_MS;
     return (is_hole ? FAULT_BLACK_HOLE : 0u) | (has_contact ? 0u : FAULT_NO_CONTACT) |
@@ -95,7 +95,7 @@ static void scan_failures(struct henge_node *node, const struct observed_link *l
     if (link->is_suspect && !was_reported) {
         return;
     }
-    scan->troubled += span_ns >= node->evidence.stall_ns / 3;
+    scan->troubled += span_ns >= node->env.evidence.stall_ns / 3;
     if (!is_failing || scan->failing.peers_count == FAULT_PEERS_MAX) {
         return;
     }
@@ -105,7 +105,7 @@ static void scan_failures(struct henge_node *node, const struct observed_link *l
     const bool is_for_peer = (flags & FAULT_BLACK_HOLE) != 0 &&
                              membership_slots(node->gossip->membership) <= SMALL_CLUSTER;
     const uint64_t delay_ns = suppression_ns(node, link->peer, FAULT_SAMPLE_NS);
-    if (was_reported || (span_ns >= node->evidence.links.failing_ns + delay_ns &&
+    if (was_reported || (span_ns >= node->env.evidence.links.failing_ns + delay_ns &&
                          (is_for_peer || needs_reporter(node, link, scan)))) {
         scan->failing.peers[scan->failing.peers_count++] = link->id;
         scan->failing.flags |= flags;
@@ -135,7 +135,7 @@ static void scan_loss(struct henge_node *node, const struct observed_link *link,
     const struct topology_member *member =
         topology_record_find(&node->gossip->topology->record, link->peer->name);
     scan->lossy++;
-    if (symptoms[SYMPTOM_LOSSY].span_ns >= 2 * node->evidence.stall_ns &&
+    if (symptoms[SYMPTOM_LOSSY].span_ns >= 2 * node->env.evidence.stall_ns &&
         !symptoms[SYMPTOM_LAG].is_open && (member == NULL || member->status != TOPOLOGY_DOWN) &&
         detector->lossy_count < FAULT_PEERS_MAX) {
         detector->lossy_peers[detector->lossy_count++] = link->id;
@@ -143,7 +143,7 @@ static void scan_loss(struct henge_node *node, const struct observed_link *link,
 }
 
 static struct link_scan scan_links(struct henge_node *node, struct link_tally *tally) {
-    struct link_table *table = &node->evidence.links;
+    struct link_table *table = &node->env.evidence.links;
     struct link_scan scan = {.tally = tally};
     for (uint32_t slot = 0; slot < link_table_slots(table); slot++) {
         if (!link_has_symptoms(table, slot)) {
@@ -175,7 +175,7 @@ static bool has_other_trouble(const struct henge_node *node, const struct link_s
 
 static void relays_sample(struct henge_node *node, const struct link_scan *scan,
                           struct fault_report *report) {
-    struct evidence *evidence = &node->evidence;
+    struct evidence *evidence = &node->env.evidence;
     const uint64_t unrelayed_ns = counter_get(&evidence->unrelayed_ns);
     const bool lacks_relay =
         unrelayed_ns != 0 && counter_get(&evidence->relayed_ns) < unrelayed_ns + UNRELAYED_HOLD_NS;
@@ -197,7 +197,7 @@ static void add_links(struct fault_report *report, const struct fault_report *li
 
 void link_report_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
-    _Atomic bool *has_contact = &node->evidence.links.has_contact;
+    _Atomic bool *has_contact = &node->env.evidence.links.has_contact;
     if (atomic_load_explicit(has_contact, memory_order_relaxed)) {
         detector->contact_ns = detector->cleared_ns;
     }

@@ -61,9 +61,9 @@ void missed_owners_sample(struct henge_node *node, struct fault_report *report, 
             slot < membership_slots(membership) ? membership_member(membership, slot) : NULL;
         const bool is_known = member != NULL && member_generation(member) >= owner->generation;
         /* A suspect may have crashed since, so only a later ping shows that this node is wrong. */
-        const bool has_lasted = is_known
-                                    ? owner->last_ns >= owner->first_ns + node->evidence.stall_ns
-                                    : has_stalled(node, owner->first_ns, now_ns);
+        const bool has_lasted =
+            is_known ? owner->last_ns >= owner->first_ns + node->env.evidence.stall_ns
+                     : has_stalled(node, owner->first_ns, now_ns);
         const uint32_t id = fault_peer_id(owner->name_hash);
         if (now_ns > owner->last_ns + MISSED_OWNER_NS ||
             (is_known &&

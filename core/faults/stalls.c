@@ -8,7 +8,7 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 bool has_stalled(struct henge_node *node, uint64_t since_ns, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     since_ns = time_later(since_ns, detector->resumed_ns);
-    const uint64_t due_ns = since_ns + node->evidence.stall_ns;
+    const uint64_t due_ns = since_ns + node->env.evidence.stall_ns;
     if (now_ns < due_ns && now_ns + TOPOLOGY_POLL_NS > due_ns) {
         detector->due_ns = now_ns + FAULT_SAMPLE_NS;
     }
@@ -48,7 +48,7 @@ static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *
  * as a fault only after a series of timely polls. */
 static uint32_t topology_faults(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
-    struct henge_watchdog *own = &node->evidence.own;
+    struct henge_watchdog *own = &node->env.evidence.own;
     const uint64_t seen_ns = own->seen_ns;
     const uint32_t faults = watchdog_faults(node, own, now_ns);
     if (own->seen_ns != seen_ns) {
@@ -56,7 +56,7 @@ static uint32_t topology_faults(struct henge_node *node, uint64_t now_ns) {
             now_ns - seen_ns <= PUNCTUAL_NS ? detector->punctual_polls + 1 : 0;
     }
     const bool is_punctual = detector->punctual_polls >= PUNCTUAL_POLLS_MIN ||
-                             evidence_watchdogs(&node->evidence) != NULL;
+                             evidence_watchdogs(&node->env.evidence) != NULL;
     return is_punctual ? faults : faults & ~(uint32_t)FAULT_STALLED;
 }
 
@@ -75,8 +75,8 @@ static bool is_view_pinned(struct henge_node *node, uint64_t now_ns) {
 
 uint32_t stalls_sample(struct henge_node *node, uint64_t now_ns) {
     uint32_t faults = topology_faults(node, now_ns);
-    for (struct henge_watchdog *watchdog = evidence_watchdogs(&node->evidence); watchdog != NULL;
-         watchdog = watchdog->next) {
+    for (struct henge_watchdog *watchdog = evidence_watchdogs(&node->env.evidence);
+         watchdog != NULL; watchdog = watchdog->next) {
         faults |= watchdog_faults(node, watchdog, now_ns);
     }
     return faults | (is_view_pinned(node, now_ns) ? FAULT_VIEW_PINNED : 0u);

@@ -92,10 +92,10 @@ void zone_partitions_sample(struct henge_node *node, const struct zone_links *zo
         if (index != 0 &&
             zone_links_are_bridged(zones, own,
                                    zone_id(record_zone(view_member_at(view, index - 1)->record)))) {
-            link_symptom_seen(&node->evidence.links, slot, SYMPTOM_PARTITIONED);
+            link_symptom_seen(&node->env.evidence.links, slot, SYMPTOM_PARTITIONED);
             detector->has_partitioned_links = true;
         } else {
-            link_symptom_gone(&node->evidence.links, slot, SYMPTOM_PARTITIONED);
+            link_symptom_gone(&node->env.evidence.links, slot, SYMPTOM_PARTITIONED);
         }
     }
 }

@@ -1,6 +1,5 @@
 /* core/roles/node_lifecycle.c - see node_lifecycle.h. */
 #include "core/roles/node_lifecycle.h"
-#include "base/random.h"
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
 #include "core/events/broadcasts.h"
@@ -11,6 +10,7 @@
 #include "core/roles/gossip_role.h"
 #include "core/health/health_report.h"
 #include "core/roles/store_link.h"
+#include "core/runtime/node_random.h"
 #include "core/runtime/versions.h"
 #include "membership/state/record_marks.h"
 #include "base/hash.h"
@@ -89,19 +89,6 @@ static void on_round_trip(void *context, uint64_t round_trip_ns) {
     durations_add(&node->round_trips, round_trip_ns);
 }
 
-enum henge_status node_random_bytes(const struct henge_node *node, uint64_t purpose,
-                                    uint8_t *bytes_out, size_t size) {
-    if (!node->runtime->loop.clock.is_simulated) {
-        return seal_random(bytes_out, size);
-    }
-    struct random random = random_of_seed(
-        hash64_pair(node->random_seed, hash64_pair(node->first_generation, purpose)));
-    for (size_t i = 0; i < size; i++) {
-        bytes_out[i] = (uint8_t)random_u64(&random);
-    }
-    return HENGE_OK;
-}
-
 /* Builds the node's record from its configuration and from the changes saved by its previous
  * process (data_file.h). */
 static enum henge_status self_describe(const struct henge_node *node,
@@ -123,6 +110,26 @@ static enum henge_status self_describe(const struct henge_node *node,
         self_out->ring_state = HENGE_RING_JOINING;
     }
     return HENGE_OK;
+}
+
+static void env_init(struct henge_node *node) {
+    struct henge_runtime *runtime = node->runtime;
+    const struct gossip_node_counters *gossip = &node->gossip->counters;
+    struct service_env *env = &node->env;
+    env->counters = &node->services;
+    env->config = &node->config;
+    env->clock = &runtime->loop.clock;
+    env->wall_clock = &runtime->clock;
+    env->log = &runtime->log;
+    env->memory = &runtime->memory;
+    env->controls = &runtime->controls;
+    env->gossip = (struct gossip_gauges){.view_number = &gossip->view_number,
+                                         .views_delayed = &gossip->views_delayed,
+                                         .topology_epoch = &gossip->topology_epoch,
+                                         .conflict_epoch = &node->live_status.conflict_epoch,
+                                         .has_name_conflict = &gossip->has_name_conflict};
+    env->previous_generation = node->files.previous_generation;
+    env->has_sockets = transport_has_sockets(runtime->transport);
 }
 
 enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
@@ -176,6 +183,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     if (!node_halves_create(&start, now_ns, &node->gossip, &node->detector)) {
         return HENGE_NO_MEMORY;
     }
+    env_init(node);
     if (transport_has_sockets(runtime->transport)) {
         address_watch_init(&node->address_watch, &node->bound, &node->address, node->link);
     }

@@ -8,8 +8,5 @@
 enum henge_status node_begin(struct henge_node *node, uint64_t now_ns);
 /* Any thread may call this once the runtime has stopped. */
 void node_finish(struct henge_node *node);
-/* In a simulated run, the bytes are derived from the seed and `purpose` (1, 2, ...). Any thread. */
-enum henge_status node_random_bytes(const struct henge_node *node, uint64_t purpose,
-                                    uint8_t *bytes_out, size_t size);
 
 #endif

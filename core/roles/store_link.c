@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "core/health/condition_posts.h"
 #include "core/node/own_record.h"
+#include "core/runtime/runtime_internal.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
 #include "core/events/subscriptions.h"

@@ -10,7 +10,10 @@
 #ifndef CORE_ROLES_STORE_LINK_H
 #define CORE_ROLES_STORE_LINK_H
 
-#include "core/runtime/runtime_internal.h"
+#include "base/memory.h"
+#include "henge/conditions.h"
+#include "henge/node.h"
+#include <stdatomic.h>
 
 enum {
     STORE_LINKS_MAX = 32,   /* per node */
@@ -24,6 +27,8 @@ enum {
 #define STORE_DEFAULT_NAME "transfers"
 #define STORE_ARRIVED_KEY "henge.arrived"
 
+struct member_change;
+struct packet_source;
 struct record_fields;
 struct role_loop;
 

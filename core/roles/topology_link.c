@@ -1,6 +1,7 @@
 /* core/roles/topology_link.c - see topology_link.h. */
 #include "core/roles/topology_link.h"
 #include "core/roles/store_link.h"
+#include "core/runtime/runtime_internal.h"
 
 static uint64_t oldest_epoch(const struct gossip_node *gossip) {
     const struct henge_view *oldest =

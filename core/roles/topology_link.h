@@ -3,7 +3,7 @@
 #ifndef CORE_ROLES_TOPOLOGY_LINK_H
 #define CORE_ROLES_TOPOLOGY_LINK_H
 
-#include "core/runtime/runtime_internal.h"
+#include "henge/node.h"
 
 struct topology_link_call {
     /* Stop advertising JOINING because of ring.await_data. The roster decides when a member owns

@@ -11,6 +11,7 @@
 #ifndef CORE_RUNTIME_REGISTRY_H
 #define CORE_RUNTIME_REGISTRY_H
 
+#include "core/runtime/node_guard.h"
 #include "core/runtime/runtime_internal.h"
 
 void registry_add(struct henge_runtime *runtime);
@@ -20,22 +21,11 @@ bool runtime_enter(struct henge_runtime *runtime);
 void runtime_exit(struct henge_runtime *runtime);
 /* Enters the reader's runtime. Returns NULL if that has been destroyed. */
 struct henge_runtime *runtime_enter_by_reader(const struct henge_reader *reader);
-/* Readers are created, destroyed and disabled under the registry's lock. A node that is being
- * destroyed therefore finds all its readers, and a new reader sees that the node is being
- * destroyed. Code that holds the lock must not take another lock or log. */
-void registry_lock(void);
-void registry_unlock(void);
-/* Requires the lock. Returns true once henge_node_destroy or henge_runtime_destroy has begun. */
+/* Requires registry_lock. True once henge_node_destroy or henge_runtime_destroy has begun. */
 bool node_is_closing(const struct henge_node *node);
-/* Enters its runtime too. */
-bool node_enter(struct henge_node *node);
 /* Enters the node with this ID. Returns NULL if there is none, or it is being created or
  * destroyed. */
 struct henge_node *node_enter_by_id(struct henge_runtime *runtime, uint32_t id);
-void node_exit(struct henge_node *node);
-/* Enters the node, runs the call on the gossip thread, and exits. Returns HENGE_STOPPED if the node
- * does not exist, or its runtime has stopped. */
-enum henge_status node_call(struct henge_node *node, struct control *control);
 
 /* The caller has entered the runtime. Returns false if it is not in the phase `from`. */
 bool runtime_phase_change(struct henge_runtime *runtime, enum runtime_phase from,
@@ -54,12 +44,6 @@ void runtime_await_calls(struct henge_runtime *runtime);
 /* Removes the node from its runtime. */
 void registry_forget_node(struct henge_node *node);
 void registry_forget(struct henge_runtime *runtime);
-
-/* Changes in the child when this process forks. Wait-free. */
-extern __attribute__((visibility("hidden"))) _Atomic uint32_t registry_forks_count;
-static inline uint32_t registry_forks(void) {
-    return atomic_load_explicit(&registry_forks_count, memory_order_relaxed);
-}
 
 /* Prints a message and aborts. For API misuse that cannot be reported with a status. */
 _Noreturn void fatal_misuse(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -3,7 +3,9 @@
  *
  * The three roles (io_role.h, gossip_role.h, detector_role.h) share only the queues, the published
  * views and the members' live status. Application threads interact through control calls
- * (control.h), readers and event queues. registry.h counts the calls in progress. */
+ * (control.h), readers and event queues. registry.h counts the calls in progress.
+ *
+ * Services never see these structs. They use core/service/service.h. */
 #ifndef CORE_RUNTIME_RUNTIME_INTERNAL_H
 #define CORE_RUNTIME_RUNTIME_INTERNAL_H
 
@@ -19,6 +21,7 @@
 #include "core/evidence/fault_state.h"
 #include "core/queues/inbox.h"
 #include "core/admission/io_admission.h"
+#include "core/runtime/service_env.h"
 #include "core/storage/node_files.h"
 #include "core/diagnostics/node_log.h"
 #include "core/threads/app_loop.h"
@@ -48,7 +51,7 @@ enum runtime_phase {
     RUNTIME_STOPPED,
 };
 
-enum { READER_NAME_BYTES = 32, NODE_HINTS_MAX = 4, APPLICATION_HINTS_MAX = 32 };
+enum { READER_NAME_BYTES = 32, APPLICATION_HINTS_MAX = 32 };
 
 /* One registered application reader, aligned so that it shares no cache line. */
 struct henge_reader {
@@ -122,11 +125,6 @@ static inline bool runtime_has_loop(const struct henge_runtime *runtime) {
 /* Returns the clock that all deadlines use. Any thread. */
 static inline uint64_t runtime_now_ns(const struct henge_runtime *runtime) {
     return runtime_clock_now(&runtime->loop.clock);
-}
-
-/* Reads the application's clock from the runtime options, or else the system's. Any thread. */
-static inline uint64_t wall_ms_of(const struct henge_clock *clock) {
-    return clock->wall_ms != NULL ? clock->wall_ms(clock->context) : clock_wall_ms();
 }
 
 /* For generations and the times of events. Any thread. */
@@ -239,7 +237,7 @@ struct henge_node {
     _Atomic uint64_t silence_hints[NODE_HINTS_MAX];
     _Atomic uint64_t application_hints[APPLICATION_HINTS_MAX];
 
-    struct evidence evidence;         /* any thread */
+    struct service_env env;           /* any thread */
     struct service_counters services; /* any thread */
 
     uint32_t calls;         /* in progress; under the registry's lock */

@@ -10,7 +10,8 @@
 #ifndef CORE_SERVICE_NODE_HINTS_H
 #define CORE_SERVICE_NODE_HINTS_H
 
-#include "core/runtime/runtime_internal.h"
+#include "henge/node.h"
+#include "membership/detector/detector_types.h"
 
 /* Any thread. */
 void node_hint(struct henge_node *node, const char *member_name);

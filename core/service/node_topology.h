@@ -7,6 +7,13 @@
 #include "core/node/view.h"
 #include "henge/node.h"
 
+/* A node has at most one topology at a time. Returns false if it already has one. */
+bool node_topology_claim(struct henge_node *node);
+void node_topology_release(struct henge_node *node);
+/* Draws a new random seed for the topology that has claimed the node. The seed is reproducible only
+ * under a simulated clock, because a run must never recur. It is 0 on failure. */
+enum henge_status node_topology_draw_seed(struct henge_node *node, uint64_t *seed_out);
+
 /* Adopts and spreads a record that was read from the store. The caller has entered the node. After
  * HENGE_OK the view has the epoch, or will have it once fewer than live_views_max views are pinned.
  *
@@ -20,6 +27,8 @@ enum henge_status node_topology_restore(struct henge_node *node, const void *byt
 
 /* Returns whether the member with this index in the view is SUSPECT, and the suspicion is firm. */
 bool node_suspicion_is_firm(const struct henge_view *view, size_t index);
+/* Returns the installed ring from which the view's current ring was built, or NULL. */
+const struct installed_ring *view_installed_ring(const struct henge_view *view);
 
 /* See struct live_status. Wait-free. */
 void node_topology_set_ready_epoch(struct henge_node *node, uint64_t epoch);

@@ -1,8 +1,8 @@
 /* services/connections/connections.c - a node's connection table: see henge/connections.h. */
 #include "base/caller_struct.h"
 #include "base/clock.h"
+#include "core/service/service.h"
 #include "services/connections/connection_table.h"
-#include "core/runtime/registry.h"
 #include "henge/events.h"
 #include "henge/reader.h"
 
@@ -23,9 +23,9 @@ struct henge_connections {
     struct henge_events *events; /* used only as wake-ups; changes are read from the view */
 };
 
-static struct henge_connections *allocate(const struct henge_node *node, uint32_t capacity) {
+static struct henge_connections *allocate(struct henge_node *node, uint32_t capacity) {
     struct memory first;
-    memory_init(&first, &node->runtime->memory.allocator);
+    memory_init(&first, &node_env(node)->memory->allocator);
     struct henge_connections *connections =
         memory_alloc_zeroed(&first, sizeof(*connections), HENGE_MEMORY_CORE);
     if (connections == NULL) {

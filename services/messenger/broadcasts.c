@@ -3,7 +3,6 @@
  * over the messenger's connections. */
 #include "services/messenger/messenger_internal.h"
 #include "core/events/broadcasts.h"
-#include "core/runtime/registry.h"
 #include <string.h>
 
 enum { WAITING_MAX = 1024, OUTGOING_MAX = 16 };
@@ -62,8 +61,9 @@ enum henge_status broadcasts_subscribe(struct henge_messenger *messenger, uint64
     if (subscriber->queue == NULL) {
         return HENGE_NO_MEMORY;
     }
-    struct control control = {.kind = CONTROL_BROADCASTS_SUBSCRIBE, .subscriber = subscriber};
-    return node_control(messenger->node, &control);
+    struct control control = {
+        .kind = CONTROL_BROADCASTS_SUBSCRIBE, .node = messenger->node, .subscriber = subscriber};
+    return control_run(messenger->env->controls, &control);
 }
 
 /* Waits for the gossip thread to finish the pending broadcasts, and unsubscribes. If that thread
@@ -74,12 +74,13 @@ void broadcasts_free(struct henge_messenger *messenger) {
         return;
     }
     for (uint32_t i = 0; i < OUTGOING_MAX; i++) {
-        control_await(&messenger->node->runtime->controls, &broadcasts->outgoing[i].control);
+        control_await(messenger->env->controls, &broadcasts->outgoing[i].control);
     }
     if (broadcasts->subscriber.queue != NULL) {
         struct control control = {.kind = CONTROL_BROADCASTS_UNSUBSCRIBE,
+                                  .node = messenger->node,
                                   .subscriber = &broadcasts->subscriber};
-        (void)node_control(messenger->node, &control);
+        (void)control_run(messenger->env->controls, &control);
         queue_destroy(broadcasts->subscriber.queue);
     }
     memory_release(messenger->memory, broadcasts, sizeof(*broadcasts), HENGE_MEMORY_NET);
@@ -136,7 +137,7 @@ enum henge_status henge_broadcast(struct henge_messenger *messenger, const void 
         return HENGE_NO_MEMORY;
     }
     struct outgoing_broadcast *outgoing = outgoing_free(messenger->broadcasts);
-    if (outgoing == NULL || !broadcast_rate_take(node, runtime_now_ns(node->runtime))) {
+    if (outgoing == NULL || !broadcast_rate_take(node, env_now_ns(messenger->env))) {
         return HENGE_FULL;
     }
     if (payload_bytes > 0) {
@@ -146,7 +147,7 @@ enum henge_status henge_broadcast(struct henge_messenger *messenger, const void 
                                          .node = node,
                                          .payload = outgoing->payload,
                                          .payload_bytes = payload_bytes};
-    const enum henge_status status = control_begin(&node->runtime->controls, &outgoing->control);
+    const enum henge_status status = control_begin(messenger->env->controls, &outgoing->control);
     if (status != HENGE_OK) {
         atomic_store_explicit(&outgoing->control.is_done, 1, memory_order_relaxed);
     }

@@ -13,7 +13,6 @@
  * message has been sent by then, so the client keeps its queue and reconnects. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
-#include "core/roles/io_role.h"
 #include <string.h>
 
 enum {
@@ -35,7 +34,7 @@ struct connection *connection_find(const struct henge_messenger *messenger, uint
 }
 
 static uint64_t now_of(const struct henge_messenger *messenger) {
-    return runtime_now_ns(messenger->node->runtime);
+    return env_now_ns(messenger->env);
 }
 
 /* Returns NULL if connections_max are open, or if out of memory. */
@@ -79,7 +78,7 @@ void connection_free(struct henge_messenger *messenger, struct connection *conne
 /* Routes the events of a stream on a shared transport to this messenger. */
 static void messenger_claim(struct henge_messenger *messenger, uint32_t stream) {
     if (messenger->shares_transport) {
-        io_role_stream_claim(messenger->node->runtime->io, stream, &messenger->sink);
+        messenger_io_claim_stream(messenger->node, stream, &messenger->sink);
     }
 }
 
@@ -108,8 +107,7 @@ static bool stream_adopt(struct henge_messenger *messenger, struct connection *c
 /* Client: connecting. */
 
 static bool attempt_begin(struct henge_messenger *messenger, struct connection *connection) {
-    if (messenger->shares_transport &&
-        !io_role_has_messenger_stream(messenger->node->runtime->io)) {
+    if (messenger->shares_transport && !messenger_io_has_stream(messenger->node)) {
         return false;
     }
     connection->state = CONNECTION_CONNECTING;
@@ -175,7 +173,7 @@ static void retry_begin(struct henge_messenger *messenger, struct connection *co
 static uint64_t retry_delay_ns(const struct henge_messenger *messenger, uint32_t retries) {
     const uint32_t doublings = retries < FAILURES_MAX ? retries - 2 : FAILURES_MAX - 2;
     const uint64_t half_ns = (RETRY_FIRST_MS * NS_PER_MS << doublings) / 2;
-    return half_ns + hash64_pair(messenger->node->random_seed, retries) % half_ns;
+    return half_ns + hash64_pair(messenger->io.random_seed, retries) % half_ns;
 }
 
 void connection_lost(struct henge_messenger *messenger, struct connection *connection) {

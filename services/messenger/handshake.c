@@ -42,16 +42,18 @@ void handshake_begin(struct henge_messenger *messenger, struct connection *conne
     connection->own_key = keyring->keys[0].fingerprint;
     seal_offer_make(&connection->offer);
     memcpy(hello.public_key, connection->offer.public_key, sizeof(hello.public_key));
-    memcpy(hello.name, messenger->node->config.name, sizeof(hello.name));
-    const struct henge_runtime *runtime = messenger->node->runtime;
+    memcpy(hello.name, messenger->env->config->name, sizeof(hello.name));
     const uint32_t receiver = connection->is_server ? 0 : seal_address_tag(&connection->address);
     const struct seal_envelope envelope = {.channel = CHANNEL_MESSENGER,
                                            .receiver = receiver,
                                            .generation = connection->generation,
                                            .run = connection->run};
-    const size_t bytes =
-        seal_close(keyring, runtime_sender(runtime, &messenger->sender, clock_monotonic_ns()),
-                   &envelope, packet, hello_write(&hello, packet + SEAL_HEADER_BYTES));
+    const uint64_t now_ns = clock_monotonic_ns();
+    if (seal_sender_is_due(&messenger->sender, now_ns)) {
+        seal_sender_renew(&messenger->sender, now_ns, env_wall_ms(messenger->env));
+    }
+    const size_t bytes = seal_close(keyring, &messenger->sender, &envelope, packet,
+                                    hello_write(&hello, packet + SEAL_HEADER_BYTES));
     const uint16_t header = htole16((uint16_t)bytes);
     memcpy(connection->hello_out, &header, sizeof(header));
     connection->hello_bytes = HELLO_LENGTH_BYTES + (uint32_t)bytes;

@@ -18,7 +18,7 @@
 void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection) {
     link_failed(messenger, connection);
     const struct link_status link = link_read(links_of(messenger), connection->slot);
-    const bool is_silent = link.failures.span_ns >= messenger->node->evidence.stall_ns / 4;
+    const bool is_silent = link.failures.span_ns >= messenger->env->evidence.stall_ns / 4;
     if (links_are_watched(messenger) && (connection_has_unsent(connection) || is_silent ||
                                          link.symptoms[SYMPTOM_NO_CONNECT].is_open)) {
         link_note_failure(messenger, connection, SYMPTOM_NO_CONNECT);
@@ -26,7 +26,7 @@ void links_connect_failed(struct henge_messenger *messenger, const struct connec
 }
 
 void links_connected(struct henge_messenger *messenger, const struct connection *connection) {
-    if (strcmp(connection->name, messenger->node->config.name) != 0) {
+    if (strcmp(connection->name, messenger->env->config->name) != 0) {
         link_got_connection(links_of(messenger), connection->slot);
     }
     if (link_is_trial(messenger, connection)) {
@@ -50,7 +50,7 @@ static bool is_stuck_after_repair(struct henge_messenger *messenger,
     monitor->was_link_failing = is_failing;
     monitor->failing_checks = is_waiting ? monitor->failing_checks + is_failing : 0;
     return has_recovered &&
-           monitor->failing_checks * LINK_CHECK_NS >= messenger->node->evidence.stall_ns;
+           monitor->failing_checks * LINK_CHECK_NS >= messenger->env->evidence.stall_ns;
 }
 
 /* A large request can take longer to send than any timeout, and trials starve next to it. That is
@@ -130,7 +130,7 @@ static void check_backlog(struct henge_messenger *messenger, struct connection *
         monitor->timed_ping = connection->ping_block;
         monitor->timed_ping_ns = now_ns;
     }
-    if (now_ns - monitor->timed_ping_ns >= messenger->node->evidence.stall_ns &&
+    if (now_ns - monitor->timed_ping_ns >= messenger->env->evidence.stall_ns &&
         link_state_of(links_of(messenger), connection->slot) != LINK_FAILING) {
         link_symptom_seen(links_of(messenger), connection->slot, SYMPTOM_LOSSY);
     }

@@ -16,7 +16,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "services/messenger/messenger_internal.h"
-#include "core/runtime/registry.h"
 #include <string.h>
 
 enum { OPTIONS_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_messenger_options, is_client) };
@@ -51,39 +50,20 @@ static bool are_valid(const struct messenger_settings *settings) {
            settings->message_bytes_max <= MESSAGE_BYTES_MAX;
 }
 
-/* Returns the node's inbox table, which the first messenger creates. */
-static struct inboxes *inboxes_of(struct henge_node *node) {
-    struct memory *memory = &node->runtime->memory;
-    /* Acquire, also below: pairs with the exchange by the thread that created the table. */
-    struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
-    if (inboxes != NULL) {
-        return inboxes;
-    }
-    struct inboxes *made = inboxes_create(
-        memory, runtime_has_loop(node->runtime) ? &node->runtime->loop.has_messenger_work : NULL);
-    if (made != NULL &&
-        !atomic_compare_exchange_strong_explicit(&node->inboxes, &inboxes, made,
-                                                 memory_order_acq_rel, memory_order_acquire)) {
-        inboxes_destroy(made, node->runtime->transport, memory);
-        return inboxes;
-    }
-    return made;
-}
-
 /* Creates a dedicated transport, polled by the calling thread. It uses epoll because the
  * application may wait on the descriptor (see uring_descriptor). For streams, epoll is as fast as
  * io_uring. */
 static enum henge_status transport_begin(struct henge_messenger *messenger) {
-    const struct henge_node *node = messenger->node;
+    const struct service_env *env = messenger->env;
     const struct transport_settings settings = {
-        .kind = transport_kind_of_streams(node->runtime->transport),
+        .kind = transport_kind_of_streams(messenger->io.transport),
         .endpoints_max = 1,
         .streams_max = messenger->settings.connections_max + CLOSING_STREAMS,
         .receive_buffers = 1,
         .sends_max = 1,
         .has_wake_descriptor = true,
         .wake_descriptor = messenger->inbox->wake_descriptor,
-        .log = &node->runtime->log};
+        .log = env->log};
     char reason[HENGE_REASON_BYTES];
     enum henge_status status = transport_create(&settings, messenger->memory, &messenger->transport,
                                                 reason, sizeof(reason));
@@ -91,12 +71,12 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
         status = transport_adopt(messenger->transport, &messenger->sink);
     }
     if (status == HENGE_OK) {
-        status = endpoint_open_streams(messenger->transport, &node->bound, node->link,
-                                       &messenger->endpoint);
+        status = endpoint_open_streams(messenger->transport, messenger->io.bound,
+                                       messenger->io.link, &messenger->endpoint);
     }
     if (status != HENGE_OK) {
-        log_write(&node->runtime->log, HENGE_LOG_ERROR, "%s: cannot start a messenger: %s %s",
-                  node->config.name, henge_status_text(status), reason);
+        log_write(env->log, HENGE_LOG_ERROR, "%s: cannot start a messenger: %s %s",
+                  env->config->name, henge_status_text(status), reason);
         return status;
     }
     endpoint_attach(messenger->transport, messenger->endpoint);
@@ -106,20 +86,19 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
 
 /* With `threads = 0`, the calling thread already polls the runtime's transport, so share it. */
 static enum henge_status transport_share(struct henge_messenger *messenger) {
-    struct henge_runtime *runtime = messenger->node->runtime;
-    if (app_loop_is_foreign(&runtime->loop)) {
+    if (app_loop_is_foreign(messenger->io.loop)) {
         return HENGE_INVALID;
     }
     messenger->shares_transport = true;
-    messenger->transport = runtime->transport;
-    messenger->endpoint = messenger->node->endpoint;
-    messenger->descriptor = app_loop_descriptor(&runtime->loop);
+    messenger->transport = messenger->io.transport;
+    messenger->endpoint = messenger->io.endpoint;
+    messenger->descriptor = app_loop_descriptor(messenger->io.loop);
     return HENGE_OK;
 }
 
 static enum henge_status parts_create(struct henge_messenger *messenger, const char *name) {
     struct henge_node *node = messenger->node;
-    struct inboxes *inboxes = inboxes_of(node);
+    struct inboxes *inboxes = messenger_io_inboxes(node);
     if (inboxes == NULL || !requests_init(messenger)) {
         return HENGE_NO_MEMORY;
     }
@@ -131,16 +110,14 @@ static enum henge_status parts_create(struct henge_messenger *messenger, const c
     if (messenger->inbox == NULL) {
         return HENGE_FULL;
     }
-    return runtime_has_loop(node->runtime) ? transport_share(messenger)
-                                           : transport_begin(messenger);
+    return messenger->io.loop != NULL ? transport_share(messenger) : transport_begin(messenger);
 }
 
 /* Waits until the runtime's transport has released the closed connections. */
 static void streams_return(struct henge_messenger *messenger) {
-    struct henge_runtime *runtime = messenger->node->runtime;
     for (uint32_t slot = 0; slot < messenger->connections_capacity; slot++) {
         while (messenger->connections[slot] != NULL) {
-            if (control_is_open(&runtime->controls)) {
+            if (control_is_open(messenger->env->controls)) {
                 app_loop_pause(NS_PER_MS);
             } else { /* the runtime has stopped */
                 (void)transport_poll(messenger->transport, clock_monotonic_ns(), NS_PER_MS);
@@ -158,7 +135,7 @@ static void messenger_free(struct henge_messenger *messenger) {
     }
     const uint32_t count = messenger->connections_capacity;
     if (messenger->inbox != NULL) {
-        inbox_close(messenger->inbox, messenger->node->runtime->transport);
+        inbox_close(messenger->inbox, messenger->io.transport);
     }
     if (messenger->shares_transport) {
         streams_return(messenger);
@@ -195,12 +172,14 @@ static void messenger_free(struct henge_messenger *messenger) {
 static enum henge_status messenger_create(struct henge_node *node,
                                           const struct henge_messenger_options *options,
                                           struct henge_messenger **messenger_out) {
-    struct memory *memory = &node->runtime->memory;
+    struct service_env *env = node_env(node);
+    const struct messenger_io io = messenger_io_of(node);
+    struct memory *memory = env->memory;
     struct messenger_settings settings = settings_of(options);
     if (!are_valid(&settings) || options->service > UINT16_MAX) {
         return HENGE_INVALID;
     }
-    if (!runtime_has_loop(node->runtime) && !transport_has_sockets(node->runtime->transport)) {
+    if (io.loop == NULL && !env->has_sockets) {
         return HENGE_UNSUPPORTED; /* its connections cannot be passed between threads */
     }
     struct henge_messenger *messenger =
@@ -210,17 +189,19 @@ static enum henge_status messenger_create(struct henge_node *node,
     }
     memset(messenger, 0, sizeof(*messenger));
     messenger->node = node;
+    messenger->env = env;
+    messenger->io = io;
     messenger->memory = memory;
     messenger->settings = settings;
     messenger->forks = registry_forks();
-    messenger->run = seal_run_draw(node->config.verify_members != 0);
+    messenger->run = seal_run_draw(env->config->verify_members != 0);
     messenger->sink = messenger_sink(messenger);
     messenger->by_member = map_of(memory, HENGE_MEMORY_NET);
     messenger->sampler.probed_slots = map_of(memory, HENGE_MEMORY_NET);
     messenger->by_serial = map_of(memory, HENGE_MEMORY_NET);
     messenger->inbox_of_member = map_of(memory, HENGE_MEMORY_NET);
     /* The daemon's own traffic is light, so an idle daemon does not pay for loading libgcrypt. */
-    aead_init(&messenger->aead, !node->config.insecure && settings.service != HENGE_SERVICE_DAEMON);
+    aead_init(&messenger->aead, !env->config->insecure && settings.service != HENGE_SERVICE_DAEMON);
     list_init(&messenger->live);
     list_init(&messenger->sampler.active);
     list_init(&messenger->retrying);

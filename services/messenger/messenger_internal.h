@@ -47,7 +47,8 @@
 #include "services/messenger/sampler_state.h"
 #include "services/messenger/send_queue.h"
 #include "core/queues/inbox.h"
-#include "core/runtime/runtime_internal.h"
+#include "core/roles/messenger_io.h"
+#include "core/service/service.h"
 #include "henge/messenger.h"
 #include "io/crypto/seal.h"
 #include "io/crypto/seal_session.h"
@@ -191,6 +192,7 @@ struct messenger_settings {
 
 struct henge_messenger {
     struct henge_node *node;
+    struct service_env *env;
     struct memory *memory;
     struct messenger_settings settings;
     uint32_t forks; /* registry_forks of its process */
@@ -250,12 +252,13 @@ struct henge_messenger {
     /* The payload of the last event, which the next call releases. */
     struct shared_bytes *lent;
 
+    struct messenger_io io;
     struct keys_copy keys;
     struct aead aead;
 };
 
 static inline const struct seal_keyring *messenger_keyring(struct henge_messenger *messenger) {
-    return &shared_keys_get(&messenger->node->runtime->keys, &messenger->keys)->keyring;
+    return &shared_keys_get(messenger->io.keys, &messenger->keys)->keyring;
 }
 
 static inline bool connection_has_unsent(const struct connection *connection) {
@@ -370,11 +373,11 @@ void links_connected(struct henge_messenger *messenger, const struct connection 
 void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection);
 
 static inline struct link_table *links_of(const struct henge_messenger *messenger) {
-    return &messenger->node->evidence.links;
+    return &messenger->env->evidence.links;
 }
 
 static inline bool links_are_watched(const struct henge_messenger *messenger) {
-    const struct evidence *evidence = &messenger->node->evidence;
+    const struct evidence *evidence = &messenger->env->evidence;
     return messenger->is_managed && messenger->settings.service != HENGE_SERVICE_DAEMON &&
            evidence->stall_ns != 0 && evidence_is_watched(evidence);
 }
@@ -392,7 +395,7 @@ static inline void link_answered(struct henge_messenger *messenger,
 
 static inline void link_keep_probing(struct henge_messenger *messenger,
                                      const struct connection *connection) {
-    messenger->sampler.probing_ns = runtime_now_ns(messenger->node->runtime) + PROBING_NS;
+    messenger->sampler.probing_ns = env_now_ns(messenger->env) + PROBING_NS;
     (void)map_set(&messenger->sampler.probed_slots, connection->slot, 0);
     if (!link_is_trial(messenger, connection)) {
         messenger->sampler.probed_service = connection->service;

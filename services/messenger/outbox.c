@@ -167,7 +167,7 @@ void outbox_expire(struct henge_messenger *messenger, struct connection *connect
     if (connection->expires_ns == TIME_NEVER) {
         return;
     }
-    const uint64_t now_ns = runtime_now_ns(messenger->node->runtime);
+    const uint64_t now_ns = env_now_ns(messenger->env);
     struct messenger_header empty = {.kind = MESSAGE_REPLY};
     if (connection->expires_ns <= now_ns) {
         while ((empty.number = expired_remove(messenger, connection, now_ns)) != 0) {

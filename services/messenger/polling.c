@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "services/messenger/messenger_internal.h"
-#include "core/runtime/registry.h"
 
 static bool has_events(const struct henge_messenger *messenger) {
     return !list_is_empty(&messenger->receiving) || !list_is_empty(&messenger->ended) ||
@@ -17,7 +16,7 @@ static void notify_loop(const struct henge_messenger *messenger) {
     if (messenger->shares_transport &&
         (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
          !list_is_empty(&messenger->retrying) || !list_is_empty(&messenger->sending))) {
-        messenger->node->runtime->loop.has_messenger_work = true;
+        messenger->io.loop->has_messenger_work = true;
     }
 }
 
@@ -198,15 +197,14 @@ enum henge_status henge_messenger_poll(struct henge_messenger *messenger, uint64
 }
 
 enum henge_status henge_messenger_wait(struct henge_messenger *messenger, unsigned timeout_ms) {
-    const struct henge_runtime *runtime = messenger->node->runtime;
-    uint64_t now_ns = runtime_now_ns(runtime);
+    uint64_t now_ns = env_now_ns(messenger->env);
     const uint64_t until_ns = now_ns + timeout_ms * NS_PER_MS;
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
     messenger_unlend(messenger);
     poll_once(messenger, now_ns, until_ns);
-    while (!has_events(messenger) && (now_ns = runtime_now_ns(runtime)) < until_ns) {
+    while (!has_events(messenger) && (now_ns = env_now_ns(messenger->env)) < until_ns) {
         poll_once(messenger, now_ns, until_ns);
     }
     finish_reconnecting(messenger, now_ns);

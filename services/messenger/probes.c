@@ -44,7 +44,7 @@ static bool trial_send(struct henge_messenger *messenger, struct connection *tri
         is_queued = outbox_add_control(messenger, trial, MESSAGE_PING);
     }
     outbox_write(messenger, trial);
-    trial->attempt_ns = runtime_now_ns(messenger->node->runtime);
+    trial->attempt_ns = env_now_ns(messenger->env);
     return is_queued;
 }
 
@@ -109,7 +109,7 @@ static bool probe_link(struct henge_messenger *messenger, const struct henge_vie
     if (is_hole || symptoms[SYMPTOM_NO_CONNECT].is_open || symptoms[SYMPTOM_NO_REPLIES].is_open) {
         trial_begin(messenger, view, slot);
     }
-    return is_hole || link_blocks_all_connects(links, link, messenger->node->evidence.stall_ns / 4);
+    return is_hole || link_blocks_all_connects(links, link, messenger->env->evidence.stall_ns / 4);
 }
 
 void probes_send(struct henge_messenger *messenger, const struct henge_view *view) {
@@ -132,7 +132,7 @@ void probes_send(struct henge_messenger *messenger, const struct henge_view *vie
     /* The walk may also return this member, and one that has just been probed. */
     uint16_t control_peers[CONTROL_PEERS + 2];
     const size_t count = henge_ring_walk(henge_view_ring(view, HENGE_RING_CURRENT),
-                                         hash64_text(messenger->node->config.name),
+                                         hash64_text(messenger->env->config->name),
                                          CONTROL_PEERS + 2, control_peers);
     for (size_t i = 0; i < count; i++) {
         if (is_probed(view, control_peers[i])) {

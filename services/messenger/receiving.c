@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/primary_route.h"
-#include "core/runtime/registry.h"
 #include <string.h>
 
 /* A message and its payload, valid until the next read. */

@@ -33,12 +33,12 @@ struct walk {
 };
 
 void messenger_watch_silence(struct henge_messenger *messenger) {
-    messenger->sampler.watches_silence = messenger->node->config.topology_stall_ms != 0;
+    messenger->sampler.watches_silence = messenger->env->config->topology_stall_ms != 0;
 }
 
 /* A higher topology.stall_ms says that longer pauses are normal, so it delays the checks too. */
 static uint64_t first_silence_check_ns(const struct henge_messenger *messenger) {
-    const struct henge_config *config = &messenger->node->config;
+    const struct henge_config *config = messenger->env->config;
     return messenger->sampler.watches_silence && messenger->is_managed
                ? time_later(config->probe_period_ms * NS_PER_MS / 10,
                             config->topology_stall_ms * NS_PER_MS / 30)
@@ -127,7 +127,7 @@ static void sample(struct henge_messenger *messenger, struct connection *connect
 
 static void sample_all(struct henge_messenger *messenger, uint64_t now_ns) {
     struct sampler *sampler = &messenger->sampler;
-    const uint64_t period_ns = messenger->node->config.probe_period_ms * NS_PER_MS;
+    const uint64_t period_ns = messenger->env->config->probe_period_ms * NS_PER_MS;
     const uint64_t silence_ns = first_silence_check_ns(messenger);
     const uint64_t interval_ns =
         time_earlier(period_ns / 8, silence_ns != 0 ? silence_ns / 2 : TIME_NEVER);

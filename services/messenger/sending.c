@@ -4,7 +4,6 @@
 #include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
 #include "services/messenger/primary_route.h"
-#include "core/runtime/registry.h"
 #include <string.h>
 #include <time.h>
 
@@ -37,7 +36,7 @@ enum henge_status connection_to(struct henge_messenger *messenger, const struct 
             return HENGE_NOT_FOUND;
         }
         if (member.status == HENGE_DEAD || member.status == HENGE_LEFT ||
-            !networks_contain(&messenger->node->networks, &member.address)) {
+            !networks_contain(messenger->io.networks, &member.address)) {
             return HENGE_GONE;
         }
         connection = connection_open(messenger, &member, service);
@@ -69,7 +68,7 @@ static bool is_for_last_target(const struct henge_messenger *messenger,
     return last != NULL && message->target == HENGE_TO_MEMBER && message->slot == last->slot &&
            service == last->service &&
            (message->generation == 0 || message->generation == last->generation) &&
-           counter_get(&messenger->reader->gossip->counters.view_number) == messenger->view_number;
+           counter_get(messenger->env->gossip.view_number) == messenger->view_number;
 }
 
 SLOW_PATH static enum henge_status connection_look_up(struct henge_messenger *messenger,
@@ -211,7 +210,7 @@ HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
 /* A long timeout is counted from the coarse clock, which lags by at most 10 ms. Reading the precise
  * clock takes 25 ns, eight times as long. */
 static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t timeout_ms) {
-    const struct runtime_clock *clock = &messenger->node->runtime->loop.clock;
+    const struct runtime_clock *clock = messenger->env->clock;
     struct timespec tick;
     if (clock->is_simulated || timeout_ms < LONG_TIMEOUT_MS) {
         return runtime_clock_now(clock) + timeout_ms * NS_PER_MS;

@@ -92,10 +92,10 @@ static bool is_broken(struct henge_messenger *messenger, struct connection *conn
 void upkeep_check(struct henge_messenger *messenger, struct connection *connection,
                   uint64_t elapsed_ns) {
     if (is_broken(messenger, connection)) {
-        log_write(&messenger->node->runtime->log, HENGE_LOG_WARN,
+        log_write(messenger->env->log, HENGE_LOG_WARN,
                   "%s: closing a messenger connection with %s: its packets are no longer "
                   "acknowledged; a firewall or NAT may have dropped it",
-                  messenger->node->config.name, connection->name);
+                  messenger->env->config->name, connection->name);
         stream_reset_on_close(messenger->transport, connection->stream);
         connection_close(messenger, connection, HENGE_GONE);
     } else if (connection->is_server) {

@@ -10,10 +10,9 @@ enum {
 };
 
 static void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
-    struct waker *const *wakers = messenger->node->runtime->wakers;
     messenger->busy_bytes = 0;
     if (time_slice_check(&messenger->slice_checked_ns, now_ns) &&
-        (waker_is_woken(wakers[ROLE_IO]) || waker_is_woken(wakers[ROLE_DETECTOR]))) {
+        messenger_io_should_yield(messenger->node)) {
         (void)sched_yield();
     }
 }

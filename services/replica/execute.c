@@ -1,5 +1,4 @@
 /* services/replica/execute.c - the public function that waits for an operation's result. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/intake.h"
 #include <semaphore.h>
 #include <stdlib.h>
@@ -30,7 +29,7 @@ static void complete(void *context, const struct henge_result *result) {
 static enum henge_status submit(struct henge_replica *replica, const struct henge_operation *given,
                                 const struct henge_terms *terms, struct waiter *waiter) {
     struct henge_operation operation;
-    if (is_polling_shard || replica->node->config.threads == 0 ||
+    if (is_polling_shard || replica->env->config->threads == 0 ||
         !operation_copy(given, &operation) || operation.done != NULL) {
         return HENGE_INVALID;
     }

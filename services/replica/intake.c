@@ -3,7 +3,6 @@
  * A submitter reserves its bytes in one counter before it posts. That counter limits the mailbox,
  * and also tells a closing shard whether a submission is still on its way. */
 #include "services/replica/intake.h"
-#include "core/runtime/runtime_internal.h"
 #include <sched.h>
 
 #define INTAKE_CLOSED (UINT64_C(1) << 63)
@@ -57,7 +56,7 @@ static enum henge_status prepare(struct henge_shard *shard, size_t extra_bytes,
         return HENGE_FULL;
     }
     submission->size_bytes = bytes;
-    submission->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
+    submission->submitted_ns = env_now_ns(shard->replica->env);
     *submission_out = submission;
     return HENGE_OK;
 }

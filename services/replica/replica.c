@@ -1,7 +1,6 @@
 /* services/replica/replica.c - the public functions that take a replica. */
 #include "base/caller_struct.h"
 #include "base/hash.h"
-#include "core/runtime/runtime_internal.h"
 #include "io/transport/descriptor_set.h"
 #include "ring/partitions.h"
 #include "services/replica/background/background.h"
@@ -144,19 +143,19 @@ static void store_stream_rate(struct henge_replica *replica, uint64_t bytes_per_
 static struct henge_replica *replica_allocate(struct henge_node *node,
                                               const struct henge_replica_options *options) {
     struct memory first;
-    memory_init(&first, &node->runtime->memory.allocator);
+    memory_init(&first, &node_env(node)->memory->allocator);
     struct henge_replica *replica =
         memory_alloc_aligned(&first, sizeof(*replica), CACHE_LINE_BYTES, HENGE_MEMORY_CORE);
     if (replica != NULL) {
         memset(replica, 0, sizeof(*replica));
         replica->node = node;
-        replica->log = &node->runtime->log;
+        replica->env = node_env(node);
         replica->options = *options;
         replica->options.storages = NULL;
         replica->options.topology = NULL;
         replica->options.directories = NULL;
         replica->direct_members_max = PARTITION_PEERS_MAX;
-        replica->first_gateway = (uint16_t)hash64_text(node->config.name);
+        replica->first_gateway = (uint16_t)hash64_text(replica->env->config->name);
         store_stream_rate(replica, options->stream_bytes_per_s);
         memory_init(&replica->memory, &first.allocator);
         pthread_mutex_init(&replica->lock, NULL);
@@ -236,7 +235,7 @@ void henge_replica_destroy(struct henge_replica *replica) {
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY,
                                 replica->allows_expiry ? "0" REPLICA_ALLOWS_EXPIRY : "0") ==
             HENGE_NO_MEMORY) {
-        log_write(replica->log, HENGE_LOG_WARN,
+        log_write(replica->env->log, HENGE_LOG_WARN,
                   "%s: out of memory; the member still advertises its replica",
                   henge_node_name(replica->node));
     }

@@ -1,7 +1,6 @@
 /* services/replica/scan.c - the public function that requests a page of a scan. */
 #include "henge/scan.h"
 #include "base/caller_struct.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/intake.h"
 #include "services/replica/scans/gather.h"
 
@@ -44,7 +43,7 @@ enum henge_status scan_start(struct henge_shard *shard, const struct henge_scan 
         return HENGE_STOPPED;
     }
     if (shard->submitted_ns == 0) {
-        shard->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
+        shard->submitted_ns = env_now_ns(shard->replica->env);
     }
     const pthread_t outer = blocks_enter(&shard->blocks);
     const bool has_begun =

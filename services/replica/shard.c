@@ -1,5 +1,4 @@
 /* services/replica/shard.c - a shard's creation and its poll. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/background/reclaim.h"
 #include "services/replica/dispatch/forward.h"
@@ -89,7 +88,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->index = index;
     shard->fd = -1;
     shard->messenger = replica->options.messenger;
-    shard->leases.duration_ms = replica->node->config.topology_lease_ms;
+    shard->leases.duration_ms = replica->env->config->topology_lease_ms;
     blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);
     budgets_init(&shard->budgets, replica->options.memory_bytes_max,
                  (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
@@ -97,7 +96,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                replica->options.shards);
     modules_init(shard, storage);
     if (!drivers_create(shard) ||
-        !damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
+        !damage_load(&shard->blocks, &shard->storage.damage, replica->env->config, index)) {
         return HENGE_NO_MEMORY;
     }
     const struct henge_messenger_options options = {.size_bytes = sizeof(options),
@@ -342,7 +341,7 @@ static void take_mail(struct henge_shard *shard) {
 }
 
 static bool is_poll_late(const struct henge_shard *shard) {
-    return runtime_now_ns(shard->replica->node->runtime) > shard->polled_ns + PAUSE_NS;
+    return env_now_ns(shard->replica->env) > shard->polled_ns + PAUSE_NS;
 }
 
 /* A key whose batches need no other member could otherwise keep the shard from all else. */
@@ -366,7 +365,7 @@ static void commit(struct henge_shard *shard) {
     for (uint32_t i = 0;
          i < ADVANCE_PASSES && commit_is_due(shard) && shard->polled_ns >= *withheld_ns; i++) {
         if (*withheld_ns == 0 && is_poll_late(shard)) {
-            *withheld_ns = runtime_now_ns(shard->replica->node->runtime) + WITHHOLD_NS;
+            *withheld_ns = env_now_ns(shard->replica->env) + WITHHOLD_NS;
             return;
         }
         parcels_flush(shard);
@@ -387,12 +386,12 @@ static bool has_work(const struct henge_shard *shard) {
            !list_is_empty(&shard->peers.unblocked) || queues_may_unblock(shard) ||
            !mailbox_is_empty(&shard->handoff.parcels) ||
            !mailbox_is_empty(&shard->handoff.submissions) ||
-           counter_get(&replica->node->gossip->counters.view_number) != shard->view->number ||
+           counter_get(replica->env->gossip.view_number) != shard->view->number ||
            replica_status(replica) != HENGE_OK;
 }
 
 static void plan_next_poll(struct henge_shard *shard) {
-    const uint32_t stall_ms = shard->replica->node->config.topology_stall_ms;
+    const uint32_t stall_ms = shard->replica->env->config->topology_stall_ms;
     shard_wake_at(shard, tasks_end_poll(shard));
     shard_wake_at(shard, shard->peers.unsent_expiry_ns);
     if (shard->queues.count > 0 || commit_is_due(shard)) {
@@ -468,10 +467,10 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
         return status;
     }
     if (shard->now_ns == 0 || MUTANT(VERSION_OF_CLOCK)) {
-        shard->wall_offset_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS - now_ns;
+        shard->wall_offset_ns = env_wall_ms(shard->replica->env) * NS_PER_MS - now_ns;
     }
     const uint64_t previous_ns = shard->polled_ns;
-    shard->polled_ns = runtime_now_ns(shard->replica->node->runtime);
+    shard->polled_ns = env_now_ns(shard->replica->env);
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
     shard->next_ns = TIME_NEVER;
     shard->submitted_ns = 0;

@@ -1,6 +1,5 @@
 /* services/replica/submit.c - the public functions that start and cancel an operation. */
 #include "base/caller_struct.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/intake.h"
 #include "services/replica/requests/requests.h"
 
@@ -109,7 +108,7 @@ HOT_PATH enum henge_status operation_start(struct henge_shard *shard,
     }
     /* One reading of the clock serves all operations until the next poll. */
     if (shard->submitted_ns == 0) {
-        shard->submitted_ns = runtime_now_ns(shard->replica->node->runtime);
+        shard->submitted_ns = env_now_ns(shard->replica->env);
     }
     const pthread_t outer = blocks_enter(&shard->blocks);
     const enum henge_status status = submit(shard, operation, terms);
@@ -148,8 +147,8 @@ void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket) 
         return;
     }
     if (operation->charge.budget == BUDGET_SUBMITTED) { /* or holding would justify itself */
-        flow_note_cancellation(&shard->flows, runtime_now_ns(shard->replica->node->runtime),
-                               operation->charge, operation->submitted_ns);
+        flow_note_cancellation(&shard->flows, env_now_ns(shard->replica->env), operation->charge,
+                               operation->submitted_ns);
     }
     operation->is_cancelled = true;
     if (operation_is_read(operation) && !operation->is_superseded) {

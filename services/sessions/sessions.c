@@ -2,8 +2,8 @@
  * views of a node as an application does. */
 #include "base/caller_struct.h"
 #include "core/api/members.h"
-#include "core/node/view_topology.h"
-#include "core/runtime/runtime_internal.h"
+#include "core/node/view.h"
+#include "core/service/service.h"
 #include "services/sessions/session_table.h"
 #include "henge/events.h"
 #include "henge/primary.h"
@@ -161,7 +161,7 @@ enum henge_status henge_sessions_create(struct henge_node *node,
         return status;
     }
     struct memory first;
-    memory_init(&first, &henge_node_runtime(node)->memory.allocator);
+    memory_init(&first, &node_env(node)->memory->allocator);
     struct henge_sessions *sessions =
         memory_alloc_zeroed(&first, sizeof(*sessions), HENGE_MEMORY_CORE);
     if (sessions == NULL) {

@@ -46,11 +46,11 @@ enum henge_status report_publish(struct henge_topology *topology) {
                         (topology->link.is_moving || topology->existing.state == EXISTING_UNKNOWN);
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
-    report->knows_steps = topology->node->config.topology_steps != 0;
+    report->knows_steps = topology->env->config->topology_steps != 0;
     report->evens_zones = true;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
-    report_limits(&topology->node->config, report->limits);
+    report_limits(topology->env->config, report->limits);
     if (!topology->has_withdrawn && !placement_is_wrong(&topology->placement) &&
         (readiness->file != MEMBER_FILE_FAILING ||
          topology->now_ns - readiness->failed_ns < SAVE_GRACE_NS)) {
@@ -179,13 +179,12 @@ static void fork_check(struct henge_topology *topology) {
     if (record == NULL) {
         return;
     }
-    uint64_t epoch =
-        atomic_load_explicit(&topology->node->live_status.conflict_epoch, memory_order_relaxed);
+    uint64_t epoch = counter_get(topology->env->gossip.conflict_epoch);
     if (topology_record_contradicts(record, &topology->seen)) {
         epoch = time_later(epoch, topology->seen.epoch);
     }
     topology->report.fork_epoch = time_later(topology->report.fork_epoch, epoch);
-    topology->seen = topology_record_trace(record, topology->node->config.name);
+    topology->seen = topology_record_trace(record, topology->env->config->name);
 }
 
 static enum henge_status work(struct henge_topology *topology) {
@@ -235,7 +234,7 @@ static bool is_idle(const struct henge_topology *topology) {
     return topology->now_ns < topology->next_ns && !steering->is_store_busy &&
            steering->census == NULL && !offload_has_finished(&steering->step.offload) &&
            !offload_has_finished(&topology->readiness.save.offload) &&
-           counter_get(&topology->node->gossip->counters.view_number) == topology->view_number;
+           counter_get(topology->env->gossip.view_number) == topology->view_number;
 }
 
 enum henge_status henge_topology_poll(struct henge_topology *topology, uint64_t now_ns,

@@ -2,7 +2,6 @@
  * and the status. */
 #include "base/caller_struct.h"
 #include "base/hash.h"
-#include "core/roles/node_lifecycle.h"
 #include "ring/partitions.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
@@ -70,18 +69,14 @@ static enum henge_status options_read(const struct henge_topology_options *given
                : fail(HENGE_INVALID, "fetches_max must be between 1 and 1024", reason);
 }
 
-/* The seed is reproducible only under a simulated clock, because a run must never recur. */
 static enum henge_status claim_node(struct henge_topology *topology, char *reason) {
-    struct henge_node *node = topology->node;
-    uint8_t seed[16];
-    /* Acquire: pairs with the release in henge_topology_destroy. */
-    if (atomic_exchange_explicit(&node->has_topology, true, memory_order_acquire)) {
+    if (!node_topology_claim(topology->node)) {
         return fail(HENGE_INVALID, "the node has a topology already", reason);
     }
     topology->is_claimed = true;
-    const uint64_t purpose = hash64_pair(hash64_text("topology"), node->topologies_created++);
-    const enum henge_status status = node_random_bytes(node, purpose, seed, sizeof(seed));
-    topology->random = random_of_seed(status == HENGE_OK ? hash64(seed, sizeof(seed)) : 0);
+    uint64_t seed;
+    const enum henge_status status = node_topology_draw_seed(topology->node, &seed);
+    topology->random = random_of_seed(seed);
     return status;
 }
 
@@ -154,14 +149,15 @@ static enum henge_status create(struct henge_node *node, const struct henge_topo
         status = HENGE_STOPPED;
     } else if (status == HENGE_OK) {
         struct memory first;
-        memory_init(&first, &node->runtime->memory.allocator);
+        memory_init(&first, &node_env(node)->memory->allocator);
         topology = memory_alloc(&first, sizeof(*topology), HENGE_MEMORY_CORE);
         status = HENGE_NO_MEMORY;
         if (topology != NULL) {
             *topology = (struct henge_topology){
                 .node = node,
+                .env = node_env(node),
                 .options = options,
-                .offloading = {hash != NULL ? node->runtime : NULL, wake, topology},
+                .offloading = {hash != NULL ? henge_node_runtime(node) : NULL, wake, topology},
                 .fd = -1,
                 .existing.state = hash != NULL ? EXISTING_UNKNOWN : EXISTING_ACCEPTED,
                 .placement.hash = hash != NULL ? *hash : (struct key_hash){0},
@@ -215,10 +211,9 @@ void henge_topology_destroy(struct henge_topology *topology) {
             henge_node_set_metadata(node, TOPOLOGY_REPORT_KEY, NULL) == HENGE_NO_MEMORY) {
             log_write(log_of(topology), HENGE_LOG_WARN,
                       "%s: out of memory; the member stays up in the topology until its node exits",
-                      node->config.name);
+                      topology->env->config->name);
         }
-        /* Release: pairs with claim_node. */
-        atomic_store_explicit(&node->has_topology, false, memory_order_release);
+        node_topology_release(node);
     }
     if (is_entered) {
         node_exit(node);
@@ -412,6 +407,7 @@ enum henge_status henge_topology_plan_view(const struct henge_topology *topology
         return explain(HENGE_STOPPED, "", reason_out, reason_bytes);
     }
     struct henge_topology observer = {.node = topology->node,
+                                      .env = topology->env,
                                       .options = topology->options,
                                       .link.installed_version = view->ring->installed_version};
     memory_init(&observer.memory, &topology->memory.allocator);

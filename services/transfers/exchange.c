@@ -52,7 +52,7 @@ static void message_flush(struct message *message) {
         struct bytes_writer header = bytes_writer_of(message->bytes, sizeof(message->bytes));
         store_header_put(&header, &message->header);
         struct store_note *note =
-            store_note_create(&transfers->node->runtime->memory, STORE_DATAGRAM, message->bytes,
+            store_note_create(transfers->env->memory, STORE_DATAGRAM, message->bytes,
                               bytes_written(&message->writer));
         if (note != NULL) {
             note->member = message->peer->id;

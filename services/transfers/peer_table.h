@@ -5,6 +5,7 @@
 #define SERVICES_TRANSFERS_PEER_TABLE_H
 
 #include "base/map.h"
+#include "henge/ring.h"
 #include "services/transfers/marker.h"
 #include "services/transfers/ranges.h"
 

@@ -85,7 +85,7 @@ static void react(struct henge_transfers *transfers) {
 
 /* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
 static enum henge_status take_input(struct henge_transfers *transfers, uint32_t *released_out) {
-    struct memory *memory = &transfers->node->runtime->memory;
+    struct memory *memory = transfers->env->memory;
     struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
     if (atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) ||
         transfers->must_retake) {
@@ -122,7 +122,7 @@ static void list_missing(struct henge_transfers *transfers, struct store_call *o
         count += peer_is_missing(peers->all[i]);
     }
     output->absent = count == 0 ? NULL
-                                : memory_alloc_array(&transfers->node->runtime->memory, count,
+                                : memory_alloc_array(transfers->env->memory, count,
                                                      sizeof(uint64_t), HENGE_MEMORY_CORE);
     for (uint32_t i = 0; output->absent != NULL && i < peers->count; i++) {
         if (peer_is_missing(peers->all[i])) {
@@ -146,7 +146,7 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
         return;
     }
     if (store_call(transfers, &output) != HENGE_OK) {
-        memory_release(&transfers->node->runtime->memory, output.absent,
+        memory_release(transfers->env->memory, output.absent,
                        output.absent_count * sizeof(uint64_t), HENGE_MEMORY_CORE);
     }
     transfers->retired = output.retired;
@@ -276,7 +276,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
     const struct store_peer *self = transfers->self;
     const uint64_t now_ns = transfers->now_ns;
     /* While the application holds too many views, a restart of an owner goes unnoticed. */
-    const uint64_t views_delayed = counter_get(&transfers->node->gossip->counters.views_delayed);
+    const uint64_t views_delayed = counter_get(transfers->env->gossip.views_delayed);
     const bool is_informed = self->is_up && views_delayed == transfers->views_delayed;
     transfers->views_delayed = views_delayed;
     const bool is_settled = is_informed && self->state == HENGE_RING_ACTIVE && outlook->is_steady &&
@@ -396,7 +396,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
 
 void progress_end(struct henge_transfers *transfers) {
     uint32_t rings_released = 0;
-    if (transfers->node->config.data_dir[0] != '\0') {
+    if (transfers->env->config->data_dir[0] != '\0') {
         (void)take_input(transfers, &rings_released);
     }
     transfers->save_ns = transfers->save_ns == TIME_NEVER ? TIME_NEVER : 0;

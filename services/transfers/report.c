@@ -66,8 +66,8 @@ static void report_state(struct henge_transfers *transfers) {
                 ? "no other member can take its keys; add one, or close this one without a drain"
                 : "the next ring still gives it keys; install one without it";
     }
-    log_write(&transfers->node->runtime->log, HENGE_LOG_WARN, "%s cannot %s yet: %s%s",
-              transfers->self->name, is_joining ? "join" : "leave", reason, names);
+    log_write(transfers->env->log, HENGE_LOG_WARN, "%s cannot %s yet: %s%s", transfers->self->name,
+              is_joining ? "join" : "leave", reason, names);
 }
 
 static bool blocks_fill(const struct henge_transfers *transfers, const struct store_peer *peer) {
@@ -86,7 +86,7 @@ static void report_fills(struct henge_transfers *transfers) {
     char names[NAMES_BYTES];
     if (is_due(transfers, transfers->stalled.count > 0, GRACE_NS, &transfers->blocked_ns) &&
         write_names(transfers, blocks_fill, names) > 0) {
-        log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: some ranges are incomplete because members that may hold their data do not "
                   "answer: %s. Bring them back, or evict them to give up the writes that only they "
                   "have",
@@ -100,7 +100,7 @@ static bool is_legacy(const struct henge_transfers *transfers, const struct stor
 }
 
 static void report_surplus(struct henge_transfers *transfers) {
-    const struct henge_log *log = &transfers->node->runtime->log;
+    const struct henge_log *log = transfers->env->log;
     char names[NAMES_BYTES];
     const bool is_held = transfers->settled_ns == TIME_NEVER &&
                          transfers->self->state == HENGE_RING_ACTIVE && has_surplus(transfers);
@@ -130,7 +130,7 @@ static void report_majority(struct henge_transfers *transfers) {
         atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
     if (is_due(transfers, !sees_majority, GRACE_NS, &transfers->minority_ns) &&
         write_names(transfers, is_missing, names) > 0) {
-        log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s cannot reach a majority of the members that hold data. Missing: %s",
                   transfers->self->name, names);
     }
@@ -152,7 +152,7 @@ static bool report_stall(struct henge_transfers *transfers, const char *owners) 
                         "for over a minute, %s could not fetch the ranges that %s has to hand off, "
                         "which blocks their deletion and a drain; the application probably rejects "
                         "fetches where henge_transfers_has is false",
-                        owners, transfers->node->config.name);
+                        owners, transfers->env->config->name);
         CONDITION_REMEDY(&stall,
                          "make the application serve every key that it stores in a fetched range, "
                          "whatever henge_transfers_has returns; do not reply with no keys instead, "

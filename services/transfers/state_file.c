@@ -29,6 +29,7 @@
 #include "services/transfers/state_file.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "core/storage/data_file.h"
 #include "core/storage/ring_tally.h"
 #include "services/transfers/transfers_internal.h"
 #include <errno.h>
@@ -51,7 +52,7 @@ static struct data_file file_named(const struct henge_config *config, uint32_t r
 
 static struct data_file file_of(const struct henge_transfers *transfers,
                                 char suffix[SUFFIX_BYTES]) {
-    return file_named(&transfers->node->config, transfers->link->role_id, transfers->link->name_id,
+    return file_named(transfers->env->config, transfers->link->role_id, transfers->link->name_id,
                       suffix);
 }
 
@@ -147,7 +148,7 @@ static void save(struct henge_transfers *transfers) {
     }
     if (!is_saved && !transfers->has_save_failed) {
         char text[128];
-        log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: cannot write %s: %s; retrying every second. Until that succeeds, a restart "
                   "forgets which members hold data",
                   file.name, path, strerror_r(reason, text, sizeof(text)));
@@ -280,7 +281,7 @@ static enum henge_status decode(struct henge_transfers *transfers, struct bytes_
     *is_current_out = bytes_get_u32(&reader) == transfers->replicas;
     /* A later run that did not write the file, as after a downgrade, may have stored anything.
      * Without a saved generation, such a run cannot be ruled out. */
-    const uint64_t previous_generation = transfers->node->files.previous_generation;
+    const uint64_t previous_generation = transfers->env->previous_generation;
     *is_current_out &= bytes_get_u64(&reader) >= previous_generation && previous_generation != 0;
     enum henge_status status = adopt_rings(transfers, &reader);
     for (int i = 0; i < 2 && status == HENGE_OK; i++) { /* stored, and recently deleted */
@@ -331,7 +332,7 @@ bool state_file_load(struct henge_transfers *transfers, bool is_empty) {
                                          : load(transfers, &file, &is_current);
     if (status != HENGE_OK && status != HENGE_NOT_FOUND && status != HENGE_NO_MEMORY) {
         (void)data_file_set_aside(&file);
-        log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: %s is damaged, unreadable or from a later release, and has been renamed to "
                   "*.unused. Every range will be handed off again before it is deleted",
                   file.name, data_file_path(&file, path));

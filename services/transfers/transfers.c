@@ -85,10 +85,10 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;
     if (status == HENGE_OK && call.link->has_name_clash) {
-        log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
+        log_write(transfers->env->log, HENGE_LOG_WARN,
                   "%s: two transfers are both named '%s', so every member must create them in the "
                   "same order. Give each a distinct name",
-                  transfers->node->config.name, name);
+                  transfers->env->config->name, name);
     }
     return status;
 }
@@ -96,7 +96,7 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
 static bool state_create(struct henge_transfers *transfers, bool is_empty) {
     const struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters),
                                                      .allocator = &transfers->memory.allocator};
-    transfers->self = peer_table_get(&transfers->peers, transfers->node->config.name);
+    transfers->self = peer_table_get(&transfers->peers, transfers->env->config->name);
     transfers->fetches = memory_alloc_array(&transfers->memory, transfers->fetches_max,
                                             sizeof(struct fetch), HENGE_MEMORY_CORE);
     if (transfers->self == NULL || transfers->fetches == NULL ||
@@ -139,18 +139,19 @@ enum henge_status henge_transfers_create(struct henge_node *node,
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
-    memory_init(&first, &node->runtime->memory.allocator);
+    memory_init(&first, &node_env(node)->memory->allocator);
     struct henge_transfers *transfers =
         memory_alloc_zeroed(&first, sizeof(*transfers), HENGE_MEMORY_CORE);
     enum henge_status status = HENGE_NO_MEMORY;
     if (transfers != NULL) {
         memory_init(&transfers->memory, &first.allocator);
         transfers->node = node;
+        transfers->env = node_env(node);
         transfers->peers = peer_table_of(&transfers->memory);
         transfers->replicas = options.replicas;
         transfers->fetches_max = options.fetches_max;
         transfers->omits_arrived = options.omits_arrived;
-        transfers->awaits_data = node->config.ring_await_data != 0;
+        transfers->awaits_data = transfers->env->config->ring_await_data != 0;
         transfers->settled_ns = TIME_NEVER;
         transfers->tally = -1;
         transfers->settle_ns = options.settle_ms * NS_PER_MS;
@@ -182,7 +183,7 @@ static void detach(struct henge_transfers *transfers) {
     if (transfers->is_open) {
         progress_end(transfers);
     }
-    store_notes_clear(&transfers->outgoing, &transfers->node->runtime->memory);
+    store_notes_clear(&transfers->outgoing, transfers->env->memory);
     (void)store_call(transfers, &call);
 }
 

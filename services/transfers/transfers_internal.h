@@ -33,7 +33,7 @@
 #define SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 
 #include "base/mutant.h"
-#include "core/runtime/registry.h"
+#include "core/service/service.h"
 #include "services/transfers/peer_table.h"
 #include "services/transfers/store_wire.h"
 #include "henge/reader.h"
@@ -85,6 +85,7 @@ struct complete_set;
 struct henge_transfers {
     struct memory memory;
     struct henge_node *node;
+    struct service_env *env;
     struct henge_reader *reader;
     struct henge_events *events;
     struct store_link *link;

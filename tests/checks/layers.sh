@@ -58,6 +58,15 @@ refused ring/planted.c 'static void *cell(void) { return malloc(8); }' "ring is 
 touch services/replica/planted.h
 refused services/replica/rules/planted.c '#include "services/replica/planted.h"' "a rule must not depend on the shard"
 refused services/replica/rules/planted.c 'struct henge_shard;' "a rule must not use the shard"
+for header in runtime/runtime_internal runtime/registry node/gossip_node; do
+    refused services/topology/planted.c "#include \"core/$header.h\"" "a service uses the interface"
+done
+# The internals leak through a header of the interface, and through one that it includes indirectly.
+for header in core/roles/store_link.h core/evidence/link_table.h; do
+    mv "$header" "$scratch/header"
+    refused "$header" '#include "core/runtime/runtime_internal.h"' "services must not reach"
+    mv "$scratch/header" "$header"
+done
 
 # What is allowed must not be refused (whatever else is).
 printf '/* planted: malloc( */\n#include "ring/ring.h"\n#include <stdio.h>\n' >ring/planted.c

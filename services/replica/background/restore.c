@@ -22,7 +22,6 @@
  *
  * The piece is then restored except for the listed keys that still lack their version. Those may
  * have a committed write on the skipped owner alone, so they wait for it or for a newer write. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/background/shortfall.h"
 #include "services/replica/recovery/outage.h"
@@ -98,7 +97,7 @@ static void conclude(struct henge_shard *shard, const struct restore *restore) {
     }
     mark_restored(shard, restore->piece);
     if (restore->has_loss && !restore->has_skipped) {
-        log_write(shard->replica->log, HENGE_LOG_WARN,
+        log_write(shard->replica->env->log, HENGE_LOG_WARN,
                   "%s: restored hashes %016" PRIx64 " to %016" PRIx64
                   ", which another owner had lost too. A write that only those two owners had "
                   "is gone",
@@ -280,7 +279,7 @@ static void walk_end(struct henge_shard *shard) {
     /* After a failure the file lists too much, which is safe. */
     shard->storage.damage_file.is_outdated |= restore->has_restored;
     if (restore->has_restored && damage_count(damage) == 0) {
-        log_write(replica->log, HENGE_LOG_INFO, "%s: shard %u has restored all damaged ranges",
+        log_write(replica->env->log, HENGE_LOG_INFO, "%s: shard %u has restored all damaged ranges",
                   henge_node_name(replica->node), shard->index);
     }
     counter_set(STAT(shard, ranges_unrecoverable),

@@ -1,5 +1,4 @@
 /* latency.c - moves completed operations to a shard's histograms. See load.h. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/load/load.h"
 
 /* The search is short, because most operations are in the first few buckets. */
@@ -19,7 +18,7 @@ static void add(struct durations *durations, uint32_t bucket, uint32_t count, ui
 
 void latency_flush_runs(struct henge_shard *shard) {
     struct shard_load *load = &shard->load;
-    const uint64_t now_ns = runtime_now_ns(shard->replica->node->runtime);
+    const uint64_t now_ns = env_now_ns(shard->replica->env);
     for (uint32_t i = 0; i < load->runs_count; i++) {
         const struct load_run *run = &load->runs[i];
         const uint64_t ns = now_ns - time_earlier(run->began_ns, now_ns);

@@ -2,16 +2,15 @@
 #include "services/replica/load/load.h"
 #include "base/caller_struct.h"
 #include "core/record/fault_report.h"
-#include "core/runtime/registry.h"
 
 void load_open(struct henge_replica *replica) {
     registry_lock();
-    replica->node->services.replica.owner = replica;
+    replica->env->counters->replica.owner = replica;
     registry_unlock();
 }
 
 void load_close(struct henge_replica *replica) {
-    struct replica_counters *counters = &replica->node->services.replica;
+    struct replica_counters *counters = &replica->env->counters->replica;
     registry_lock();
     counters->owner = counters->owner != replica ? counters->owner : NULL;
     registry_unlock();
@@ -27,7 +26,7 @@ static void histograms_sum(struct henge_durations *totals, const struct duration
 }
 
 static void gather(const struct henge_replica *replica, uint64_t now_ns, struct henge_load *load) {
-    const struct replica_counters *counters = &replica->node->services.replica;
+    const struct replica_counters *counters = &replica->env->counters->replica;
     load->key_count = HENGE_KEYS_COUNTED;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         struct henge_shard *shard = replica->shards[i];
@@ -57,9 +56,10 @@ enum henge_status henge_load_get(struct henge_node *node, struct henge_load *loa
     if (!caller_struct_has_size(load_out, first_bytes)) {
         return HENGE_INVALID;
     }
-    const uint64_t now_ns = runtime_now_ns(node->runtime);
+    const struct service_env *env = node_env(node);
+    const uint64_t now_ns = env_now_ns(env);
     registry_lock();
-    const struct henge_replica *replica = node->services.replica.owner;
+    const struct henge_replica *replica = env->counters->replica.owner;
     if (replica != NULL) {
         gather(replica, now_ns, &load);
     }

@@ -47,7 +47,7 @@ void epoch_file_step(struct henge_replica *replica) {
     struct file_job *job = &member->epoch_job;
     (void)offload_take(&job->offload);
     if (member->unwritten_epoch != 0 && !job->offload.is_pending) {
-        job->config = &replica->node->config;
+        job->config = replica->env->config;
         job->disk_id = member->saved.disk_id;
         job->epoch = member->unwritten_epoch;
         member->unwritten_epoch = 0;

@@ -5,7 +5,6 @@
  * the number of shards, and then with it. No request is admitted before that. A storage that has
  * the number therefore proves that all of them had the identity, and one that lacks it now is
  * missing or misplaced. The storages also save each epoch, in the background: see epoch_file.h. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/member/epoch_file.h"
 #include "services/topology/member/extensions.h"
@@ -16,7 +15,7 @@
 static enum henge_status check_epochs(struct henge_replica *replica,
                                       char reason[HENGE_REASON_BYTES]) {
     struct henge_storage_state *saved = &replica->member.saved;
-    const uint64_t expected = epoch_file_read(&replica->node->config, saved->disk_id);
+    const uint64_t expected = epoch_file_read(replica->env->config, saved->disk_id);
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const uint64_t epoch = replica->shards[i]->storage.engine.state.epoch;
         if (epoch != 0 && epoch < expected && !MUTANT(STORAGE_EPOCH_IGNORED)) {
@@ -73,7 +72,7 @@ enum henge_status identity_check(struct henge_replica *replica,
 
 static void fail(struct henge_replica *replica, enum henge_status status, const char *reason) {
     (void)snprintf(replica->reason, sizeof(replica->reason), "%s", reason);
-    log_write(replica->log, HENGE_LOG_ERROR, "%s: %s", henge_node_name(replica->node), reason);
+    log_write(replica->env->log, HENGE_LOG_ERROR, "%s: %s", henge_node_name(replica->node), reason);
     replica_end(replica, status);
 }
 
@@ -86,7 +85,7 @@ static void set_open(struct henge_replica *replica, bool is_open) {
 
 static bool serves_in_gossip_mode(const struct henge_replica *replica) {
     return replica->options.message_event != NULL &&
-           replica->node->config.topology_init_members == 0;
+           replica->env->config->topology_init_members == 0;
 }
 
 static void issue(struct henge_replica *replica, enum order_kind kind,
@@ -261,7 +260,7 @@ bool identity_step(struct henge_replica *replica) {
     }
     state.epoch = replica->shards[0]->epoch;
     if (state.epoch > time_later(member->saved.epoch, time_later(member->attempted_epoch, 1)) &&
-        replica->node->config.data_dir[0] != '\0') {
+        replica->env->config->data_dir[0] != '\0') {
         member->attempted_epoch = state.epoch;
         issue(replica, ORDER_SAVE, state);
     }

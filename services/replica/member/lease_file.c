@@ -8,7 +8,6 @@
  * A new member need not wait, nor one that has lost its data_dir. That one has no vote until it has
  * refilled, and its sources include another member of the holder's quorum, which keeps its own
  * promise. */
-#include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
 #include "services/replica/tasks/offloading.h"
 #include <errno.h>
@@ -51,7 +50,7 @@ static bool write_setting(const struct henge_config *config) {
 }
 
 enum henge_status lease_file_open(struct henge_replica *replica, char reason[HENGE_REASON_BYTES]) {
-    const struct henge_config *config = &replica->node->config;
+    const struct henge_config *config = replica->env->config;
     struct local_member *member = &replica->member;
     member->saved_lease_ms = MUTANT(LEASE_RESTART_USES_SETTING) ? 0 : read_ms(config);
     const bool is_new = replica->shards[0]->storage.engine.state.disk_id == 0;
@@ -78,7 +77,7 @@ static void shorten_run(struct offload *offload) {
 }
 
 uint64_t lease_file_step(struct henge_replica *replica) {
-    const struct henge_config *config = &replica->node->config;
+    const struct henge_config *config = replica->env->config;
     struct local_member *member = &replica->member;
     if (member->lease_wait_ns == 0) {
         return 0;

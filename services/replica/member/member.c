@@ -1,5 +1,4 @@
 /* member.c - drives the topology on shard 0, and turns its events into orders. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/topology/member/extensions.h"
 #include <stdio.h>
@@ -54,7 +53,7 @@ static void poll_topology(struct henge_shard *shard) {
     member->polled_ns = shard->now_ns;
     if (henge_topology_poll(member->topology, shard->now_ns, &member->topology_ns) ==
             HENGE_STOPPED ||
-        !control_is_open(&replica->node->runtime->controls)) {
+        !control_is_open(replica->env->controls)) {
         replica_end(replica, HENGE_STOPPED);
         return;
     }
@@ -96,7 +95,7 @@ static void check_conflicts(struct henge_replica *replica) {
         return;
     }
     /* A node that has lost its name never communicates again, so every operation would time out. */
-    if (counter_get(&replica->node->gossip->counters.has_name_conflict) != 0) {
+    if (counter_get(replica->env->gossip.has_name_conflict) != 0) {
         (void)snprintf(replica->reason, sizeof(replica->reason),
                        "another process has taken the name %s. Stop that process, or give one of "
                        "the two a unique name and an empty data directory; then restart",

@@ -2,8 +2,6 @@
  * flags and conditions from them. */
 #include "base/caller_struct.h"
 #include "base/descriptors.h"
-#include "core/runtime/registry.h"
-#include "core/runtime/runtime_internal.h"
 #include "henge/health.h"
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
@@ -60,13 +58,12 @@ static bool has_changed(struct last_change *change, uint64_t value, uint64_t now
 static struct replica_health health_of(struct henge_replica *replica,
                                        const struct henge_replica_stats *stats, uint64_t now_ns) {
     struct monitor *monitor = &replica->member.monitor;
-    const struct henge_node *node = replica->node;
+    const struct service_env *env = replica->env;
     const bool has_gossip_mode =
-        replica->options.message_event != NULL && node->config.topology_init_members == 0;
-    struct replica_health health = {.config = &node->config,
-                                    .lacks_topology =
-                                        !has_gossip_mode &&
-                                        counter_get(&node->gossip->counters.topology_epoch) == 0};
+        replica->options.message_event != NULL && env->config->topology_init_members == 0;
+    struct replica_health health = {.config = env->config,
+                                    .lacks_topology = !has_gossip_mode &&
+                                                      counter_get(env->gossip.topology_epoch) == 0};
     uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
     bool is_overdue = false;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
@@ -96,7 +93,7 @@ static uint32_t storage_faults_of(struct henge_replica *replica,
     struct monitor *monitor = &replica->member.monitor;
     uint32_t faults = (stats->ranges_damaged > 0 ? FAULT_DAMAGED : 0u) |
                       (stats->ranges_unrecoverable > 0 ? FAULT_UNRECOVERABLE : 0u);
-    counter *was_damaged_ns = &replica->node->services.replica.was_damaged_ns;
+    counter *was_damaged_ns = &replica->env->counters->replica.was_damaged_ns;
     if (stats->damage_reports != monitor->damage_reports) {
         monitor->damage_reports = stats->damage_reports;
         counter_set(was_damaged_ns, now_ns + WAS_DAMAGED_NS);
@@ -113,11 +110,11 @@ static uint32_t storage_faults_of(struct henge_replica *replica,
 
 /* A process that has run out frees a descriptor with each connection that fails, so the fault ends
  * at a lower level than it begins. */
-static uint32_t descriptor_faults_of(const struct henge_node *node) {
+static uint32_t descriptor_faults_of(const struct service_env *env) {
     enum { RAISED_PERCENT = 80, CLEARED_PERCENT = 75 };
     const bool is_raised =
-        (counter_get(&node->services.replica.faults) & FAULT_FEW_DESCRIPTORS) != 0;
-    return transport_has_sockets(node->runtime->transport) &&
+        (counter_get(&env->counters->replica.faults) & FAULT_FEW_DESCRIPTORS) != 0;
+    return env->has_sockets &&
                    descriptors_used_percent() >= (is_raised ? CLEARED_PERCENT : RAISED_PERCENT)
                ? FAULT_FEW_DESCRIPTORS
                : 0u;
@@ -136,7 +133,7 @@ static void report_health(struct henge_replica *replica, bool is_failing) {
 void monitor_step(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     struct monitor *monitor = &replica->member.monitor;
-    struct replica_counters *counters = &replica->node->services.replica;
+    struct replica_counters *counters = &replica->env->counters->replica;
     struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
     const bool has_new_error = !monitor->is_failing && counter_get(&replica->storage_status) != 0;
     if (shard->now_ns < monitor->sample_ns && !has_new_error) {
@@ -149,7 +146,7 @@ void monitor_step(struct henge_shard *shard) {
     struct replica_health health = health_of(replica, &stats, shard->now_ns);
     health.time = time;
     const uint32_t faults =
-        storage_faults_of(replica, &stats, shard->now_ns) | descriptor_faults_of(replica->node) |
+        storage_faults_of(replica, &stats, shard->now_ns) | descriptor_faults_of(replica->env) |
         (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u) |
         (replica_rules[CONDITION_CLOCK_SKEW].holds(&health) ? FAULT_CLOCK_SKEW : 0u);
     uint64_t words[COUNTERS_OF(struct henge_replica_stats)];
@@ -167,7 +164,7 @@ void monitor_step(struct henge_shard *shard) {
 }
 
 void monitor_close(struct henge_replica *replica) {
-    struct replica_counters *counters = &replica->node->services.replica;
+    struct replica_counters *counters = &replica->env->counters->replica;
     counter_set(&counters->shards, 0);
     counter_set(&counters->faults, 0);
     replica_conditions_post(replica->node, NULL);

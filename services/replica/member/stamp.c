@@ -9,7 +9,6 @@
  *
  * If that is not the previous run, or a storage has another stamp, the member takes a new stamp,
  * and all floors are zero. A missing or damaged file therefore costs only time. */
-#include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
 #include "services/replica/background/background.h"
 #include <inttypes.h>
@@ -30,7 +29,7 @@ static uint32_t read_stamp(const struct data_file *file, uint64_t run) {
 }
 
 void stamp_open(struct henge_replica *replica) {
-    const struct henge_config *config = &replica->node->config;
+    const struct henge_config *config = replica->env->config;
     const struct data_file file = {
         .directory = config->data_dir, .name = config->name, .suffix = "stamp"};
     struct topology_runs runs = topology_runs_of(replica->member.topology);

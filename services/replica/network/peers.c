@@ -13,7 +13,6 @@
  * 16 MiB delays its other operations by a few milliseconds. */
 #include "services/replica/network/peers.h"
 #include "base/hash.h"
-#include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"
 
 enum { HEADER_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_ENVELOPE_BYTES };
@@ -41,7 +40,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     peer.is_hung = (faults.flags & FAULTS_HUNG) != 0;
     peer.loses_replies =
         (faults.flags & FAULT_BLACK_HOLE) != 0 &&
-        fault_report_names(&faults, fault_peer_id(hash64_text(shard->replica->node->config.name)));
+        fault_report_names(&faults, fault_peer_id(hash64_text(shard->replica->env->config->name)));
     return peer;
 }
 

@@ -9,7 +9,6 @@
  * tombstone collection are not relayed. A forwarded write that is stuck on the failing link, or at
  * a relay that fails, ends in doubt. Other operations are repeated on the new path. */
 #include "services/replica/network/relay.h"
-#include "core/runtime/runtime_internal.h"
 #include <stdio.h>
 #include "services/replica/state/fence.h"
 
@@ -57,7 +56,7 @@ void relay_free(struct henge_shard *shard) {
 }
 
 bool link_is_failing(struct henge_shard *shard, uint32_t slot) {
-    struct link_table *links = &shard->replica->node->evidence.links;
+    struct link_table *links = &shard->replica->env->evidence.links;
     return peer_at(shard, slot)->loses_replies ||
            (slot != shard->self && link_state_of(links, slot) >= LINK_LAGGING);
 }
@@ -202,7 +201,7 @@ static bool find_relay(struct henge_shard *shard, struct peer_link *target) {
         detour->test_ns = shard->now_ns + TEST_PERIOD_NS;
         search(shard, target);
     }
-    struct evidence *evidence = &shard->replica->node->evidence;
+    struct evidence *evidence = &shard->replica->env->evidence;
     if (has_relay(shard, detour)) {
         detour->patient_ns = shard->now_ns + 2 * TEST_PERIOD_NS;
         counter_set(&evidence->relayed_ns, shard->now_ns);
@@ -216,7 +215,7 @@ static bool find_relay(struct henge_shard *shard, struct peer_link *target) {
 }
 
 bool relay_has_better_path(struct henge_shard *shard, const struct call *call) {
-    struct link_table *links = &shard->replica->node->evidence.links;
+    struct link_table *links = &shard->replica->env->evidence.links;
     /* A link that only lags still answers, which is better than leaving a write in doubt. */
     return call != NULL && may_use_relay(shard, call->target) &&
            (link_state_of(links, call->target->slot) != LINK_LAGGING ||

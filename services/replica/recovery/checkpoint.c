@@ -2,7 +2,6 @@
  *
  * Checkpoints follow writes, so an idle shard has none. While writes continue, their syncs cover
  * the saves, and only the checkpoint that finds no more writes has a sync of its own. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/recovery/recovery.h"
 
 #define PERIOD_NS (1500 * NS_PER_MS)
@@ -55,7 +54,7 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
         atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
         replica_wake_all(shard->replica);
     } else if (action == CONTINUITY_COMPARE) {
-        log_write(shard->replica->log, HENGE_LOG_WARN,
+        log_write(shard->replica->env->log, HENGE_LOG_WARN,
                   "%s: the storage of shard %u lacks writes that it had synced, so its keys are "
                   "compared with the other owners. Unless it was restored from a snapshot, check "
                   "that its disk honors syncs",
@@ -131,7 +130,7 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_
     const uint64_t floor_ms = ((floor->value & UINT32_MAX) << FLOOR_SHIFT) / NS_PER_MS;
     const bool predates_tombstones =
         floor_ms + shard->replica->options.tombstone_age_s * UINT64_C(1000) <=
-        runtime_wall_ms(shard->replica->node->runtime);
+        env_wall_ms(shard->replica->env);
     continuity_init(&shard->continuity,
                     (struct continuity_start){.is_new = shard->storage.engine.state.disk_id == 0,
                                               .is_inherited = is_inherited,

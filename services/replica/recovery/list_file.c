@@ -7,7 +7,6 @@
  * a gap, as after a crash. */
 #include "services/replica/recovery/list_file.h"
 #include "base/hash.h"
-#include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,7 +16,7 @@
 enum { SUFFIX_BYTES = 20, WORD_BYTES = 8 };
 
 static const char *path_of(const struct henge_shard *shard, char path[DATA_PATH_BYTES]) {
-    const struct henge_config *config = &shard->replica->node->config;
+    const struct henge_config *config = shard->replica->env->config;
     char suffix[SUFFIX_BYTES];
     (void)snprintf(suffix, sizeof(suffix), "list-%u", shard->index);
     const struct data_file file = {
@@ -50,7 +49,7 @@ void list_file_save(struct henge_shard *shard) {
     struct byte_buffer buffer = {0};
     char path[DATA_PATH_BYTES];
     uint64_t cursor = 0;
-    if (gap_is_open(&shard->gap) || shard->replica->node->config.data_dir[0] == '\0') {
+    if (gap_is_open(&shard->gap) || shard->replica->env->config->data_dir[0] == '\0') {
         return;
     }
     bool is_ok = put_word(shard, &buffer, shard->floor.durable.serial);
@@ -81,7 +80,7 @@ void list_file_save(struct henge_shard *shard) {
 static bool take_file(struct henge_shard *shard, struct byte_buffer *buffer) {
     char path[DATA_PATH_BYTES];
     struct stat info;
-    const int fd = shard->replica->node->config.data_dir[0] != '\0'
+    const int fd = shard->replica->env->config->data_dir[0] != '\0'
                        ? open(path_of(shard, path), O_RDONLY | O_NONBLOCK | O_CLOEXEC)
                        : -1;
     if (fd < 0) {

@@ -1,6 +1,5 @@
 /* services/replica/requests/clocks.c - see clocks.h. */
 #include "services/replica/requests/clocks.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/network/relay.h"
 #include "services/replica/tasks/tasks.h"
 
@@ -9,8 +8,8 @@
 enum { RANGES_PER_SEARCH = 4096 };
 
 static struct local_time read_local_time(const struct henge_shard *shard) {
-    const struct henge_runtime *runtime = shard->replica->node->runtime;
-    return (struct local_time){runtime_wall_ms(runtime), runtime_now_ns(runtime)};
+    const struct service_env *env = shard->replica->env;
+    return (struct local_time){env_wall_ms(env), env_now_ns(env)};
 }
 
 /* --- Witnesses --- */
@@ -84,7 +83,7 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
         struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
         /* Do not use the time of the poll, because it may precede the answer. */
         clock_judge_note_answer(&clocks->judge, witness->slot, bytes_get_u64(&reader),
-                                runtime_now_ns(shard->replica->node->runtime));
+                                env_now_ns(shard->replica->env));
     }
     if (--clocks->awaited == 0) {
         end_round(shard);

@@ -24,7 +24,6 @@
  * measured, unless they block the shard's thread. */
 #include "base/hash.h"
 #include "core/record/fault_report.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/requests/requests.h"
 
 enum probe_flag {
@@ -38,7 +37,7 @@ enum { TICKS_PER_STALL = 6, MARGINS_PER_STALL = 9, PROBE_STALLS = 3 };
 enum { GAUGES_MIN = 4, LOAD_TICKS = 8 };
 
 static struct evidence *evidence_of(const struct henge_shard *shard) {
-    return &shard->replica->node->evidence;
+    return &shard->replica->env->evidence;
 }
 
 static uint64_t tick_ns(const struct henge_shard *shard) {
@@ -48,7 +47,7 @@ static uint64_t tick_ns(const struct henge_shard *shard) {
 /* Distance alone should not make a member late, so this exceeds any normal round trip. */
 static uint64_t margin_ns(const struct henge_shard *shard) {
     return time_later(evidence_of(shard)->stall_ns / MARGINS_PER_STALL,
-                      shard->replica->node->config.health_slow_ms * NS_PER_MS);
+                      shard->replica->env->config->health_slow_ms * NS_PER_MS);
 }
 
 static bool is_recent(const struct henge_shard *shard, uint64_t at_ns) {

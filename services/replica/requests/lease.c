@@ -11,7 +11,6 @@
  * uses the shorter of their settings, or no lease if either has 0, so the setting can be changed in
  * a rolling restart. A promise delays the owner's adoption of the whole epoch, so every key that
  * the epoch affects may wait for up to one lease. */
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/requests/requests.h"
 
 enum { REQUEST_MS = 2000 };
@@ -23,11 +22,11 @@ static uint64_t share_ns(uint64_t duration_ms, uint32_t percent) {
 }
 
 uint64_t lease_clock_ns(const struct henge_replica *replica) {
-    const struct henge_runtime *runtime = replica->node->runtime;
+    const struct service_env *env = replica->env;
     if (replica->options.lease_clock_ns != NULL) {
         return replica->options.lease_clock_ns(replica->options.context);
     }
-    return runtime->clock.is_simulated ? runtime_now_ns(runtime) : clock_boot_ns();
+    return env->clock->is_simulated ? env_now_ns(env) : clock_boot_ns();
 }
 
 /* --- The holder --- */

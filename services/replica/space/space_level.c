@@ -1,6 +1,5 @@
 /* space_level.c - turns measurements into a level, and announces it to the shards,
  * the node and the other members. See space.h. */
-#include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
 #include "services/replica/space/space.h"
@@ -106,7 +105,7 @@ static void report(struct henge_shard *shard, const struct henge_space *space, b
 
 static void publish(struct henge_replica *replica, const struct henge_space *space,
                     uint32_t faults) {
-    struct replica_counters *counters = &replica->node->services.replica;
+    struct replica_counters *counters = &replica->env->counters->replica;
     counter_set(&counters->capacity_bytes, space->capacity_bytes);
     counter_set(&counters->free_bytes, space->free_bytes);
     counter_set(&counters->stored_bytes, space->stored_bytes);
@@ -129,7 +128,7 @@ static void announce(struct henge_shard *shard, const struct henge_space *space)
                             (level >= SPACE_SHORT ? FAULT_SPACE_SHORT : 0u) |
                             (level >= SPACE_FULL ? FAULT_SPACE_FULL : 0u) |
                             (own->is_aside ? FAULT_STORAGE_FULL : 0u);
-    const bool has_changed = faults != counter_get(&replica->node->services.replica.space_faults);
+    const bool has_changed = faults != counter_get(&replica->env->counters->replica.space_faults);
     publish(replica, space, faults);
     if (shard->epoch != 0) {
         report(shard, space, has_changed);
@@ -173,16 +172,16 @@ void space_level_step(struct henge_shard *shard) {
 
 enum henge_status space_open(struct henge_replica *replica,
                              const struct henge_replica_options *options) {
-    const struct henge_node *node = replica->node;
+    const struct service_env *env = replica->env;
     /* An application that predates measure_space has no way to correct the measurement. */
     if (options->size_bytes <= offsetof(struct henge_replica_options, measure_space)) {
         return HENGE_OK;
     }
     /* A simulation must not depend on the host's disk. */
-    if (node->config.data_dir[0] == '\0' || node->runtime->clock.is_simulated) {
+    if (env->config->data_dir[0] == '\0' || env->clock->is_simulated) {
         return HENGE_OK;
     }
-    replica->space.meter = space_meter_create(&replica->memory, node->config.data_dir, options);
+    replica->space.meter = space_meter_create(&replica->memory, env->config->data_dir, options);
     return replica->space.meter != NULL ? HENGE_OK : HENGE_NO_MEMORY;
 }
 

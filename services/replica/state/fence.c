@@ -5,7 +5,6 @@
  * When the epoch changes, the old view stays pinned until those have completed. One old view is
  * enough, because it also covers every epoch after it. */
 #include "services/replica/state/fence.h"
-#include "core/runtime/runtime_internal.h"
 
 const struct henge_view *fence_next_view(struct henge_shard *shard) {
     const struct henge_view *view;
@@ -63,7 +62,7 @@ void fence_end_handover(struct henge_shard *shard, uint64_t hold) {
 }
 
 bool fence_is_overdue(const struct henge_shard *shard, uint64_t hold) {
-    const uint64_t limit_ns = shard->replica->node->evidence.stall_ns / 3;
+    const uint64_t limit_ns = shard->replica->env->evidence.stall_ns / 3;
     return hold != 0 && hold != shard->epoch && limit_ns != 0 &&
            shard->now_ns > shard->fence.switched_ns + limit_ns;
 }

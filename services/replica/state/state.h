@@ -91,6 +91,7 @@
 #include "base/mutant.h"
 #include "core/node/counters.h"
 #include "core/node/view.h"
+#include "core/service/service.h"
 #include "henge/health.h"
 #include "henge/members.h"
 #include "henge/replica.h"
@@ -375,7 +376,7 @@ struct local_member {
  * shards, which orders it (messenger_wake), so they are relaxed unless noted. */
 struct henge_replica {
     struct henge_node *node;
-    const struct henge_log *log;
+    struct service_env *env;
     struct henge_replica_options options; /* with defaults, and without the arrays */
     struct henge_shard *shards[HENGE_SHARDS_MAX];
     bool is_advertised;

@@ -15,7 +15,6 @@
  * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
  * with no storage failure in between. */
 #include "services/replica/storage/commit.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/engine.h"
 #include "services/replica/tasks/tasks.h"
@@ -273,7 +272,7 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
     commit->is_syncing = false;
     henge_watchdog_sync_end(shard->watchdog);
     COUNT(shard, syncs, 1);
-    const uint64_t ended_ns = runtime_now_ns(shard->replica->node->runtime);
+    const uint64_t ended_ns = env_now_ns(shard->replica->env);
     COUNT(shard, sync_ns, ended_ns - commit->sync_began_ns);
     if (!list_is_empty(&commit->syncing)) {
         const struct batch *oldest = LIST_ITEM(commit->syncing.next, struct batch, link);
@@ -285,7 +284,7 @@ static void sync_ended(struct henge_shard *shard, struct henge_storage_call *cal
     }
     floor_sync_ended(&shard->floor);
     sync_limit_end(&commit->limit, ended_ns - commit->sync_began_ns,
-                   MUTANT(SYNCS_UNLIMITED) ? 0 : shard->replica->node->evidence.stall_ns / 3);
+                   MUTANT(SYNCS_UNLIMITED) ? 0 : shard->replica->env->evidence.stall_ns / 3);
     answer_all(shard, &commit->syncing, HENGE_OK);
     if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
         answer_all(shard, &commit->applied, HENGE_OK);
@@ -308,7 +307,7 @@ static void sync_next(struct henge_shard *shard) {
         commit->is_syncing = true;
         floor_sync_began(&shard->floor);
         sync_limit_begin(&commit->limit);
-        commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
+        commit->sync_began_ns = env_now_ns(shard->replica->env);
         henge_watchdog_sync_begin(shard->watchdog);
         storage_issue(shard, call);
     }

@@ -6,7 +6,6 @@
  * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
  * discarded. So its caller sees no error, only that a read is incomplete. */
 #include "services/replica/storage/engine.h"
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/call_handler.h"
 #include "services/replica/storage/garbage.h"
@@ -236,7 +235,8 @@ SLOW_PATH static void report_error(struct henge_shard *shard,
     COUNT(shard, storage_errors, 1);
     counter_set(&shard->replica->storage_status, call->status);
     if (log_pace_is_due(&shard->storage.error_log, cause, shard->now_ns, &withheld)) {
-        log_write(shard->replica->log, HENGE_LOG_ERROR, "%s: a %s of shard %u's storage failed: %s",
+        log_write(shard->replica->env->log, HENGE_LOG_ERROR,
+                  "%s: a %s of shard %u's storage failed: %s",
                   henge_node_name(shard->replica->node), names[call->kind], shard->index, cause);
     }
 }
@@ -357,7 +357,7 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
     uint32_t withheld;
     COUNT(shard, damage_reports, 1);
     if (log_pace_is_due(&storage->damage_log, "damage", shard->now_ns, &withheld)) {
-        log_write(replica->log, HENGE_LOG_ERROR,
+        log_write(replica->env->log, HENGE_LOG_ERROR,
                   "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
                   ". The range will be restored from the other owners; check the disk",
                   henge_node_name(replica->node), shard->index, range.first, range.last);
@@ -505,7 +505,7 @@ void storage_init(struct henge_shard *shard, const struct henge_storage *engine)
     shard->storage.engine = *engine;
     shard->storage.listed_records_max = UINT32_MAX;
     shard->storage.damage_file =
-        (struct damage_file){.config = &shard->replica->node->config, .shard = shard->index};
+        (struct damage_file){.config = shard->replica->env->config, .shard = shard->index};
     list_init(&shard->storage.running);
     list_init(&shard->storage.completed);
     list_init(&shard->storage.parked);

@@ -1,6 +1,5 @@
 /* garbage.c - see garbage.h. */
 #include "services/replica/storage/garbage.h"
-#include "core/runtime/runtime_internal.h"
 
 enum { SCARCE_AGE_S = 3 };
 /* By this age, a tombstone has normally been below the floor for long enough (aged_floor.h). */
@@ -44,7 +43,7 @@ uint64_t garbage_due_ns(const struct henge_shard *shard, const struct henge_reco
 static uint64_t expiry_due_ns(const struct henge_shard *shard, struct henge_record record) {
     const uint64_t now_ns = shard_steady_ns(shard);
     const struct expiry_span span = version_expiry_span(record.version, now_ns);
-    const uint64_t now_ms = runtime_wall_ms(shard->replica->node->runtime);
+    const uint64_t now_ms = env_wall_ms(shard->replica->env);
     const uint64_t left_ms = time_later(record_take_expiry(&record), now_ms) - now_ms;
     if (span.last_ns <= now_ns || left_ms >= (span.last_ns - now_ns) / NS_PER_MS) {
         return span.last_ns;

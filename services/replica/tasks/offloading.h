@@ -2,7 +2,6 @@
 #ifndef SERVICES_REPLICA_TASKS_OFFLOADING_H
 #define SERVICES_REPLICA_TASKS_OFFLOADING_H
 
-#include "core/runtime/runtime_internal.h"
 #include "services/replica/state/state.h"
 
 static inline void offloading_wake(void *messenger) {
@@ -10,7 +9,8 @@ static inline void offloading_wake(void *messenger) {
 }
 
 static inline struct offload_owner shard_offloading(const struct henge_shard *shard) {
-    return (struct offload_owner){shard->replica->node->runtime, offloading_wake, shard->messenger};
+    return (struct offload_owner){henge_node_runtime(shard->replica->node), offloading_wake,
+                                  shard->messenger};
 }
 
 #endif

@@ -1,6 +1,5 @@
 /* tasks.c - see tasks.h. */
 #include "services/replica/tasks/tasks.h"
-#include "core/runtime/runtime_internal.h"
 
 /* A longer poll was probably paused, and does not justify a longer slice. */
 #define FOREGROUND_NS_MAX (100 * NS_PER_MS)
@@ -20,7 +19,7 @@ static struct shares *filled_shares(struct henge_shard *shard) {
 }
 
 uint64_t slice_begin(const struct henge_shard *shard) {
-    return runtime_now_ns(shard->replica->node->runtime);
+    return env_now_ns(shard->replica->env);
 }
 
 void slice_charge(struct henge_shard *shard, enum task_class class, uint64_t elapsed_ns) {

@@ -159,7 +159,7 @@ static struct replacement find_waiting_replacement(const struct henge_topology *
 static const char *find_foreign(const struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     if (topology->readiness.state == READINESS_FOREIGN) {
-        return topology->node->config.name;
+        return topology->env->config->name;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const uint64_t cluster_id = presence_of(topology, i).report.cluster_id;
@@ -403,7 +403,7 @@ bool assessment_gather(struct henge_topology *topology, enum henge_store_health 
         .access = coordinator_store_access(&cluster),
         .foreign = foreign,
         .last_copy = last_copy,
-        .only_holder = is_only_holder ? topology->node->config.name : NULL,
+        .only_holder = is_only_holder ? topology->env->config->name : NULL,
         .unanswered_client = availability_unanswered_client(topology),
         .common_end = find_common_end(topology, marks),
         .is_forked = topology->advice.is_forked,

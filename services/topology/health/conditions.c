@@ -34,14 +34,14 @@ static void placement_mismatch_describe(const struct henge_topology *topology,
     const uint64_t replicas = topology->placement.other_replicas;
     if (topology->placement.state == PLACEMENT_OTHER_SALT) {
         CONDITION_CAUSE(out, "%s has another ring_salt than the topology, so it serves nothing",
-                        topology->node->config.name);
+                        topology->env->config->name);
         CONDITION_REMEDY(out, "restart it with the cluster's key_file");
         return;
     }
     CONDITION_CAUSE(out,
                     "the cluster was converted with another number of replicas than the %" PRIu64
                     " that its data has, so %s serves nothing",
-                    replicas, topology->node->config.name);
+                    replicas, topology->env->config->name);
     CONDITION_REMEDY(out,
                      "stop all members, delete the record from the topology store, and restart "
                      "them with topology.replicas = %" PRIu64 " and topology.init_members",
@@ -57,7 +57,7 @@ static bool placement_ignored_holds(const struct henge_topology *topology) {
 static void placement_ignored_describe(const struct henge_topology *topology,
                                        struct henge_condition_state *out) {
     CONDITION_CAUSE(out, "%s has topology.placement = partitions, but the topology has a ring",
-                    topology->node->config.name);
+                    topology->env->config->name);
     CONDITION_REMEDY(
         out,
         "convert it with 'henge topology partition' (try --dry-run first), or remove the setting");
@@ -138,7 +138,7 @@ static void store_unusable_describe(const struct henge_topology *topology,
         topology->health.store == HENGE_STORE_BEHIND &&
         (topology->advice.is_forked || topology->health.availability.unavailable_ppm > 0 ||
          topology->health.availability.unrecorded > 0 ||
-         counter_get(&topology->node->services.topology.down) > 0);
+         counter_get(&topology->env->counters->topology.down) > 0);
     if (needs_advice) {
         advise(topology, out, remedy);
     } else {
@@ -155,7 +155,7 @@ static void store_unreachable_describe(const struct henge_topology *topology,
                                        struct henge_condition_state *out) {
     if (topology->health.store == HENGE_STORE_UNKNOWN) {
         CONDITION_CAUSE(out, "%s knows no live member that watches the topology store, %s",
-                        topology->node->config.name, consequence_of(topology));
+                        topology->env->config->name, consequence_of(topology));
         CONDITION_REMEDY(out,
                          "restart a member whose topology.store is a URL, or set it on another");
     } else {

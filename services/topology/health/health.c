@@ -120,7 +120,7 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
 }
 
 static void heartbeat(struct henge_topology *topology, bool is_watched) {
-    struct evidence *evidence = &topology->node->evidence;
+    struct evidence *evidence = &topology->env->evidence;
     henge_watchdog_progress(&evidence->own);
     if (evidence_is_watched(evidence) != is_watched) { /* all workers read this cache line */
         atomic_store_explicit(&evidence->is_watched, is_watched, memory_order_relaxed);
@@ -150,7 +150,7 @@ static void sample(struct henge_topology *topology) {
 
 static void counters_publish(struct henge_topology *topology) {
     const struct topology_health *health = &topology->health;
-    struct topology_counters *counters = &topology->node->services.topology;
+    struct topology_counters *counters = &topology->env->counters->topology;
     counter_set(&counters->store, health->store);
     counter_set(&counters->change_epoch, health->change_epoch);
     counter_set(&counters->progress_percent, health->progress_percent);
@@ -175,7 +175,7 @@ static void conditions_post(struct henge_topology *topology, bool is_withdrawn) 
 void health_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     struct topology_health *health = &topology->health;
-    struct topology_counters *counters = &topology->node->services.topology;
+    struct topology_counters *counters = &topology->env->counters->topology;
     heartbeat(topology, !topology->options.is_observer);
     counter_set(&counters->unsynced_epoch,
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
@@ -198,7 +198,7 @@ void health_publish(struct henge_topology *topology) {
 }
 
 void health_withdraw(struct henge_topology *topology) {
-    struct topology_counters *counters = &topology->node->services.topology;
+    struct topology_counters *counters = &topology->env->counters->topology;
     topology->health = (struct topology_health){.store = HENGE_STORE_UNKNOWN};
     counters_publish(topology);
     counter_set(&counters->faults, 0);

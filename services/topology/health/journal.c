@@ -24,7 +24,7 @@ static void log_epochs(struct henge_topology *topology) {
         if (entry->epoch > journal->epoch &&
             (journal->epoch != 0 || entry->epoch == record->epoch)) {
             log_write(log_of(topology), matters ? HENGE_LOG_INFO : HENGE_LOG_DEBUG,
-                      "%s: topology epoch %" PRIu64 ": %s", topology->node->config.name,
+                      "%s: topology epoch %" PRIu64 ": %s", topology->env->config->name,
                       entry->epoch, entry->summary);
         }
     }
@@ -142,7 +142,7 @@ static void watch_advice(struct henge_topology *topology) {
     if (hash != advice->logged_hash) {
         advice->logged_hash = hash;
         log_write(log_of(topology), HENGE_LOG_WARN, "%s: keys are unavailable; next step: %s",
-                  topology->node->config.name, advice->text);
+                  topology->env->config->name, advice->text);
     }
 }
 

@@ -40,7 +40,7 @@ static void setting_check(struct henge_topology *topology) {
         topology->placement.has_logged_setting = true;
         log_write(log_of(topology), HENGE_LOG_WARN,
                   "%s: topology.placement = ring is ignored, because the topology has partitions",
-                  topology->node->config.name);
+                  topology->env->config->name);
     }
 }
 
@@ -66,7 +66,7 @@ static bool limits_of(struct henge_topology *topology, struct partition_limits *
 
 static void limits_log(struct henge_topology *topology, const struct partition_limits *limits) {
     const struct topology_record *record = topology->record;
-    const char *name = topology->node->config.name;
+    const char *name = topology->env->config->name;
     if (limits->zones > 1 && limits->zones < record->replicas) {
         log_write(
             log_of(topology), HENGE_LOG_WARN,

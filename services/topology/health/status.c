@@ -244,7 +244,7 @@ void henge_topology_status(struct henge_topology *topology,
     status.coordinator = survey->coordinator;
     status.advice = topology->advice.text;
     if (status.change_epoch != 0 && has_node(topology)) {
-        status.remaining_ms = remaining_ms_of(survey, runtime_wall_ms(topology->node->runtime));
+        status.remaining_ms = remaining_ms_of(survey, env_wall_ms(topology->env));
     }
     status.disk_id = readiness->identity.disk_id;
     status.refill_epoch = readiness->refill_epoch;

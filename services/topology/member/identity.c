@@ -37,7 +37,7 @@ void identity_begin_run(struct henge_topology *topology) {
 
 void identity_renew_disk(struct henge_topology *topology) {
     uint64_t disk_id = random_id(topology);
-    if (topology->node->config.data_dir[0] == '\0') {
+    if (topology->env->config->data_dir[0] == '\0') {
         disk_id |= VOLATILE_DISK_BITS;
     } else if (disk_is_volatile(disk_id)) {
         disk_id >>= 1;
@@ -106,7 +106,7 @@ static struct durability durability_of(const struct topology_record *record) {
 }
 
 bool identity_lacks_data_dir(const struct henge_topology *topology) {
-    return topology->node->config.data_dir[0] == '\0' && !topology->options.has_no_data &&
+    return topology->env->config->data_dir[0] == '\0' && !topology->options.has_no_data &&
            !topology->options.is_observer && topology->self != NULL &&
            member_is_in_a_ring(topology->self) && durability_of(topology->record).durable > 0;
 }
@@ -194,7 +194,7 @@ void identity_vouch(struct henge_topology *topology) {
      * reported. */
     if (readiness->run_epoch == 0 || readiness->synced_epoch < readiness->run_epoch ||
         member_is_empty(topology->self) || topology->options.has_no_data ||
-        topology->node->config.data_dir[0] == '\0') {
+        topology->env->config->data_dir[0] == '\0') {
         topology->report.synced_epoch = readiness->considered_epoch = 0;
         return;
     }

@@ -52,7 +52,7 @@ static uint64_t salt_hash(uint64_t cluster_id, const uint8_t salt[16]) {
 
 /* A file that is missing or malformed yields zeros. */
 static struct pin pin_read(const struct henge_topology *topology) {
-    const struct data_file file = pin_file(&topology->node->config);
+    const struct data_file file = pin_file(topology->env->config);
     char text[PIN_BYTES];
     char *end = text;
     struct pin pin = {0};
@@ -80,11 +80,11 @@ static void pin_write(struct henge_topology *topology) {
     struct pin_job *job = &placement->pin_job;
     (void)offload_take(&job->offload);
     if (job->offload.is_pending || job->is_written || placement->is_pinned ||
-        topology->readiness.run_epoch == 0 || topology->node->config.data_dir[0] == '\0' ||
+        topology->readiness.run_epoch == 0 || topology->env->config->data_dir[0] == '\0' ||
         salt_tag_exists(topology->record->cluster_id) || topology->now_ns < placement->pin_ns) {
         return;
     }
-    job->config = &topology->node->config;
+    job->config = topology->env->config;
     job->cluster_id = topology->record->cluster_id;
     job->assumed_epoch = placement->assumed_epoch;
     offload_begin(&job->offload, topology->offloading, pin_run);
@@ -147,7 +147,7 @@ static enum henge_status fences_check(struct henge_topology *topology,
         return HENGE_OK;
     }
     struct henge_ring *ring = topology_record_ring(
-        &topology->memory, record, topology->node->config.ring_salt, HENGE_RING_CURRENT);
+        &topology->memory, record, topology->env->config->ring_salt, HENGE_RING_CURRENT);
     if (ring == NULL) {
         return HENGE_NO_MEMORY;
     }
@@ -185,7 +185,7 @@ static enum henge_status pin_check(struct henge_topology *topology,
         }
         return status;
     }
-    if (pin.salt_hash == salt_hash(pin.cluster_id, topology->node->config.ring_salt)) {
+    if (pin.salt_hash == salt_hash(pin.cluster_id, topology->env->config->ring_salt)) {
         return HENGE_OK;
     }
     salt_explain(pin.salt_hash == salt_hash(pin.cluster_id, NO_SALT), reason);
@@ -193,13 +193,13 @@ static enum henge_status pin_check(struct henge_topology *topology,
         const size_t used = strlen(reason);
         (void)snprintf(reason + used, HENGE_REASON_BYTES - used,
                        ". If this is the salt from before the upgrade, remove %s.salt",
-                       topology->node->config.name);
+                       topology->env->config->name);
     }
     return HENGE_CONFLICT;
 }
 
 static enum henge_status saved_digest_read(struct henge_topology *topology) {
-    const struct henge_config *config = &topology->node->config;
+    const struct henge_config *config = topology->env->config;
     struct henge_ring *ring;
     uint32_t replicas = 0;
     const enum henge_status status = state_file_ring(&topology->memory, config, &ring, &replicas);
@@ -230,7 +230,7 @@ static void even_zones_explain(const struct topology_record *record,
 enum henge_status placement_open(struct henge_topology *topology,
                                  const struct topology_record *saved,
                                  char reason[HENGE_REASON_BYTES]) {
-    const struct henge_config *config = &topology->node->config;
+    const struct henge_config *config = topology->env->config;
     if (saved == NULL) {
         return saved_digest_read(topology);
     }
@@ -303,7 +303,7 @@ static enum placement_state check(struct henge_topology *topology) {
     if (hash_contradicts(topology, topology->record)) {
         return PLACEMENT_OTHER_HASH;
     }
-    if (salt_tag_contradicts(topology->record->cluster_id, topology->node->config.ring_salt) &&
+    if (salt_tag_contradicts(topology->record->cluster_id, topology->env->config->ring_salt) &&
         !MUTANT(SALT_UNCHECKED)) {
         return PLACEMENT_OTHER_SALT;
     }

@@ -52,7 +52,7 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     readiness->synced_epoch = readiness->opened_epoch = readiness->vouched_epoch = saved->epoch;
     readiness->is_imported = record_is_import(saved);
     /* Gossip may replace the saved record before the first poll, which must still notice a fork. */
-    topology->seen = topology_record_trace(saved, topology->node->config.name);
+    topology->seen = topology_record_trace(saved, topology->env->config->name);
     const enum henge_status status =
         node_topology_restore(topology->node, content->record, content->record_bytes);
     view_enter(topology);
@@ -82,7 +82,7 @@ static enum henge_status match_data(struct henge_topology *topology,
     struct disk_identity *identity = &topology->readiness.identity;
     const uint64_t disk_id = topology->options.disk_id;
     const struct topology_member *self =
-        saved != NULL ? topology_record_find(saved, topology->node->config.name) : NULL;
+        saved != NULL ? topology_record_find(saved, topology->env->config->name) : NULL;
     /* An import has reinstated the ID of a backup that was started too early. */
     const bool is_reinstated = saved != NULL && record_is_import(saved) &&
                                member_match_disk(self, disk_id) == DISK_IS_ROLLED_BACK;
@@ -123,7 +123,7 @@ static enum henge_status resume(struct henge_topology *topology, const struct me
 
 enum henge_status readiness_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]) {
     struct readiness *readiness = &topology->readiness;
-    const struct data_file file = member_file_of(&topology->node->config);
+    const struct data_file file = member_file_of(topology->env->config);
     struct member_file content;
     char path[DATA_PATH_BYTES];
     char cause[128];
@@ -154,18 +154,18 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
 
 static void save_run(struct offload *offload) {
     struct save_job *job = (struct save_job *)offload;
-    const struct data_file file = member_file_of(&job->node->config);
-    henge_watchdog_sync_begin(&job->node->evidence.own);
+    const struct data_file file = member_file_of(job->env->config);
+    henge_watchdog_sync_begin(&job->env->evidence.own);
     const enum henge_status status =
         data_file_write(&file, (const char *)job->content.block, job->content.block_bytes);
     job->error = status == HENGE_OK ? 0 : errno != 0 ? errno : EIO;
-    henge_watchdog_sync_end(&job->node->evidence.own);
+    henge_watchdog_sync_end(&job->env->evidence.own);
 }
 
 static void save_end(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     struct save_job *job = &readiness->save;
-    const struct data_file file = member_file_of(&topology->node->config);
+    const struct data_file file = member_file_of(topology->env->config);
     const bool has_identity = job->content.identity.disk_id == readiness->identity.disk_id;
     char path[DATA_PATH_BYTES];
     member_file_release(&topology->memory, &job->content);
@@ -198,11 +198,11 @@ static void save_end(struct henge_topology *topology) {
 static void save_begin(struct henge_topology *topology) {
     struct save_job *job = &topology->readiness.save;
     const struct topology_blob *blob = topology->view->topology->blob;
-    job->node = topology->node;
+    job->env = topology->env;
     job->epoch = topology->record->epoch;
     job->content.identity = topology->readiness.identity;
     job->error = 0;
-    if (topology->node->config.data_dir[0] == '\0' || MUTANT(ANSWERS_BEFORE_SYNC)) {
+    if (topology->env->config->data_dir[0] == '\0' || MUTANT(ANSWERS_BEFORE_SYNC)) {
         save_end(topology);
     } else if (!member_file_encode(&topology->memory, &topology->readiness.identity, blob->bytes,
                                    blob->size, &job->content)) {
@@ -249,11 +249,12 @@ void readiness_close(struct henge_topology *topology) {
 }
 
 enum henge_status readiness_ask_node(struct henge_topology *topology) {
-    struct control control = {.kind = CONTROL_TOPOLOGY_LINK, .link = &topology->link};
+    struct control control = {
+        .kind = CONTROL_TOPOLOGY_LINK, .node = topology->node, .link = &topology->link};
     topology->link.ends_await_data =
-        topology->node->config.ring_await_data != 0 &&
+        topology->env->config->ring_await_data != 0 &&
         (topology->record != NULL || topology->options.init_members != 0);
-    return node_control(topology->node, &control);
+    return control_run(topology->env->controls, &control);
 }
 
 /* Waits for one epoch at a time, so that a stream of new epochs cannot starve it. */
@@ -315,7 +316,7 @@ static void log_foreign(struct henge_topology *topology, uint64_t foreign_id) {
                    "data_dir %.200s belongs to cluster %016" PRIx64 ", but the other members "
                    "are of cluster %016" PRIx64 ". This member serves nothing and deletes "
                    "nothing. Restart it with the right data_dir or seeds",
-                   topology->node->config.data_dir, topology->record->cluster_id, foreign_id);
+                   topology->env->config->data_dir, topology->record->cluster_id, foreign_id);
     log_problem(topology, &topology->readiness.foreign_log, HENGE_LOG_ERROR, text);
 }
 

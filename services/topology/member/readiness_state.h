@@ -36,7 +36,7 @@ enum member_file_state {
 /* Writes and syncs that file. */
 struct save_job {
     struct offload offload;
-    struct henge_node *node;
+    struct service_env *env;
     struct member_file content;
     uint64_t epoch;
     int error; /* an errno; 0: it was saved */

@@ -80,10 +80,11 @@ struct coordinator_cluster steering_cluster(const struct henge_topology *topolog
                                           .installed_version = topology->link.installed_version,
                                           .placement = topology->options.placement,
                                           .partitions_max = topology->options.partitions_max};
-    memcpy(cluster.salt, topology->node->gossip->settings.ring_salt, sizeof(cluster.salt));
-    if (topology->record == NULL && view->ring->installed != NULL) {
-        cluster.installed = view->ring->installed->ring->bytes;
-        cluster.installed_bytes = view->ring->installed->ring->size;
+    memcpy(cluster.salt, topology->env->config->ring_salt, sizeof(cluster.salt));
+    const struct installed_ring *installed = view_installed_ring(view);
+    if (topology->record == NULL && installed != NULL) {
+        cluster.installed = installed->bytes;
+        cluster.installed_bytes = installed->size;
     }
     return cluster;
 }
@@ -184,7 +185,7 @@ static void step_begin(struct henge_topology *topology) {
     struct step_job *job = &steering->step;
     job->input = (struct coordinator_input){
         .now_ns = topology->now_ns,
-        .wall_ms = runtime_wall_ms(topology->node->runtime),
+        .wall_ms = env_wall_ms(topology->env),
         .cluster = steering_cluster(topology),
         .store_result = steering->has_store_result ? &steering->store_result : NULL};
     steering->has_store_result = false;
@@ -320,15 +321,15 @@ enum henge_status steering_open(struct henge_topology *topology, char reason[HEN
     struct steering *steering = &topology->steering;
     const struct coordinator_options options = {
         .memory = &topology->memory,
-        .log = offload_log(topology->node->runtime),
-        .name = topology->node->config.name,
-        .label = topology->node->config.label,
+        .log = offload_log(henge_node_runtime(topology->node)),
+        .name = topology->env->config->name,
+        .label = topology->env->config->label,
         .seed = random_id(topology),
         .init_members = topology->options.init_members,
         .replicas = topology->options.replicas,
         .out_after_ms = topology->options.out_after_ms,
-        .reuses_names = topology->node->config.topology_reuse_names != 0};
-    offload_allow_allocator(&steering->step.offload, topology->node->runtime);
+        .reuses_names = topology->env->config->topology_reuse_names != 0};
+    offload_allow_allocator(&steering->step.offload, henge_node_runtime(topology->node));
     steering->census_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     const int all[] = {henge_events_fd(topology->events), steering->census_fd, steering->store.fd};
     topology->fd =

@@ -42,8 +42,8 @@
 #include "core/roles/topology_link.h"
 #include "core/service/node_topology.h"
 #include "core/background/offload.h"
-#include "core/runtime/registry.h"
 #include "core/events/subscriptions.h"
+#include "core/service/service.h"
 #include "henge/health.h"
 #include "core/record/fault_report.h"
 #include "core/record/range_walk.h"
@@ -275,6 +275,7 @@ struct calls {
 struct henge_topology {
     struct memory memory;
     struct henge_node *node;
+    struct service_env *env;
     struct henge_reader *reader;
     struct henge_events *events;
     struct henge_topology_options options; /* with defaults except `replicas`; no `store` */
@@ -367,7 +368,7 @@ static inline bool has_recorded_disk(const struct henge_topology *topology) {
 }
 
 static inline const struct henge_log *log_of(const struct henge_topology *topology) {
-    return &topology->node->runtime->log;
+    return topology->env->log;
 }
 
 /* Call this only during a poll. */
@@ -400,7 +401,7 @@ static inline void log_problem(struct henge_topology *topology, struct log_pace 
                                enum henge_log_level level, const char *text) {
     uint32_t withheld;
     if (log_pace_is_due(pace, text, topology->now_ns, &withheld)) {
-        log_write(log_of(topology), level, "%s: %s", topology->node->config.name, text);
+        log_write(log_of(topology), level, "%s: %s", topology->env->config->name, text);
     }
 }
 

@@ -1,5 +1,6 @@
 /* Keys that change while a cluster runs, in simulated time. */
 #include "base/random.h"
+#include "core/runtime/runtime_internal.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/support/cases.h"
 #include "tests/support/hosts.h"

@@ -1,6 +1,7 @@
 /* tests/unit/managed/random_cluster.c - see random_cluster.h. */
 #include "tests/unit/managed/random_cluster.h"
 #include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
 #include "tests/support/sample_record.h"
 #include <stdio.h>
@@ -131,7 +132,7 @@ static struct henge_ring *ring_create(struct henge_topology *topology,
     const bool has_memory =
         topology_record_partitions(&topology->memory, record, which, world.slots, &partitions);
     struct ring_parameters parameters = {.partitions = record->is_partitioned ? &partitions : NULL};
-    memcpy(parameters.salt, topology->node->gossip->settings.ring_salt, sizeof(parameters.salt));
+    memcpy(parameters.salt, topology->env->config->ring_salt, sizeof(parameters.salt));
     const enum henge_status status =
         ring_build(&topology->memory, &parameters, members, count, &ring);
     ASSERT(has_memory && status == HENGE_OK);
@@ -200,8 +201,10 @@ struct random_cluster *random_cluster_create(struct random *random) {
     topology->view = cluster->view;
     topology->record = cluster->record;
     topology->node = zeroed(sizeof(*topology->node));
-    topology->node->gossip = zeroed(sizeof(*topology->node->gossip));
-    topology->node->gossip->settings.ring_salt[0] = (uint8_t)draw(random, 256);
+    topology->env = node_env(topology->node);
+    topology->env->config = &topology->node->config;
+    topology->env->counters = &topology->node->services;
+    topology->node->config.ring_salt[0] = (uint8_t)draw(random, 256);
     bool has_memory = live_status_init(&world.live_status, &topology->memory, CLUSTER_MEMBERS_MAX);
     world.live_status.ready_epoch = world.live_status.run_epoch = EPOCH;
     world.rings[HENGE_RING_CURRENT].ring = ring_create(topology, HENGE_RING_CURRENT);
@@ -224,7 +227,6 @@ void random_cluster_destroy(struct random_cluster *cluster) {
     ring_destroy(&topology->memory, world.rings[HENGE_RING_NEXT].ring);
     free(cluster->view->view_slots);
     free(cluster->view);
-    free(topology->node->gossip);
     free(topology->node);
     free(topology);
 }

@@ -258,7 +258,7 @@ Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
 /* tests/integration/durability/black_hole.py covers the messenger's part. */
 Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     struct fleet *fleet = fleet_settled(3);
-    struct link_table *links = &fleet->members[2].node->evidence.links;
+    struct link_table *links = &fleet->members[2].node->env.evidence.links;
     for (int i = 0; i < 20; i++) {
         for (uint32_t peer = 0; peer < 2; peer++) {
             link_symptom_seen(links, slot_of(fleet, peer), SYMPTOM_BLACK_HOLE);
@@ -279,7 +279,7 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
 
 Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_aside) {
     struct fleet *fleet = fleet_settled(3);
-    struct link_table *links = &fleet->members[2].node->evidence.links;
+    struct link_table *links = &fleet->members[2].node->env.evidence.links;
     for (int i = 0; i < 60; i++) {
         link_symptom_seen(links, slot_of(fleet, 1), SYMPTOM_BLACK_HOLE);
         link_got_answer(links, slot_of(fleet, 0));
@@ -291,7 +291,7 @@ Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_asid
 
 Test(watchdog, lossy_links_are_reported_and_delay_the_blame_for_one_of_them) {
     struct fleet *fleet = fleet_settled(3);
-    struct link_table *links = &fleet->members[2].node->evidence.links;
+    struct link_table *links = &fleet->members[2].node->env.evidence.links;
     for (int i = 0; i < 40; i++) {
         link_symptom_seen(links, slot_of(fleet, 0), SYMPTOM_LOSSY);
         link_symptom_seen(links, slot_of(fleet, 1), SYMPTOM_LOSSY);
@@ -310,7 +310,7 @@ Test(watchdog, a_lossy_link_is_described_with_the_right_member) {
     struct henge_node *node = fleet->members[4].node;
     struct henge_condition_state state = {0};
     for (int i = 0; i < 40; i++) {
-        link_symptom_seen(&node->evidence.links, slot_of(fleet, 2), SYMPTOM_LOSSY);
+        link_symptom_seen(&node->env.evidence.links, slot_of(fleet, 2), SYMPTOM_LOSSY);
         fleet_run(fleet, 500);
     }
     links_lossy_describe(node, &state);

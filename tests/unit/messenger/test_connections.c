@@ -1,6 +1,7 @@
 /* Connections over real sockets: bursts, late polling, wake-ups, idleness and silent drops. The
  * oracle in tests/oracle/messenger covers what does not need a kernel. */
 #include "base/clock.h"
+#include "core/runtime/runtime_internal.h"
 #include "services/messenger/messenger_internal.h"
 #include "io/transport/proactor.h"
 #include "tests/support/nodes.h"

@@ -1,6 +1,7 @@
 /* When a messenger hints at a failure. Time passes when the test polls the client with
  * a time in the future. The runtime is not polled meanwhile, so the hints stay in the node. */
 #include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
 #include "core/service/node_hints.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/support/nodes.h"
