@@ -199,9 +199,9 @@ void topology_tables_release(struct memory *memory, struct topology_record *reco
 /* --- topology_steps.c: the entries of the encoded queue that describe steps --- */
 
 uint32_t topology_steps_entries(const struct topology_record *record);
-/* The first entry, whose new_name points to `text`. */
-struct topology_queued topology_steps_totals(const struct topology_steps *steps,
-                                             char text[HENGE_NAME_BYTES]);
+/* The first entry, whose new_name points to `text`, a buffer of HENGE_NAME_BYTES. GCC 11 would
+ * check an array bound against the wrong argument, because the function returns a struct. */
+struct topology_queued topology_steps_totals(const struct topology_steps *steps, char *text);
 /* The entry of a member that is in transit. */
 struct topology_queued topology_steps_marker(const struct topology_member *member);
 /* Moves those entries out of the queue of a valid, decoded record. Returns false if out of

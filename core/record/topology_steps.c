@@ -34,8 +34,7 @@ uint32_t topology_steps_entries(const struct topology_record *record) {
     return count;
 }
 
-struct topology_queued topology_steps_totals(const struct topology_steps *steps,
-                                             char text[HENGE_NAME_BYTES]) {
+struct topology_queued topology_steps_totals(const struct topology_steps *steps, char *text) {
     const unsigned flags =
         (steps->has_joined ? FLAG_HAS_JOINED : 0u) | (steps->is_paused ? FLAG_IS_PAUSED : 0u) |
         (steps->is_uneven ? FLAG_IS_UNEVEN : 0u) | (steps->is_requested ? FLAG_IS_REQUESTED : 0u);
