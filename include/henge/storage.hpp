@@ -16,7 +16,9 @@
 #include <henge/storage_check.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdio>
+#include <system_error>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -35,6 +37,12 @@ inline std::string_view view(const void *bytes, size_t count) {
 }
 inline const char *bytes(std::string_view text) {
     return text.data() != nullptr ? text.data() : "";
+}
+
+/* Whether this errno means that a file may have been written only in part. */
+inline bool is_io_error(int number) noexcept {
+    return number == EIO || number == ENOSPC || number == EDQUOT || number == EFBIG ||
+           number == EROFS;
 }
 
 /* Whether a storage may still be written. Any thread. */
@@ -79,10 +87,10 @@ class call {
         return *this;
     }
     ~call() {
-        if (self != nullptr && guard != nullptr) {
-            guard->stop("a write or a sync was destroyed before it had completed");
+        if (self != nullptr && guard != nullptr && detail::is_io_error(errno)) {
+            guard->stop("a write or a sync was abandoned after an I/O error");
         }
-        complete(HENGE_SYSTEM);
+        done(HENGE_SYSTEM);
     }
 
     /* Returns false if a scan should stop. */
@@ -113,6 +121,14 @@ class call {
     /* Fails the call without stopping later writes. Use it only once the storage has recovered, so
      * that the next sync keeps its promise. */
     void recovered() noexcept { complete(HENGE_SYSTEM); }
+    /* Fails a write or a sync, and all later ones. Use it if the storage may have lost earlier
+     * writes, or could lose later ones, as it would behind a torn log entry. */
+    void stop_writes() noexcept {
+        if (self != nullptr && guard != nullptr) {
+            guard->stop("the engine has reported an unrecoverable failure");
+        }
+        complete(HENGE_SYSTEM);
+    }
 
   private:
     friend class detail::storage_adapter;
@@ -132,10 +148,18 @@ class call {
  * call, as HENGE_FULL if it is a henge::error with that status, and is printed on stderr. The
  * destructor must complete or destroy any calls that were moved away.
  *
- * A failed fsync may have lost data that the next one does not report, and an interrupted write may
- * have left a torn entry. So all later writes and syncs fail, until the storage is opened again,
- * after a sync has failed, or a write has thrown or has been destroyed without `done`. Reads
- * continue. HENGE_FULL stops nothing, so report it only if the files are still consistent. */
+ * The storage normally stays in use after a failed write, such as one that found the database busy,
+ * so a write that throws must leave each record either old or new. But a failed fsync may have lost
+ * data that the next one does not report, and an I/O error may have left a torn entry. So all later
+ * writes and syncs fail, until the storage is opened again, after any of these:
+ *
+ * - A sync fails.
+ * - A write throws std::system_error, which includes the errors of streams and std::filesystem,
+ *   with a code other than EAGAIN, EBUSY, EDEADLK, EMFILE, ENFILE, ENOMEM or ETIMEDOUT.
+ * - A write throws, or its call is destroyed, while errno is EIO, ENOSPC, EDQUOT, EFBIG or EROFS.
+ * - The storage calls call::stop_writes. Do that after a short write, which does not set errno.
+ *
+ * Reads continue. HENGE_FULL stops nothing, so report it only if the files are still consistent. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -219,6 +243,29 @@ inline henge_status storage_failure() noexcept {
     }
 }
 
+/* Whether the code reports contention, or a shortage of something other than disk space. */
+inline bool is_transient(const std::error_code &code) noexcept {
+    using std::errc;
+    return code == errc::resource_unavailable_try_again || code == errc::device_or_resource_busy ||
+           code == errc::resource_deadlock_would_occur || code == errc::too_many_files_open ||
+           code == errc::too_many_files_open_in_system || code == errc::not_enough_memory ||
+           code == errc::timed_out;
+}
+
+/* Call it while handling an exception, before anything else can change errno. */
+inline bool is_io_failure() noexcept {
+    if (is_io_error(errno)) {
+        return true;
+    }
+    try {
+        throw;
+    } catch (const std::system_error &failure) {
+        return !is_transient(failure.code());
+    } catch (...) {
+        return false;
+    }
+}
+
 /* The context of a struct henge_storage. */
 class storage_adapter {
   public:
@@ -268,13 +315,17 @@ class storage_adapter {
         }
         result.guard = kind != access::read ? &self.guard : nullptr;
         result.is_sync = kind == access::sync;
+        errno = 0; /* an earlier error of this thread says nothing about this call */
         try {
             body(self, result);
             result.done();
         } catch (...) {
+            const bool is_fatal =
+                kind == access::sync || (kind == access::write && is_io_failure());
             const henge_status status = storage_failure();
-            if (kind != access::read && status != HENGE_FULL) {
-                self.guard.stop("a write or a sync has thrown an exception");
+            if (is_fatal && status != HENGE_FULL) {
+                self.guard.stop(kind == access::sync ? "a sync has failed"
+                                                     : "a write has failed with an I/O error");
             }
             result.done(status);
         }

@@ -115,6 +115,7 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
     henge_storage storage = {};
     REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory, &storage) == HENGE_OK);
     behavior = std::move(failure);
+    errno = EIO; /* left by something else on this thread */
     REQUIRE(execute(storage, kind) != HENGE_OK);
     behavior = [](henge::call &) {};
     const henge_status later = execute(storage, SYNC);
@@ -136,11 +137,49 @@ static void check_batch_without_memory(const char *directory) {
     adapter::close(storage.context);
 }
 
+template <class Exception> static decltype(behavior) throwing(Exception exception) {
+    return [exception](henge::call &) { throw exception; };
+}
+
+static void abandon(henge::call &call) {
+    std::thread([&call] { (void)henge::call{std::move(call)}; }).join();
+}
+
+static void write_to_full_disk() {
+    const int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
+    REQUIRE(fd >= 0 && write(fd, "x", 1) < 0);
+    close(fd);
+}
+
+static void check_transient_failures(const char *directory, call_kind kind) {
+    for (const auto &failure : {throwing(std::runtime_error("the database is busy")),
+                                throwing(std::system_error(EBUSY, std::system_category())),
+                                throwing(henge::error(HENGE_BUSY, "")), throwing(std::bad_alloc()),
+                                throwing(1), decltype(behavior)(abandon)}) {
+        REQUIRE(stops(directory, kind, failure) == (kind == SYNC));
+    }
+}
+
+static void check_io_errors(const char *directory, call_kind kind) {
+    REQUIRE(stops(directory, kind, throwing(std::system_error(EIO, std::generic_category()))));
+    REQUIRE(stops(directory, kind, throwing(std::ios_base::failure("short write"))));
+    REQUIRE(stops(directory, kind, [](henge::call &call) { call.stop_writes(); }));
+    REQUIRE(stops(directory, kind, [](henge::call &) {
+        write_to_full_disk();
+        throw std::runtime_error("cannot append");
+    }));
+    REQUIRE(stops(directory, kind, [](henge::call &call) {
+        std::thread([&call] {
+            const henge::call abandoned = std::move(call);
+            write_to_full_disk();
+        }).join();
+    }));
+}
+
 static void check_failures(const char *directory) {
     for (const call_kind kind : {MERGE, REMOVE, SAVE, DISCARD, SYNC}) {
-        REQUIRE(stops(directory, kind, [](henge::call &) { throw std::runtime_error("EIO"); }));
-        REQUIRE(
-            stops(directory, kind, [](henge::call &call) { (void)henge::call{std::move(call)}; }));
+        check_transient_failures(directory, kind);
+        check_io_errors(directory, kind);
         REQUIRE(!stops(directory, kind, [](henge::call &) { throw henge::error(HENGE_FULL, ""); }));
         REQUIRE(!stops(directory, kind, [](henge::call &call) { call.recovered(); }));
         REQUIRE(stops(directory, kind, [](henge::call &call) {
