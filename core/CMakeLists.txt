@@ -27,5 +27,5 @@ henge_room(runtime
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/thread.c
-        threads/waker.c
+        threads/process_cpus.c threads/waker.c
     LINK config node io membership record ring base)

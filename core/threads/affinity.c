@@ -2,7 +2,7 @@
 #include "core/threads/affinity.h"
 #include "base/hash.h"
 #include "base/random.h"
-#include <dirent.h>
+#include "core/threads/process_cpus.h"
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -11,47 +11,6 @@
 #include <unistd.h>
 
 enum { CPUS_FOR_ONE_EACH = 4 };
-
-/* What taskset, systemd or a cpuset gave the process, before the application pinned any thread. */
-static cpu_set_t initial_cpus;
-
-/* Returns an empty set if the mask cannot be read. Thread 0 is the caller. */
-static cpu_set_t cpus_of(pid_t thread) {
-    cpu_set_t cpus;
-    if (sched_getaffinity(thread, sizeof(cpus), &cpus) != 0) {
-        CPU_ZERO(&cpus);
-    }
-    return cpus;
-}
-
-__attribute__((constructor)) static void record_initial_cpus(void) {
-    initial_cpus = cpus_of(getpid());
-}
-
-/* Without /proc, only the main thread is known. */
-static cpu_set_t cpus_of_all_threads(void) {
-    cpu_set_t all = cpus_of(getpid());
-    DIR *threads = opendir("/proc/self/task");
-    if (threads == NULL) {
-        return all;
-    }
-    for (const struct dirent *entry; (entry = readdir(threads)) != NULL;) {
-        const cpu_set_t cpus = cpus_of((pid_t)strtol(entry->d_name, NULL, 10));
-        CPU_OR(&all, &all, &cpus);
-    }
-    closedir(threads);
-    return all;
-}
-
-/* The main thread's CPUs are preferred, because workers may have been moved to isolated ones. */
-static cpu_set_t cpus_of_process(void) {
-    cpu_set_t cpus = cpus_of(getpid());
-    if (CPU_COUNT(&cpus) == 1 && CPU_COUNT(&initial_cpus) > 1) {
-        cpus = cpus_of_all_threads();
-        CPU_AND(&cpus, &cpus, &initial_cpus);
-    }
-    return cpus;
-}
 
 static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
     for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
@@ -62,18 +21,26 @@ static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
     return -1;
 }
 
+struct usable_cpus {
+    cpu_set_t set;
+    bool may_pin; /* false if workers are pinned to all of them */
+};
+
+static struct usable_cpus find_usable_cpus(void) {
+    const cpu_set_t own = cpus_of_caller();
+    if (CPU_COUNT(&own) != 1) {
+        return (struct usable_cpus){own, true};
+    }
+    const struct process_cpus process = process_cpus_read();
+    return CPU_COUNT(&process.free) > 0
+               ? (struct usable_cpus){process.free, true}
+               : (struct usable_cpus){process.main, CPU_COUNT(&process.main) == 1};
+}
+
 bool affinity_usable_cpus(const char *setting, cpu_set_t *cpus_out) {
-    *cpus_out = cpus_of(0);
-    if (CPU_COUNT(cpus_out) != 1 || strcmp(setting, "none") == 0) {
-        return false;
-    }
-    cpu_set_t others = cpus_of_process();
-    CPU_CLR((size_t)nth_cpu(cpus_out, 0), &others);
-    if (CPU_COUNT(&others) == 0) {
-        return false;
-    }
-    *cpus_out = others;
-    return true;
+    const cpu_set_t own = cpus_of_caller();
+    *cpus_out = strcmp(setting, "none") == 0 ? own : find_usable_cpus().set;
+    return !CPU_EQUAL(cpus_out, &own);
 }
 
 /* Returns the first CPU index for this process. Processes do not coordinate, so each starts at a
@@ -127,7 +94,6 @@ static bool is_auto(const char *setting) {
 }
 
 bool affinity_choose(const char *setting, uint32_t count, int *cpus) {
-    cpu_set_t allowed;
     for (uint32_t index = 0; index < count; index++) {
         cpus[index] = -1;
     }
@@ -135,26 +101,28 @@ bool affinity_choose(const char *setting, uint32_t count, int *cpus) {
         return true;
     }
     if (is_auto(setting)) {
-        (void)affinity_usable_cpus(setting, &allowed);
-        choose_auto(&allowed, count, cpus);
+        const struct usable_cpus usable = find_usable_cpus();
+        if (usable.may_pin) {
+            choose_auto(&usable.set, count, cpus);
+        }
         return true;
     }
-    const cpu_set_t of_process = cpus_of_process();
-    allowed = cpus_of(0);
+    const struct process_cpus process = process_cpus_read();
+    cpu_set_t allowed = cpus_of_caller();
     /* An application that pins all of its threads may have left a CPU free for henge. */
     if (CPU_COUNT(&allowed) == 1) {
-        CPU_OR(&allowed, &allowed, &initial_cpus);
+        CPU_OR(&allowed, &allowed, &process.initial);
     }
-    CPU_OR(&allowed, &allowed, &of_process);
+    CPU_OR(&allowed, &allowed, &process.in_use);
     return choose_listed(setting, &allowed, count, cpus);
 }
 
 struct thread_affinity affinity_of(const char *setting, int cpu) {
     struct thread_affinity affinity = {.cpu = cpu};
-    if (cpu >= 0 && is_auto(setting)) {
-        (void)affinity_usable_cpus(setting, &affinity.allowed);
+    if (is_auto(setting)) {
+        affinity.allowed = find_usable_cpus().set;
         const int usable = CPU_COUNT(&affinity.allowed);
-        affinity.is_shared = usable > 1 && usable < CPUS_FOR_ONE_EACH;
+        affinity.is_shared = cpu >= 0 && usable > 1 && usable < CPUS_FOR_ONE_EACH;
     }
     return affinity;
 }
@@ -166,7 +134,14 @@ static bool pin(int cpu) {
     return pthread_setaffinity_np(pthread_self(), sizeof(set), &set) == 0;
 }
 
+static void unpin(const struct thread_affinity *affinity) {
+    (void)pthread_setaffinity_np(pthread_self(), sizeof(affinity->allowed), &affinity->allowed);
+}
+
 bool affinity_begin(const struct thread_affinity *affinity) {
+    if (affinity->cpu < 0 && CPU_COUNT(&affinity->allowed) > 0) {
+        unpin(affinity); /* it has inherited the mask of a pinned caller */
+    }
     return affinity->cpu < 0 || pin(affinity->cpu);
 }
 
@@ -192,7 +167,7 @@ void affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns) {
         return;
     }
     if (load->is_busy) {
-        (void)pthread_setaffinity_np(pthread_self(), sizeof(affinity->allowed), &affinity->allowed);
+        unpin(affinity);
     } else {
         (void)pin(affinity->cpu);
     }

@@ -5,10 +5,10 @@
  * that join concurrently need every CPU. A thread that has used a quarter of a CPU for 50 ms may
  * therefore run anywhere, until it has used less than a tenth for a second.
  *
- * Linux has an affinity mask for each thread, but none for the process. The caller's mask normally
- * stands in for it. A caller with a single CPU, however, is either a pinned worker, whose CPU henge
- * should avoid, or part of a process that is confined to that CPU. The masks of the other threads
- * distinguish the two. */
+ * The threads normally use the caller's CPUs. A caller with a single CPU, however, suggests that
+ * the application pins its workers, which may poll and never yield. The threads then use the CPUs
+ * to which it has pinned nothing. If there are none, they run wherever the main thread may: on a
+ * housekeeping CPU, on the only CPU of a confined process, or unpinned. */
 #ifndef CORE_THREADS_AFFINITY_H
 #define CORE_THREADS_AFFINITY_H
 
@@ -32,7 +32,7 @@ struct cpu_load {
 struct thread_affinity {
     int cpu;           /* -1: not pinned */
     bool is_shared;    /* with the runtime's other threads, while their load is low */
-    cpu_set_t allowed; /* the CPUs that the thread may use */
+    cpu_set_t allowed; /* the CPUs that the thread may use; empty: those that it inherits */
     struct cpu_load load;
 };
 

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 static size_t own_cpu, other_cpu;
@@ -85,18 +86,80 @@ static void *wait_at(void *barrier) {
     return NULL;
 }
 
-Test(pinned_caller, uses_the_cpus_of_other_workers_if_the_main_thread_is_pinned) {
-    pthread_barrier_t done;
-    pthread_t other;
+static pthread_barrier_t done;
+
+/* Starts a thread of the application, which inherits the caller's mask. */
+static pthread_t start_other_thread(void) {
+    pthread_t thread;
+    cr_assert_eq(pthread_barrier_init(&done, NULL, 2), 0);
+    cr_assert_eq(pthread_create(&thread, NULL, wait_at, &done), 0);
+    return thread;
+}
+
+static void stop_other_thread(pthread_t thread) {
+    pthread_barrier_wait(&done);
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+}
+
+static void allow_both_cpus(pid_t thread) {
+    cpu_set_t cpus;
+    CPU_ZERO(&cpus);
+    CPU_SET(own_cpu, &cpus);
+    CPU_SET(other_cpu, &cpus);
+    cr_assert_eq(sched_setaffinity(thread, sizeof(cpus), &cpus), 0);
+}
+
+Test(pinned_caller, never_moves_from_the_housekeeping_cpu_to_a_workers) {
     find_two_cpus();
     confine_process(own_cpu);
-    cr_assert_eq(pthread_barrier_init(&done, NULL, 2), 0);
-    pin(0, other_cpu); /* for the new thread to inherit */
-    cr_assert_eq(pthread_create(&other, NULL, wait_at, &done), 0);
+    pin(0, other_cpu);
+    const pthread_t worker = start_other_thread();
     pin(0, own_cpu);
+    cr_assert_eq(threads_on(other_cpu, "auto"), 0);
+    stop_other_thread(worker);
+}
+
+Test(pinned_caller, moves_from_a_workers_cpu_to_the_housekeeping_one) {
+    find_two_cpus();
+    confine_process(other_cpu);
+    cr_assert_eq(threads_on(own_cpu, "auto"), 0);
+}
+
+Test(pinned_caller, uses_the_cpus_of_unpinned_threads_if_the_main_thread_is_pinned) {
+    find_two_cpus();
+    confine_process(own_cpu);
+    allow_both_cpus(0);
+    const pthread_t unpinned = start_other_thread();
+    pin(0, own_cpu);
+    cr_assert_eq(threads_on(own_cpu, "auto"), 0);
+    stop_other_thread(unpinned);
+}
+
+Test(pinned_caller, pins_nothing_if_every_cpu_has_a_worker) {
+    find_two_cpus();
+    confine_process(other_cpu);
+    const pthread_t worker = start_other_thread();
+    allow_both_cpus(getpid());
+    cr_assert_eq(threads_on(own_cpu, "auto"), 4);
     cr_assert_eq(threads_on(other_cpu, "auto"), 4);
-    pthread_barrier_wait(&done);
-    cr_assert_eq(pthread_join(other, NULL), 0);
+    stop_other_thread(worker);
+}
+
+Test(pinned_caller, does_not_take_another_runtime_for_a_worker) {
+    struct henge_config config = nodes_config("b", 3);
+    char name[16] = "";
+    find_two_cpus();
+    confine_process(own_cpu);
+    pin(0, other_cpu);
+    struct henge_runtime *first = nodes_runtime(&config);
+    allow_both_cpus(0);
+    allow_both_cpus(getpid());
+    for (int attempt = 0; attempt < 6000 && strncmp(name, "henge", 5) != 0; attempt++) {
+        usleep(10000); /* the maintainer names itself once it runs */
+        cr_assert_eq(pthread_getname_np(first->maintainer.thread, name, sizeof(name)), 0);
+    }
+    cr_assert_eq(threads_on(own_cpu, "auto"), 0);
+    henge_runtime_destroy(first);
 }
 
 Test(pinned_caller, may_name_a_cpu_that_no_thread_uses) {
