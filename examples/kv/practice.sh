@@ -17,12 +17,16 @@ fi
 practice_directory=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 practice_server=henge-kv
 PATH=$practice_directory:$PATH
-if [ -e "$practice_directory/kv.c" ]; then # in a checkout
-    PATH=$practice_directory/../../build/release/tools:$practice_directory/../../build/release/examples:$PATH
-    practice_server=example_kv
+if [ "$practice_directory" != "${practice_directory%/examples/kv}" ]; then # in a checkout
+    practice_build=${practice_directory%/examples/kv}/build/release
+    PATH=$practice_build/tools:$practice_build/examples:$PATH
+    [ ! -x "$practice_build/examples/example_kv" ] || practice_server=example_kv
     henge-migrate() { migrate "$@"; }
 fi
-hash henge "$practice_server" || return
+if ! hash henge "$practice_server"; then
+    echo "Install henge and henge-kv, or build the checkout: cmake --preset release && cmake --build --preset release" >&2
+    return 1
+fi
 hash redis-cli || echo "The guides use redis-cli. On Debian, install the package redis-tools." >&2
 
 cd "$(mktemp -d "$HOME/henge-practice.XXXX")" || return
