@@ -1,11 +1,24 @@
 # The Redis front end that kv and rocks share. frontend.h gives an overview.
 pkg_check_modules(FRONTEND_TLS IMPORTED_TARGET GLOBAL openssl>=3)
-pkg_search_module(FRONTEND_LUA IMPORTED_TARGET GLOBAL lua5.1 lua-5.1 lua51)
-if(NOT FRONTEND_TLS_FOUND OR NOT FRONTEND_LUA_FOUND)
-    message(STATUS "Not building servers/kv and servers/rocks, which need OpenSSL 3 (libssl-dev) "
-        "and Lua 5.1 (liblua5.1-0-dev)")
+if(NOT FRONTEND_TLS_FOUND)
+    message(WARNING "Not building servers/kv and servers/rocks, which need OpenSSL 3 (libssl-dev)")
     return()
 endif()
+
+# Only this library depends on Lua: see scripting/interpreter.h.
+pkg_search_module(FRONTEND_LUA IMPORTED_TARGET GLOBAL lua5.1 lua-5.1 lua51)
+if(FRONTEND_LUA_FOUND)
+    add_library(server_interpreter STATIC scripting/conversion.c scripting/interpreter.c
+        scripting/library.c scripting/matcher.c scripting/patterns.c scripting/sandbox.c)
+    target_link_libraries(server_interpreter PRIVATE PkgConfig::FRONTEND_LUA m)
+else()
+    message(WARNING "Lua 5.1 was not found, so kv and rocks are built WITHOUT SCRIPTS. They will "
+        "reject EVAL, EVALSHA and SCRIPT, which most libraries for locks and rate limits need. "
+        "To include scripts, install Lua 5.1 (liblua5.1-0-dev) and run CMake again.")
+    add_library(server_interpreter STATIC scripting/no_interpreter.c)
+endif()
+target_include_directories(server_interpreter PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(server_interpreter PRIVATE henge_shared)
 
 # libhenge does not export its readers of text files, so the servers have a private copy.
 add_library(server_text STATIC "$<FILTER:$<TARGET_OBJECTS:base>,INCLUDE,/(pem|plain_text)[.]c[.]o>")
@@ -23,8 +36,7 @@ add_library(server_frontend OBJECT
     process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
-    scripting/budget.c scripting/conversion.c scripting/library.c scripting/matcher.c
-    scripting/patterns.c scripting/sandbox.c scripting/script.c
+    scripting/budget.c scripting/script.c scripting/sha.c
     support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c
     updates/block.c updates/changes.c updates/draft.c updates/key_commands.c updates/plans.c
     updates/strings.c updates/updates.c)
@@ -35,7 +47,7 @@ endforeach()
 target_include_directories(server_frontend PUBLIC ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with the servers'.
 target_link_libraries(server_frontend PUBLIC daemon_parts henge_admin_shared henge_stores_shared
-    server_text PkgConfig::FRONTEND_TLS PkgConfig::FRONTEND_LUA m Threads::Threads)
+    server_interpreter server_text PkgConfig::FRONTEND_TLS m Threads::Threads)
 
 # Installs example_ENGINE as henge-ENGINE. It is linked again, because CMake cannot rename a target
 # that it installs. Call it once the server has all its libraries.

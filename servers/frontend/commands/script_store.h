@@ -6,6 +6,7 @@
 #define SERVERS_FRONTEND_COMMANDS_SCRIPT_STORE_H
 
 #include "servers/frontend/scripting/script.h"
+#include "servers/frontend/scripting/sha.h"
 
 #define SCRIPT_KEY_PREFIX "\0henge:script:"
 

@@ -294,9 +294,7 @@ static enum henge_status start(struct process *process, char *reason) {
         return status;
     }
     statistics_open(process->ports.plain);
-    if (process->settings.scripts == SCRIPTS_OFF) {
-        script_disable();
-    }
+    script_configure(process->settings.scripts != SCRIPTS_OFF);
     if (!start_workers(process, reason)) {
         return HENGE_SYSTEM;
     }

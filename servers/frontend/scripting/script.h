@@ -6,20 +6,9 @@
 #ifndef SERVERS_FRONTEND_SCRIPTING_SCRIPT_H
 #define SERVERS_FRONTEND_SCRIPTING_SCRIPT_H
 
-#include "servers/frontend/frontend.h"
+#include "servers/frontend/scripting/interpreter.h"
 
-enum { SCRIPT_BYTES_MAX = 256 * 1024, SCRIPT_SHA_BYTES = 40 };
-
-struct script_call {
-    struct slice source;
-    const struct slice *keys; /* followed by the other arguments */
-    size_t key_count, argument_count;
-    uint32_t seed; /* of math.random */
-    bool is_resp3;
-    /* Appends the command's reply in RESP2. Returns like script_run. */
-    const char *(*execute)(void *context, const struct command *command, struct buffer *reply);
-    void *context;
-};
+enum { SCRIPT_BYTES_MAX = 256 * 1024 };
 
 /* Appends the script's reply, which may be an error. If the script has exceeded a limit or needs
  * something that kv lacks, returns an error instead, which is valid until the thread's next call.
@@ -30,9 +19,6 @@ const char *script_run(const struct script_call *call, struct buffer *reply);
 bool script_check(struct slice source, struct buffer *error);
 /* Returns the error for any script of this size, or NULL if it is allowed. */
 const char *script_refusal(size_t source_size);
-/* Writes the SHA-1 of the text in hexadecimal, without a terminator. Returns false if OpenSSL
- * fails. */
-bool script_sha(struct slice text, char sha_out[SCRIPT_SHA_BYTES]);
 
-void script_disable(void); /* for the process; call it before any thread starts */
+void script_configure(bool is_enabled); /* for the process; call it before any thread starts */
 #endif

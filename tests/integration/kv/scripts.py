@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """scripts.py PROGRAM SCENARIO: scripts, MULTI, KEYS and the flushes, for kv and rocks.
 
+The scenario without_lua takes a server that was built without Lua as a further argument.
 differential.py compares many more of their replies with Valkey's."""
 import hashlib
 import os
@@ -239,7 +240,35 @@ def sandbox(program, directory):
             refused(member.ask, member.ask(*words), "KV_SCRIPTS")
 
 
+def without_lua(program, directory):
+    """The first member runs the build without Lua, and the others run `program`."""
+    cluster = KvCluster(program, directory, logged=True)
+    plain, full, _ = cluster.members
+    plain.program = os.path.abspath(sys.argv[3])
+    assert b"lua_pcall" not in Path(plain.program).read_bytes()
+    with cluster:
+        until(lambda: "built without Lua" not in plain.log() and "there is no warning")
+        assert "Lua" not in full.log()
+        plain.ask("set", "k", "kept")
+        sha = full.ask("script", "load", INCREMENT)
+        for words in (["eval", WRITE, 1, "k"], ["eval", "return", 0], ["evalsha", sha, 1, "k"],
+                      ["script", "load", "return"]):
+            refused(plain.ask, plain.ask(*words), "built without Lua")
+        refused(plain.ask, block(plain.ask, "SET k 1", ["eval", WRITE, 1, "k"]), "EXECABORT")
+        assert plain.ask("keys", "*") == ["k"]  # but not the stored script
+
+        key_of = {full.ask("primary", key): key for key in map(str, range(200))}
+        here, there = key_of[plain.name], key_of[full.name]
+        refused(full.ask, full.ask("evalsha", sha, 1, here), "built without Lua")
+        refused(full.ask, block(full.ask, f"SET {here} 5", ["eval", INCREMENT, 1, here]), "Lua")
+        assert block(plain.ask, f"INCR {here}", f"INCR {here}") == [1, 2]
+        assert full.ask("evalsha", sha, 1, there) == 1 and plain.ask("get", there) == "1"
+        plain.kill()
+        cluster.await_down(1)
+        assert full.ask("evalsha", sha, 1, here) == 3
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {each.__name__: each for each in (commands, sandbox)}[sys.argv[2]](
+        {each.__name__: each for each in (commands, sandbox, without_lua)}[sys.argv[2]](
             os.path.abspath(sys.argv[1]), scratch)
