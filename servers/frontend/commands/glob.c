@@ -3,11 +3,19 @@
 
 #include "servers/frontend/commands/script_store.h"
 
+#include <stdlib.h>
+
 /* A step is about one byte of the pattern. A page may take this many, and as many more as a simple
  * pattern needs for its keys, however large they are. */
 enum { STEPS_MAX = 32 * 1000 * 1000, STEPS_PER_KEY_BYTE = 24 };
 
-bool glob_is_exhausted(const struct glob *glob) {
+/* The work on one page. */
+struct glob {
+    struct slice pattern;
+    size_t steps, key_bytes;
+};
+
+static bool glob_is_exhausted(const struct glob *glob) {
     return glob->steps > STEPS_MAX + STEPS_PER_KEY_BYTE * glob->key_bytes;
 }
 
@@ -97,7 +105,8 @@ static bool take_byte(struct glob *glob, struct attempt *attempt) {
     return matches;
 }
 
-bool glob_selects(struct glob *glob, struct slice key) {
+/* The result means nothing once the limit is exhausted. */
+static bool glob_selects(struct glob *glob, struct slice key) {
     const struct slice pattern = glob->pattern;
     struct attempt attempt = {.text = {key.size > 0 ? key.bytes : "", key.size}};
     glob->key_bytes += key.size;
@@ -115,4 +124,37 @@ bool glob_selects(struct glob *glob, struct slice key) {
         }
     }
     return false;
+}
+
+bool glob_match_page(struct slice pattern, const struct henge_page *page,
+                     struct matched_page *matched_out) {
+    struct glob glob = {.pattern = pattern};
+    struct matched_page matched = {
+        .entries = page->entries,
+        .is_selected = page->count > 0 ? allocate(page->count * sizeof(bool)) : NULL,
+        .count = page->count,
+        .is_last = page->next == NULL,
+        .next_hash = page->next != NULL ? page->next->hash : 0};
+    size_t group = 0; /* the first entry with the current hash */
+    for (size_t i = 0; i < page->count; i++) {
+        const struct henge_entry *entry = &page->entries[i];
+        group = entry->hash == page->entries[group].hash ? group : i;
+        matched.is_selected[i] = glob_selects(&glob, (struct slice){entry->key, entry->key_bytes});
+        if (glob_is_exhausted(&glob)) {
+            matched.count = group;
+            matched.is_last = false;
+            matched.next_hash = entry->hash;
+            break;
+        }
+    }
+    if (matched.count == 0 && page->count > 0) {
+        matched_page_free(&matched);
+        return false;
+    }
+    *matched_out = matched;
+    return true;
+}
+
+void matched_page_free(struct matched_page *matched) {
+    free(matched->is_selected);
 }

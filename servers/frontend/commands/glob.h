@@ -7,14 +7,23 @@
 
 #include "servers/frontend/frontend.h"
 
-/* Use one for each page of keys, and set only the pattern. */
-struct glob {
-    struct slice pattern;
-    size_t steps, key_bytes;
+#include <henge/scan.h>
+
+#define GLOB_ALL ((struct slice){"*", 1})
+
+/* The part of a page that has been matched. It never ends between two keys with the same hash. */
+struct matched_page {
+    const struct henge_entry *entries;
+    bool *is_selected; /* for each entry: whether the client sees it */
+    size_t count;
+    bool is_last;
+    uint64_t next_hash; /* at which the scan continues, unless is_last */
 };
 
-/* Whether a client's scan shows this key. */
-bool glob_selects(struct glob *glob, struct slice key);
-/* If so, the results are incomplete, and the command must fail with PATTERN_TOO_SLOW. */
-bool glob_is_exhausted(const struct glob *glob);
+/* Matches as much of the page as the limit allows. Returns false if that is not even the first
+ * hash, so that a scan cannot advance and must fail with PATTERN_TOO_SLOW. Otherwise, free the
+ * result with matched_page_free. */
+bool glob_match_page(struct slice pattern, const struct henge_page *page,
+                     struct matched_page *matched_out);
+void matched_page_free(struct matched_page *matched);
 #endif

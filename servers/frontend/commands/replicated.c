@@ -144,6 +144,7 @@ struct page_read {
     struct henge_shard *shard;
     struct submission *submission;
     struct page_request request;
+    struct henge_scan scan;
     struct buffer pattern;
     struct page_reply reply;
 };
@@ -164,7 +165,8 @@ static void page_read_completed(void *context, const struct henge_page *page) {
         case PAGE_COMPLETE:
             break;
         case PAGE_CONTINUES:
-            status = henge_shard_scan(read->shard, page->next);
+            read->scan.hash = read->request.hash;
+            status = henge_shard_scan(read->shard, &read->scan);
             if (status == HENGE_OK) {
                 return;
             }
@@ -197,16 +199,16 @@ static enum henge_status read_page(struct henge_shard *shard,
     read->submission = operation->context;
     memcpy(&read->request, operation->value, sizeof(read->request));
     buffer_append(&read->pattern, operation->key, operation->key_bytes);
-    const struct henge_scan scan = {.size_bytes = sizeof(scan),
-                                    .hash = read->request.hash,
-                                    .wants_values = read->request.is_export,
-                                    .keeps_groups_whole = true,
-                                    .is_local = read->request.is_local,
-                                    .keys_max = read->request.keys_max * read->request.pages,
-                                    .timeout_ms = operation->timeout_ms,
-                                    .done = page_read_completed,
-                                    .context = read};
-    const enum henge_status status = henge_shard_scan(shard, &scan);
+    read->scan = (struct henge_scan){.size_bytes = sizeof(read->scan),
+                                     .hash = read->request.hash,
+                                     .wants_values = read->request.is_export,
+                                     .keeps_groups_whole = true,
+                                     .is_local = read->request.is_local,
+                                     .keys_max = read->request.keys_max * read->request.pages,
+                                     .timeout_ms = operation->timeout_ms,
+                                     .done = page_read_completed,
+                                     .context = read};
+    const enum henge_status status = henge_shard_scan(shard, &read->scan);
     if (status != HENGE_OK) {
         page_read_free(read);
     }

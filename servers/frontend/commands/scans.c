@@ -1,6 +1,6 @@
 /* scans.c - see scans.h.
  *
- * A COUNT is raised to 100 or lowered to 4,096.
+ * A COUNT is raised to 100 or lowered to 4,096. A page is shorter if its pattern is slow to match.
  *
  * A cluster client scans each member in its table of slots, so on the cluster port a scan normally
  * covers only the slots of which this member is the primary. But that loses keys if the table lacks
@@ -69,12 +69,12 @@ static unsigned zero_bits(const struct page_request *request) {
     return request->scope != 0 ? LOW_BITS + SCOPE_BITS : LOW_BITS;
 }
 
-static struct page_end end_of(const struct page_request *request, const struct henge_page *page) {
-    if (page->next == NULL) {
+static struct page_end end_of(const struct page_request *request, const struct matched_page *page) {
+    if (page->is_last) {
         return (struct page_end){0, page->count, true};
     }
     const unsigned bits = zero_bits(request);
-    const struct page_end exact = {page->next->hash, page->count, false};
+    const struct page_end exact = {page->next_hash, page->count, false};
     struct page_end rounded = {exact.hash >> bits << bits, page->count, true};
     if (rounded.hash <= request->hash) {
         return exact;
@@ -88,7 +88,7 @@ static struct page_end end_of(const struct page_request *request, const struct h
 
 /* Ends the reply that begins with the entry `first`. Any cursor between two keys would do, so it
  * takes one of many at random, which another scan is unlikely to present on the same connection. */
-static struct page_end cut_of(const struct page_request *request, const struct henge_page *page,
+static struct page_end cut_of(const struct page_request *request, const struct matched_page *page,
                               size_t first, struct page_end end) {
     const unsigned bits = zero_bits(request);
     for (size_t i = first + request->keys_max; request->pages > 1 && i < end.count; i++) {
@@ -200,7 +200,7 @@ static bool use_read_ahead(struct session *session, struct page_request *request
 }
 
 static void start(struct session *session, const struct command *command, bool is_export) {
-    struct slice pattern = {"*", 1};
+    struct slice pattern = GLOB_ALL;
     struct page_request request = {
         .keys_max = KEYS_MIN, .pages = 1, .clients = session->clients, .is_export = is_export};
     if (!parse_cursor(command->arguments[1], &request.hash)) {
@@ -254,13 +254,14 @@ static void write_header(const struct page_request *request, uint64_t cursor, si
     }
 }
 
-/* Returns false if there is no memory. */
-static bool add_entries(const struct page_request *request, struct glob *glob,
-                        const struct henge_entry *entries, size_t count, struct page_reply *reply) {
+/* Adds the selected entries from `first` up to `end`. Returns false if there is no memory. */
+static bool add_entries(const struct page_request *request, const struct matched_page *page,
+                        size_t first, size_t end, struct page_reply *reply) {
+    const struct henge_entry *entries = page->entries;
     struct buffer *out = &reply->text;
     const size_t used = out->end > 0 ? out->end : HEADER_MAX; /* the header depends on the body */
     size_t size = used + RESP_FRAME_MAX;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = first; i < end; i++) {
         size += entries[i].key_bytes +
                 (request->is_export ? entries[i].value_bytes + ENTRY_FRAME_MAX : RESP_FRAME_MAX);
     }
@@ -268,9 +269,9 @@ static bool add_entries(const struct page_request *request, struct glob *glob,
         return false;
     }
     out->end = used;
-    for (size_t i = 0; i < count && !request->wants_other; i++) {
+    for (size_t i = first; i < end && !request->wants_other; i++) {
         const struct henge_entry *entry = &entries[i];
-        if (glob_selects(glob, (struct slice){entry->key, entry->key_bytes})) {
+        if (page->is_selected[i]) {
             reply->keys++;
             if (request->is_export) {
                 write_set(out, entry);
@@ -295,16 +296,13 @@ static void finish_reply(const struct page_request *request, uint64_t end,
 }
 
 /* Prepares the replies from `cut` on. One that cannot be prepared is read when it is requested. */
-static void add_ahead(const struct page_request *request, struct glob *glob,
-                      const struct henge_page *page, struct page_end cut, struct buffer *ahead) {
+static void add_ahead(const struct page_request *request, const struct matched_page *page,
+                      struct page_end cut, struct buffer *ahead) {
     const struct page_end end = end_of(request, page);
     for (bool is_ok = true; is_ok && cut.count < end.count;) {
         const struct page_end next = cut_of(request, page, cut.count, end);
         struct page_reply reply = {0};
-        is_ok =
-            next.is_rounded &&
-            add_entries(request, glob, page->entries + cut.count, next.count - cut.count, &reply) &&
-            !glob_is_exhausted(glob);
+        is_ok = next.is_rounded && add_entries(request, page, cut.count, next.count, &reply);
         if (is_ok) {
             finish_reply(request, next.hash, &reply);
             read_ahead_add(ahead, (struct page_name){cut.hash, request->options}, &reply.text);
@@ -314,21 +312,29 @@ static void add_ahead(const struct page_request *request, struct glob *glob,
     }
 }
 
-enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
-                                  const struct henge_page *page, struct page_reply *reply) {
+static enum page_progress add_matched(struct page_request *request, const struct matched_page *page,
+                                      struct page_reply *reply) {
     const struct page_end cut = cut_of(request, page, 0, end_of(request, page));
-    struct glob glob = {.pattern = pattern};
-    if (!add_entries(request, &glob, page->entries, cut.count, reply)) {
+    if (!add_entries(request, page, 0, cut.count, reply)) {
         return PAGE_NO_MEMORY;
-    }
-    if (glob_is_exhausted(&glob)) {
-        return PAGE_TOO_SLOW;
     }
     if (!cut.is_rounded && request->scope != 0) {
         request->hash = cut.hash;
         return PAGE_CONTINUES;
     }
     finish_reply(request, cut.hash, reply);
-    add_ahead(request, &glob, page, cut, &reply->ahead);
+    add_ahead(request, page, cut, &reply->ahead);
     return PAGE_COMPLETE;
+}
+
+enum page_progress scans_add_page(struct page_request *request, struct slice pattern,
+                                  const struct henge_page *page, struct page_reply *reply) {
+    struct matched_page matched;
+    /* No key has another type, so the pattern is irrelevant then, however slow it is. */
+    if (!glob_match_page(request->wants_other ? GLOB_ALL : pattern, page, &matched)) {
+        return PAGE_TOO_SLOW;
+    }
+    const enum page_progress progress = add_matched(request, &matched, reply);
+    matched_page_free(&matched);
+    return progress;
 }

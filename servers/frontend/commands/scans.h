@@ -38,7 +38,7 @@ enum page_progress {
     PAGE_COMPLETE,
     PAGE_CONTINUES, /* no cursor can mark its end: add the page at the updated request->hash */
     PAGE_NO_MEMORY,
-    PAGE_TOO_SLOW /* to match against the pattern */
+    PAGE_TOO_SLOW /* to match even its first key against the pattern */
 };
 
 enum page_progress scans_add_page(struct page_request *request, struct slice pattern,

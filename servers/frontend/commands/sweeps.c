@@ -47,21 +47,21 @@ static void take_result(struct task *task, enum operation_kind kind, const struc
     if (kind != LIST) {
         return;
     }
-    const struct henge_page *page = result->page;
-    struct glob glob = {.pattern = {buffer_bytes(&sweep->pattern), buffer_size(&sweep->pattern)}};
-    for (size_t i = 0; i < page->count && task->outcome == SUCCEEDED; i++) {
-        const struct slice key = {page->entries[i].key, page->entries[i].key_bytes};
-        if (sweep->purpose == LIST_KEYS
-                ? glob_selects(&glob, key)
-                : is_script_key(key) == (sweep->purpose == DELETE_SCRIPTS)) {
+    const struct slice pattern = {buffer_bytes(&sweep->pattern), buffer_size(&sweep->pattern)};
+    struct matched_page page;
+    if (!glob_match_page(sweep->purpose == LIST_KEYS ? pattern : GLOB_ALL, result->page, &page)) {
+        task->outcome = PATTERN_TOO_SLOW;
+        return;
+    }
+    for (size_t i = 0; i < page.count && task->outcome == SUCCEEDED; i++) {
+        const struct slice key = {page.entries[i].key, page.entries[i].key_bytes};
+        if (sweep->purpose == DELETE_SCRIPTS ? is_script_key(key) : page.is_selected[i]) {
             task->outcome = add_key(sweep, key);
         }
     }
-    if (glob_is_exhausted(&glob)) {
-        task->outcome = PATTERN_TOO_SLOW;
-    }
-    sweep->is_at_end = page->next == NULL;
-    sweep->hash = page->next != NULL ? page->next->hash : 0;
+    sweep->is_at_end = page.is_last;
+    sweep->hash = page.next_hash;
+    matched_page_free(&page);
 }
 
 static void delete_keys(struct sweep *sweep) {

@@ -31,7 +31,7 @@ static const char *const errors[] = {
     [REPLY_TOO_LARGE] =
         "-OOM the reply would exceed the limit of 64 MiB; request fewer keys, or use SCAN; nothing was changed",
     [PATTERN_TOO_SLOW] =
-        "-ERR the pattern exceeded the limit on backtracking for one page of keys; simplify it, or lower COUNT; nothing was changed",
+        "-ERR the pattern exceeded the limit on backtracking for a single key; simplify it; nothing was changed",
     [NO_MEMORY] = OUT_OF_MEMORY,
     [NO_MEMORY_IN_DOUBT] = "-OOM no memory for the reply; the change may have happened"};
 
