@@ -111,6 +111,14 @@ foreach(scenario commands sandbox)
     henge_integration_test(kv_scripts_${scenario} TIER ci SCRIPT scripts.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()
+# The object takes precedence over the static library that has Lua's interpreter.
+henge_kv_variant(kv_without_lua ${PROJECT_SOURCE_DIR}/servers/frontend/scripting/no_interpreter.c)
+henge_integration_test(kv_scripts_without_lua TIER ci SANITIZED long SCRIPT scripts.py
+    ARGUMENTS $<TARGET_FILE:example_kv> without_lua $<TARGET_FILE:kv_without_lua>)
+henge_integration_test(kv_slow_patterns TIER ci SCRIPT slow_patterns.py
+    ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_integration_test(kv_practice TIER ci SANITIZED long SCRIPT practice.sh
+    ARGUMENTS ${PROJECT_BINARY_DIR})
 henge_integration_test(kv_libraries TIER ci SANITIZED long SCRIPT libraries.py
     ARGUMENTS $<TARGET_FILE:example_kv> redis_py_lock redis_py_pipeline limits django_redis)
 foreach(scenario protected certificates intermediate_ca addresses)
