@@ -17,11 +17,9 @@
  *
  * CPUs. With `affinity = auto`, these threads use the CPUs of the thread that creates and starts
  * the runtime. If that thread is pinned to one CPU, they use the process's CPUs to which the
- * application has pinned no thread, so pin the workers first. The process's CPUs are those of the
- * main thread or, if that is pinned too, those of all threads. If none is free, henge's threads run
- * wherever the main thread may. A pinned thread may also list any CPU that the process started
- * with. So a process that is started under taskset or in a cpuset stays there. With
- * `affinity = none`, the threads inherit the caller's CPUs.
+ * application has pinned no thread or, if there are none, the main thread's. A pinned thread may
+ * also list any CPU that the process started with. So a process that is started under taskset or
+ * in a cpuset stays there. With `affinity = none`, the threads inherit the caller's CPUs.
  *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and
