@@ -3,14 +3,11 @@
 #ifndef BASE_EDIT_DISTANCE_H
 #define BASE_EDIT_DISTANCE_H
 
+#include "base/min_max.h"
 #include <stdint.h>
 #include <string.h>
 
 enum { EDIT_DISTANCE_BYTES_MAX = 47 };
-
-static inline unsigned edit_distance_min(unsigned a, unsigned b) {
-    return a < b ? a : b;
-}
 
 /* The number of insertions, deletions, substitutions and adjacent transpositions that transform `a`
  * into `b`: the optimal string alignment distance (Damerau, 1964). Returns UINT32_MAX if a word is
@@ -28,10 +25,10 @@ static inline unsigned edit_distance(const char *a, const char *b) {
                 edits[i][j] = (unsigned)(i + j);
                 continue;
             }
-            edits[i][j] = edit_distance_min(edit_distance_min(edits[i - 1][j], edits[i][j - 1]) + 1,
-                                            edits[i - 1][j - 1] + (a[i - 1] != b[j - 1]));
+            edits[i][j] = min_of(min_of(edits[i - 1][j], edits[i][j - 1]) + 1,
+                                 edits[i - 1][j - 1] + (a[i - 1] != b[j - 1]));
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                edits[i][j] = edit_distance_min(edits[i][j], edits[i - 2][j - 2] + 1);
+                edits[i][j] = min_of(edits[i][j], edits[i - 2][j - 2] + 1);
             }
         }
     }

@@ -10,6 +10,7 @@
  *     cells.c       refill the cells that lost or gained a point, and affected ones before them
  *
  * Invariant: all allocations, and the check for HENGE_FULL, precede the first write. */
+#include "base/min_max.h"
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -40,10 +41,6 @@ struct change {
     size_t removed_count;
 };
 
-static size_t larger_of(size_t one, size_t other) {
-    return one > other ? one : other;
-}
-
 static size_t changed_max(const struct henge_ring *ring) {
     return CHANGED_MIN + ring->members_count / CHANGED_PART;
 }
@@ -58,7 +55,7 @@ size_t ring_difference(const struct henge_ring *ring, const struct ring_member *
             same += slot < ring->slots_count && ring->hashes[slot] == owner_hash(&members[i]);
         }
     }
-    return larger_of(owners, ring->members_count) - same;
+    return max_of(owners, ring->members_count) - same;
 }
 
 static enum henge_status index_by_slot(struct change *change) {
@@ -193,7 +190,7 @@ static enum henge_status execute(struct change *change, const struct ring_parame
 
 /* Everything that precedes the first write. */
 static enum henge_status prepare(struct change *change) {
-    change->members.slots_count = larger_of(change->members.slots_count, change->ring->slots_count);
+    change->members.slots_count = max_of(change->members.slots_count, change->ring->slots_count);
     enum henge_status status = index_by_slot(change);
     if (status == HENGE_OK) {
         status = compare(change);
@@ -249,8 +246,8 @@ static struct henge_ring *copy(struct memory *memory, const struct henge_ring *o
                                const struct ring_members *members) {
     const size_t slots = old->slots_count;
     const size_t cells = ring_cells_count(old);
-    struct henge_ring *ring = ring_allocate(memory, larger_of(slots, members->slots_count),
-                                            larger_of(old->points_count, members->points_count),
+    struct henge_ring *ring = ring_allocate(memory, max_of(slots, members->slots_count),
+                                            max_of(old->points_count, members->points_count),
                                             old->name_bytes, old->is_compact);
     if (ring != NULL) {
         memcpy(ring->cells, old->cells, cells * sizeof(*old->cells));

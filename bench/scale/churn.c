@@ -1,4 +1,5 @@
 /* bench/scale/churn.c - the scenario in which something is always down or moving. */
+#include "base/min_max.h"
 #include "bench/scale/process.h"
 #include "bench/scale/run.h"
 #include <stdlib.h>
@@ -32,7 +33,7 @@ static bool watch_steps(struct churn *churn) {
     const bool has_changed = current != churn->rings[0] || next != churn->rings[1];
     if (churn->rings[0] != churn->rings[1]) {
         churn->longest_step_ns =
-            time_later(churn->longest_step_ns, cluster->now_ns - churn->step_began_ns);
+            max_of(churn->longest_step_ns, cluster->now_ns - churn->step_began_ns);
     }
     churn->step_began_ns = has_changed ? cluster->now_ns : churn->step_began_ns;
     churn->rings[0] = current;
@@ -82,7 +83,7 @@ static void watch(struct churn *churn) {
         if (loss->out_ns == TIME_NEVER &&
             entry_of(&churn->run->cluster, loss->member).status == HENGE_ROSTER_DOWN) {
             loss->out_ns = now_ns + churn->run->options->out_after_s * NS_PER_S;
-            churn->longest_mark_ns = time_later(churn->longest_mark_ns, now_ns - loss->failed_ns);
+            churn->longest_mark_ns = max_of(churn->longest_mark_ns, now_ns - loss->failed_ns);
         }
         if (loss->ended_ns == 0 && now_ns >= loss->out_ns &&
             (has_changed || now_ns <= loss->out_ns + 2 * WATCH_NS)) {
@@ -157,9 +158,8 @@ static void add_loss_rows(const struct churn *churn) {
     for (uint32_t i = 0; i < churn->losses_count; i++) {
         const struct loss *loss = &churn->losses[i];
         const uint64_t out_ns = time_earlier(loss->out_ns, now_ns);
-        delay_ns = time_later(delay_ns, (loss->began_ns != 0 ? loss->began_ns : now_ns) - out_ns);
-        duration_ns =
-            time_later(duration_ns, (loss->ended_ns != 0 ? loss->ended_ns : now_ns) - out_ns);
+        delay_ns = max_of(delay_ns, (loss->began_ns != 0 ? loss->began_ns : now_ns) - out_ns);
+        duration_ns = max_of(duration_ns, (loss->ended_ns != 0 ? loss->ended_ns : now_ns) - out_ns);
     }
     results_add(results, "permanent failures", churn->losses_count, "");
     results_add(results, "most dead owners at a time", churn->most_dead_owners, "");

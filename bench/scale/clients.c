@@ -1,6 +1,7 @@
 /* bench/scale/clients.c - see clients.h. */
 #include "bench/scale/clients.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "bench/scale/observer.h"
 #include "bench/scale/process.h"
 #include "services/simulation/array.h"
@@ -85,7 +86,7 @@ static void retry(struct key *key) {
 static void note_outage(struct key *key) {
     struct client_counts *counts = &key->clients->counts;
     const uint64_t outage_ns = key->clients->cluster->now_ns - key->since_ns;
-    counts->longest_outage_ns = time_later(counts->longest_outage_ns, outage_ns);
+    counts->longest_outage_ns = max_of(counts->longest_outage_ns, outage_ns);
     if (outage_ns >= UNAVAILABLE_NS && !key->is_unavailable) {
         key->is_unavailable = true;
         counts->unavailable++;

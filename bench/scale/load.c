@@ -1,4 +1,5 @@
 /* bench/scale/load.c - the scenarios without faults. */
+#include "base/min_max.h"
 #include "bench/scale/process.h"
 #include "bench/scale/run.h"
 
@@ -60,9 +61,8 @@ void scenario_connections(struct run *run) {
     run->clients.rate = 0;
     run_for(run, IDLE_NS);
     /* Most keys have to be idle, since each takes one operation at a time. */
-    run->clients.rate =
-        time_earlier(operations * NS_PER_S / CONNECTIONS_NS,
-                     run->clients.keys_count * NS_PER_S / run->cluster.tick_ns / 16);
+    run->clients.rate = min_of(operations * NS_PER_S / CONNECTIONS_NS,
+                               run->clients.keys_count * NS_PER_S / run->cluster.tick_ns / 16);
     run->clients.gateways = run->cluster.count;
     const uint64_t end_ns = run->cluster.now_ns + run->options->limit_s * NS_PER_S;
     while (run->clients.counts.done < operations && run->cluster.now_ns < end_ns) {

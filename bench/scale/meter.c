@@ -1,6 +1,7 @@
 /* bench/scale/meter.c - see meter.h. */
 #include "bench/scale/meter.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "core/threads/app_loop.h"
 
 #define PRECISION_NS (100 * NS_PER_US)
@@ -29,7 +30,7 @@ static void observe_background(bool begins) {
     if (begins && meter.depth++ == 0) {
         meter.poll_ns += lap();
     } else if (!begins && --meter.depth == 0) {
-        meter.longest.background_ns = time_later(meter.longest.background_ns, lap());
+        meter.longest.background_ns = max_of(meter.longest.background_ns, lap());
     }
 }
 
@@ -46,5 +47,5 @@ void meter_begin_poll(void) {
 }
 
 void meter_end_poll(void) {
-    meter.longest.poll_ns = time_later(meter.longest.poll_ns, meter.poll_ns + lap());
+    meter.longest.poll_ns = max_of(meter.longest.poll_ns, meter.poll_ns + lap());
 }

@@ -1,5 +1,6 @@
 /* bench/scale/options.c - see options.h. */
 #include "bench/scale/options.h"
+#include "base/min_max.h"
 #include "henge/replica.h"
 #include <getopt.h>
 #include <stdio.h>
@@ -111,10 +112,6 @@ static bool take_scenario(const char *name, struct options *options) {
     return false;
 }
 
-static uint32_t larger(uint32_t one, uint32_t other) {
-    return one > other ? one : other;
-}
-
 /* Fills in the defaults that depend on other options. */
 static void complete(struct options *options) {
     enum { RECORD_OVERHEAD_BYTES = 32, SHARD_BYTES_PER_S_MIN = 1024, RATE_MAX = 100 };
@@ -124,7 +121,7 @@ static void complete(struct options *options) {
         memcpy(options->scenarios, standard, sizeof(standard));
         options->scenarios_count = sizeof(standard) / sizeof(standard[0]);
     }
-    options->keys = options->keys != 0 ? options->keys : larger(48, 8 * options->shards);
+    options->keys = options->keys != 0 ? options->keys : max_of(48, 8 * options->shards);
     if (options->rate == UINT32_MAX) {
         options->rate = options->members < RATE_MAX ? options->members : RATE_MAX;
     }
@@ -134,16 +131,16 @@ static void complete(struct options *options) {
     options->stream_bytes_per_s = bytes / options->copy_s;
     if (options->stream_bytes_per_s < slowest) {
         options->stream_bytes_per_s = slowest;
-        options->copy_s = larger((uint32_t)(bytes / slowest), 1);
+        options->copy_s = max_of((uint32_t)(bytes / slowest), 1);
         fprintf(stderr,
                 "henge bench store: T is %u s, because a shard copies at least 1 KiB/s; raise "
                 "--keys or --value-bytes for a longer one\n",
                 options->copy_s);
     }
     if (options->out_after_s == 0) {
-        options->out_after_s = larger(options->copy_s / 2, 10); /* longer than a reboot */
+        options->out_after_s = max_of(options->copy_s / 2, 10); /* longer than a reboot */
     }
-    options->limit_s = options->limit_s != 0 ? options->limit_s : larger(10 * options->copy_s, 300);
+    options->limit_s = options->limit_s != 0 ? options->limit_s : max_of(10 * options->copy_s, 300);
 }
 
 int options_parse(int argc, char **argv, struct options *options) {

@@ -1,5 +1,6 @@
 /* bench/scale/run.c - see run.h. */
 #include "bench/scale/run.h"
+#include "base/min_max.h"
 #include "bench/scale/meter.h"
 #include "bench/scale/process.h"
 #include <stdio.h>
@@ -123,7 +124,7 @@ void run_end_section(struct run *run) {
     const struct client_counts *counts = &run->clients.counts;
     const struct meter_reading longest = meter_take();
     const double cpu_ms = (double)(clock_thread_cpu_ns() - run->baseline.cpu_ns) / NS_PER_MS;
-    const uint64_t duration_ns = time_later(run->cluster.now_ns - run->baseline.now_ns, 1);
+    const uint64_t duration_ns = max_of(run->cluster.now_ns - run->baseline.now_ns, 1);
     results_add(results, "epochs", (double)(run->cluster.epochs - run->baseline.epochs), "");
     results_add(results, "operations", (double)counts->done, "");
     results_add(results, "failed attempts", (double)counts->failed, "");

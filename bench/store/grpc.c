@@ -1,11 +1,11 @@
 /* bench/store/grpc.c - etcd's Put and Range, over as much of HTTP/2 (RFC 9113) and HPACK (RFC 7541)
  * as that takes. A unary call that fails has no DATA frame, so the response headers need no
  * decoding. Its status is therefore unknown, and it counts as in doubt. */
+#include "base/min_max.h"
 #include "bench/store/load.h"
 
 #include <endian.h>
 #include <string.h>
-#include <sys/param.h>
 
 enum frame { DATA = 0, HEADERS, RST_STREAM = 3, SETTINGS, PING = 6, GOAWAY, WINDOW_UPDATE };
 enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4, ERROR_CANCEL = 8 };
@@ -80,8 +80,8 @@ static bool send_message(struct connection *connection) {
         const int64_t left =
             (int64_t)(connection->session.message.size - connection->session.message_sent);
         const int64_t window =
-            INITIAL_WINDOW + MIN(connection->session.credit, connection->session.stream_credit);
-        const int64_t size = MIN(left, MIN(window, FRAME_BYTES_MAX));
+            INITIAL_WINDOW + min_of(connection->session.credit, connection->session.stream_credit);
+        const int64_t size = min_of(left, min_of(window, FRAME_BYTES_MAX));
         if (size <= 0) {
             return false;
         }

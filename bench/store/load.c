@@ -1,11 +1,11 @@
 /* bench/store/load.c - schedules, routes, times out and retries requests. See load.h. */
 #include "bench/store/load.h"
 
+#include "base/min_max.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/param.h>
 #include <sys/timerfd.h>
 
 enum { READY_MAX = 256, SILENCE_MS = 60000, SLAB_CLIENTS = 4096 };
@@ -312,8 +312,8 @@ static void tick(void) {
         retry_or_finish(client);
     }
     const uint64_t next_ns = workload->rate > 0 ? follow_schedule() : UINT64_MAX;
-    load.tick_ns = MIN(MAX(next_ns, load.now_ns + (uint64_t)TICK_MS_MIN * NS_PER_MS),
-                       load.now_ns + (uint64_t)TICK_MS_MAX * NS_PER_MS);
+    load.tick_ns = min_of(max_of(next_ns, load.now_ns + (uint64_t)TICK_MS_MIN * NS_PER_MS),
+                          load.now_ns + (uint64_t)TICK_MS_MAX * NS_PER_MS);
     const struct itimerspec when = {
         .it_value = {(time_t)(load.tick_ns / 1000000000), (long)(load.tick_ns % 1000000000)}};
     load_check(timerfd_settime(load.ticker, TFD_TIMER_ABSTIME, &when, NULL) == 0, "cannot wait");

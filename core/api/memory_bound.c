@@ -3,6 +3,7 @@
  * Each term is a limit times a size, rounded up. Growable arrays count twice, because the old and
  * the new array briefly coexist. tests/unit/hosts/test_memory_bound.c fills all of them
  * together. */
+#include "base/min_max.h"
 #include "core/config/config.h"
 #include "core/node/gossip_node.h"
 #include "core/node/view_limits.h"
@@ -34,10 +35,6 @@ enum {
     LISTED_BYTES_MIN = 11 /* per member of an installed ring */
 };
 
-static uint64_t least(uint64_t one, uint64_t other) {
-    return one < other ? one : other;
-}
-
 /* Buffers, streams and queues. Each buffer also takes queue entries. */
 static uint64_t runtime_bytes(const struct henge_config *config) {
     const struct pool_sizes sizes = pool_sizes_of(config);
@@ -62,14 +59,14 @@ static uint64_t members_bytes(const struct henge_config *config) {
     return members * (MEMBER_BYTES + DOWN_MEMBER_BYTES +
                       views * (VIEW_RECORD_BYTES + VIEW_MEMBER_BYTES)) +
            GOSSIP_NODE_EVENTS_PENDING * (VIEW_RECORD_BYTES + 2 * sizeof(struct pending_event)) +
-           least(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
+           min_of(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
 }
 
 /* Payloads in flight on streams: member tables or installed rings. */
 static uint64_t payloads_bytes(const struct henge_config *config) {
     const uint64_t members = config->members_max;
     const uint64_t snapshot = members * SNAPSHOT_MEMBER_BYTES +
-                              least(2 * members, TOMBSTONES_MAX) * SNAPSHOT_TOMBSTONE_BYTES;
+                              min_of(2 * members, TOMBSTONES_MAX) * SNAPSHOT_TOMBSTONE_BYTES;
     const uint64_t ring = config->ring_installed_bytes_max + config->ring_installed_bytes_max / 16;
     return (STREAM_PAYLOADS_MAX + 1) * ((snapshot > ring ? snapshot : ring) + 4 * KIB);
 }
@@ -89,14 +86,14 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t holders = config->live_views_max + UINT64_C(1);
     const uint64_t lists = holders + 2; /* plus the newest, and one being received */
     const uint64_t list_bytes = config->ring_installed_bytes_max;
-    const uint64_t listed = least(list_bytes / LISTED_BYTES_MIN, UINT16_MAX);
-    const uint64_t slots = least(config->members_max + lists * listed, UINT16_MAX);
+    const uint64_t listed = min_of(list_bytes / LISTED_BYTES_MIN, UINT16_MAX);
+    const uint64_t slots = min_of(config->members_max + lists * listed, UINT16_MAX);
     const uint64_t points = config->ring_points_max;
     const uint64_t point_bytes =
         config->ring_compact != 0 ? VIEW_COMPACT_POINT_BYTES : VIEW_POINT_BYTES;
     /* Rings of up to 16384 points have twice the cells. */
     const uint64_t ring =
-        4 * KIB + (points + least(points, 16384)) * point_bytes + slots * SLOT_BYTES;
+        4 * KIB + (points + min_of(points, 16384)) * point_bytes + slots * SLOT_BYTES;
     const uint64_t rings = holders * 2 * (1 + roles_count(config->ring_roles)) + 1;
     const uint64_t own_points =
         config->ring_token_choices > 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
@@ -109,10 +106,11 @@ static uint64_t rings_bytes(const struct henge_config *config) {
  * the bytes of an earlier one. rings_bytes counts the rings themselves. */
 static uint64_t topologies_bytes(const struct henge_config *config) {
     const uint64_t epochs = config->live_views_max + UINT64_C(3); /* as `lists` above */
-    const uint64_t bytes = least(config->ring_installed_bytes_max, HENGE_TOPOLOGY_RECORD_BYTES_MAX);
+    const uint64_t bytes =
+        min_of(config->ring_installed_bytes_max, HENGE_TOPOLOGY_RECORD_BYTES_MAX);
     const uint64_t roster = bytes / TOPOLOGY_MEMBER_BYTES_MIN;
     const uint64_t slots =
-        least(config->members_max + epochs * (bytes / LISTED_BYTES_MIN), UINT16_MAX);
+        min_of(config->members_max + epochs * (bytes / LISTED_BYTES_MIN), UINT16_MAX);
     /* Spreading: the deltas kept, a fetch buffer that doubles, two intermediate records, and the
      * scratch space for a delta. A census has an entry and an answer for each member. */
     const uint64_t spreading = 2 * KIB + 8 * bytes + roster * 6 * sizeof(uint64_t);

@@ -1,6 +1,7 @@
 /* core/api/node_join.c - see node_join.h. */
 #include "core/api/node_join.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "core/config/config.h"
 #include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
@@ -47,7 +48,7 @@ static enum henge_status ask(struct henge_node *node, const struct join_call *ca
     const uint64_t left_ns = time_left(node, call->until_ns);
     struct control control = {
         .kind = CONTROL_JOIN,
-        .deadline_ns = runtime_now_ns(node->runtime) + time_earlier(left_ns, JOIN_TRY_NS),
+        .deadline_ns = runtime_now_ns(node->runtime) + min_of(left_ns, JOIN_TRY_NS),
         .seeds = addresses,
         .seeds_count = count,
         .only_begins = call->only_begins,
@@ -61,7 +62,7 @@ static enum henge_status join_once(struct henge_node *node, struct join_call *ca
     struct henge_address addresses[HENGE_SEEDS_MAX];
     struct configured_seeds configured;
     const uint64_t begun_ns = runtime_now_ns(node->runtime);
-    const uint64_t resolve_ns = time_later(time_left(node, call->until_ns), JOIN_RESOLVE_NS);
+    const uint64_t resolve_ns = max_of(time_left(node, call->until_ns), JOIN_RESOLVE_NS);
     const char *const *seeds = call->seeds;
     size_t seeds_count = call->count;
     if (!call->has_other_seeds) {

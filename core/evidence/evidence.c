@@ -1,6 +1,7 @@
 /* core/evidence/evidence.c - see evidence.h. */
 #include "core/evidence/evidence.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 
 #define STALL_MIN_NS (2 * NS_PER_S) /* a topology is polled only once per second */
 enum { SLOW_SYNCS_MIN = 3, SLOW_SYNCS_PER_STALL = 6 };
@@ -12,7 +13,7 @@ void evidence_init(struct evidence *evidence, const struct runtime_clock *clock,
     const uint32_t stall_ms = config->topology_stall_ms;
     evidence->own.evidence = evidence;
     evidence->clock = clock;
-    evidence->stall_ns = stall_ms == 0 ? 0 : time_later(stall_ms * NS_PER_MS, STALL_MIN_NS);
+    evidence->stall_ns = stall_ms == 0 ? 0 : max_of(stall_ms * NS_PER_MS, STALL_MIN_NS);
     evidence->links.clock = clock;
     evidence->links.failing_ns = evidence->stall_ns * 2 / 3;
 }

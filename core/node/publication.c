@@ -1,5 +1,6 @@
 /* core/node/publication.c - see publication.h. */
 #include "core/node/publication.h"
+#include "base/min_max.h"
 
 /* How many minimum suspicion timeouts a ring waits for further deaths. One is too few: of ten
  * members that crashed together, the last is probed a few periods after the first. */
@@ -93,9 +94,9 @@ void publication_done(struct publication *publication, uint64_t now_ns, bool wit
     const uint64_t interval_ns = publication->members_interval_ns;
     /* Among thousands of nodes, even one change a second is more than the thread can afford. */
     const uint64_t storm_ns =
-        time_later(2 * interval_ns, publication->members_interval_max_ns - PUBLICATION_STORM_NS);
+        max_of(2 * interval_ns, publication->members_interval_max_ns - PUBLICATION_STORM_NS);
     const bool is_storm = now_ns - publication->members_published_ns < storm_ns;
-    const uint64_t longer_ns = time_earlier(2 * interval_ns, publication->members_interval_max_ns);
+    const uint64_t longer_ns = min_of(2 * interval_ns, publication->members_interval_max_ns);
     publication->members_interval_ns = is_storm ? longer_ns : PUBLICATION_MEMBERS_NS;
     publication->members_dirty = false;
     publication->generation_dirty = false;

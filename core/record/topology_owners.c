@@ -1,4 +1,5 @@
 /* core/record/topology_owners.c - derives primaries and fencing tokens from a topology record. */
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "ring/ring_internal.h"
 #include "core/record/topology_record.h"
@@ -31,10 +32,6 @@ uint32_t topology_record_fence_of(const struct topology_record *record, uint64_t
     return low;
 }
 
-static uint64_t later_of(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
-}
-
 uint32_t topology_record_primary_among(const struct topology_record *record, const uint16_t *owners,
                                        size_t count, uint64_t *since_epoch_out) {
     /* Only the owners up to the first that is up decide who the primary is. A token is never 0. */
@@ -42,7 +39,7 @@ uint32_t topology_record_primary_among(const struct topology_record *record, con
     for (size_t i = 0; i < count; i++) {
         const struct topology_member *member = &record->members[owners[i]];
         if (!MUTANT(RETURN_KEEPS_TOKEN) || member->status != TOPOLOGY_UP) {
-            since_epoch = later_of(since_epoch, member->up_epoch);
+            since_epoch = max_of(since_epoch, member->up_epoch);
         }
         if (member->status == TOPOLOGY_UP) {
             *since_epoch_out = since_epoch;
@@ -53,7 +50,7 @@ uint32_t topology_record_primary_among(const struct topology_record *record, con
     uint32_t primary = HENGE_NO_SLOT;
     for (size_t i = count; i-- > 0;) {
         const struct topology_member *member = &record->members[owners[i]];
-        since_epoch = later_of(since_epoch, member->status_epoch);
+        since_epoch = max_of(since_epoch, member->status_epoch);
         if (member->status == TOPOLOGY_CATCHING_UP && !member_is_empty(member)) {
             primary = (uint32_t)i;
         }
@@ -71,9 +68,9 @@ bool topology_record_accepts_loss(const struct topology_record *record, const ui
         has_source |= member->disk == TOPOLOGY_DISK_INTACT;
         if (member_is_lost(member)) {
             has_lost = true;
-            declared_epoch = later_of(declared_epoch, member->up_epoch);
+            declared_epoch = max_of(declared_epoch, member->up_epoch);
         } else if (member->disk == TOPOLOGY_DISK_MISSING) {
-            missing_epoch = later_of(missing_epoch, member->disk_epoch);
+            missing_epoch = max_of(missing_epoch, member->disk_epoch);
         }
     }
     return has_lost && (missing_epoch == 0 || (has_source && missing_epoch < declared_epoch));
@@ -88,7 +85,7 @@ uint32_t topology_record_primary(const struct topology_record *record,
     const uint32_t place = topology_record_primary_among(record, owners, count, &since_epoch);
     if (since_epoch_out != NULL) {
         const uint64_t fence = record->fences[topology_record_fence_of(record, hash)].epoch;
-        *since_epoch_out = later_of(since_epoch, fence);
+        *since_epoch_out = max_of(since_epoch, fence);
     }
     return place < count ? owners[place] : (uint32_t)HENGE_NO_SLOT;
 }

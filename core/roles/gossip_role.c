@@ -2,6 +2,7 @@
 #include "core/roles/gossip_role.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "core/health/conditions.h"
 #include "core/faults/fault_detector.h"
 #include "core/roles/store_link.h"
@@ -210,10 +211,10 @@ static void measure_load(struct gossip_role *role, uint64_t now_ns) {
     const uint64_t passed_ns = now_ns - role->iteration_ns;
     role->iteration_ns = now_ns;
     if (is_behind(role, now_ns)) {
-        role->behind_ns += time_earlier(passed_ns, BEHIND_STEP_MAX_NS);
-        role->behind_ns = time_earlier(role->behind_ns, BEHIND_MAX_NS);
+        role->behind_ns += min_of(passed_ns, BEHIND_STEP_MAX_NS);
+        role->behind_ns = min_of(role->behind_ns, BEHIND_MAX_NS);
     } else {
-        role->behind_ns -= time_earlier(passed_ns, role->behind_ns);
+        role->behind_ns -= min_of(passed_ns, role->behind_ns);
     }
 }
 

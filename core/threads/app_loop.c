@@ -1,6 +1,7 @@
 /* core/threads/app_loop.c - see app_loop.h. */
 #include "core/threads/app_loop.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "io/transport/transport.h"
 #include <poll.h>
 #include <unistd.h>
@@ -109,10 +110,10 @@ static void sleep_for_work(uint64_t timeout_ns) {
         if (!is_running(loop)) {
             continue;
         }
-        timeout_ns = time_earlier(timeout_ns, time_left(loop));
+        timeout_ns = min_of(timeout_ns, time_left(loop));
         is_simulated |= loop->clock.is_simulated;
         if (count == DESCRIPTORS_MAX) {
-            timeout_ns = time_earlier(timeout_ns, POLL_INTERVAL_NS);
+            timeout_ns = min_of(timeout_ns, POLL_INTERVAL_NS);
             break;
         }
         descriptors[count++] = (struct pollfd){.fd = app_loop_descriptor(loop), .events = POLLIN};

@@ -4,6 +4,7 @@
  * A node confirms no suspicion while its local health is poor. That lasts one period after a single
  * pause, but up to 45 after frequent pauses or a partition. A pause between two timers goes
  * unnoticed, and the refutation that follows it counts like any other. */
+#include "base/min_max.h"
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
@@ -150,8 +151,8 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
 void detector_backlog(struct detector *detector, uint64_t backlog_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
     if (backlog_ns > period_ns) {
-        backlog_ns = time_earlier(backlog_ns, rtt_timeout_ns(&detector->rtt_of_all, period_ns,
-                                                             BACKLOG_PERIODS_MAX * period_ns));
+        backlog_ns = min_of(backlog_ns, rtt_timeout_ns(&detector->rtt_of_all, period_ns,
+                                                       BACKLOG_PERIODS_MAX * period_ns));
     }
     detector->backlog_ns = detector->settings.profile->has_pause_guard ? backlog_ns : 0;
 }

@@ -3,6 +3,7 @@
  *
  * A failure is reported only if this node cannot be at fault: the ping was sent, a second one was
  * sent, and all input that arrived in time has been read. Otherwise the probe is abandoned. */
+#include "base/min_max.h"
 #include "membership/detector/detector_internal.h"
 
 #include "base/assert.h"
@@ -76,7 +77,7 @@ static void send_direct(struct detector *detector, struct probe *probe) {
     probe->direct_sent_ns = detector->now_ns;
     probe->timeout_ns = schedule_direct_timeout(detector, peer);
     if (probe->is_silence_check) {
-        probe->timeout_ns = time_later(probe->timeout_ns, SILENCE_TIMEOUT_MIN_NS);
+        probe->timeout_ns = max_of(probe->timeout_ns, SILENCE_TIMEOUT_MIN_NS);
         probe->end_ns = time_later(probe->end_ns, detector->now_ns + SILENCE_CHECK_MIN_NS);
     }
     probe->next_ns = detector->now_ns + probe->timeout_ns;
@@ -210,7 +211,7 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
     probe->is_extended = true;
     probe->stage = PROBE_INDIRECT;
     probe->end_ns = probe->next_ns =
-        detector->now_ns + time_later(2 * probe->timeout_ns, detector->settings.period_ns / 2);
+        detector->now_ns + max_of(2 * probe->timeout_ns, detector->settings.period_ns / 2);
     if (is_periodic(detector, probe)) { /* or the next period's late start looks like a pause */
         detector->next_period_ns = time_later(detector->next_period_ns, probe->end_ns);
     }

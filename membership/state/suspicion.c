@@ -2,6 +2,7 @@
 #include "membership/state/suspicion.h"
 #include "base/assert.h"
 #include "base/logarithm.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/node_state.h"
@@ -272,7 +273,7 @@ static uint64_t exited_min_of_size(const struct node_state *state, uint32_t size
     return exited_ns < min_ns ? exited_ns : min_ns;
 }
 
-static uint64_t max_of(const struct node_state *state, uint64_t min_ns) {
+static uint64_t max_for_min(const struct node_state *state, uint64_t min_ns) {
     uint32_t factor = state->settings.suspicion_max_factor;
     return min_ns * (factor == 0 ? 1 : factor);
 }
@@ -288,7 +289,7 @@ uint64_t suspicion_min_ns(const struct node_state *state) {
 }
 
 uint64_t suspicion_max_ns(const struct node_state *state, uint32_t size) {
-    return time_later(max_of(state, min_of_size(state, size)), tolerated_of_size(state, size));
+    return max_of(max_for_min(state, min_of_size(state, size)), tolerated_of_size(state, size));
 }
 
 static uint32_t eligible_reporters(const struct node_state *state,
@@ -350,7 +351,7 @@ bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot) {
     const struct suspicion *suspicion =
         &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
     const uint64_t timeout_ns =
-        time_later(suspicion_min_ns(state), tolerated_of_size(state, table_size(&state->table)));
+        max_of(suspicion_min_ns(state), tolerated_of_size(state, table_size(&state->table)));
     return !suspicion->is_port_closed || suspicion->started_ns + timeout_ns <= state->now_ns;
 }
 
@@ -408,7 +409,7 @@ bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan
     *scan = (struct suspicion_scan){
         .watermark_ns = watermark_ns,
         .min_ns = min_ns,
-        .max_ns = max_of(state, min_ns),
+        .max_ns = max_for_min(state, min_ns),
         .exited_min_ns = exited_min_of_size(state, table_size(&state->table), min_ns),
         .tolerated_ns = tolerated_of_size(state, table_size(&state->table)),
         .next_ns = TIME_NEVER};

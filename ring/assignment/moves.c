@@ -5,6 +5,7 @@
  * heavy, minus the price of each link that it removes. A link costs more as its ends approach the
  * limit on peers. Each step makes the cheapest move among a shortlist of members. */
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "ring/assignment/assignment.h"
 #include <string.h>
 
@@ -57,10 +58,6 @@ struct shortlist {
     uint16_t members[SHORTLIST_MAX];
     int64_t keys[SHORTLIST_MAX]; /* ascending */
 };
-
-static uint32_t smaller(uint32_t one, uint32_t other) {
-    return one < other ? one : other;
-}
 
 static int64_t excess(int64_t value, int64_t limit) {
     return value > limit ? value - limit : 0;
@@ -179,13 +176,13 @@ static void consider(const struct search *search, struct group group, uint16_t m
     uint32_t tried = 0;
     for (uint32_t i = 0; i < 3; i++) {
         struct move move = {.cell = group.cell, .receiver = member};
-        move.count = smaller(smaller(piece, search->size_max),
-                             (uint32_t)excess(ceilings[i], receiver->load));
+        move.count =
+            min_of(min_of(piece, search->size_max), (uint32_t)excess(ceilings[i], receiver->load));
         if (i == 2 && move.count == 0 && search->may_overload) {
             move.count = 1;
         }
         if (donor != NULL) {
-            move.count = smaller(move.count, (uint32_t)excess(donor->load, floors[i]));
+            move.count = min_of(move.count, (uint32_t)excess(donor->load, floors[i]));
         }
         if (move.count > tried) {
             tried = move.count;
@@ -352,7 +349,7 @@ static void fill_piece(struct search *search, const uint64_t *partitions, uint32
     struct assignment *assignment = search->assignment;
     const uint64_t hash = assignment->group_of[(uint16_t)partitions[0]];
     struct group group = {.cell = vacant_cell(assignment, (uint16_t)partitions[0])};
-    while (group.count < smaller(count, 8 * search->mean_piece) &&
+    while (group.count < min_of(count, 8 * search->mean_piece) &&
            assignment->group_of[(uint16_t)partitions[group.count]] == hash) {
         group.count++;
     }
@@ -415,8 +412,8 @@ static void relieve_member(struct search *search, uint16_t member, int64_t moved
     struct assignment *assignment = search->assignment;
     const struct owner *owner = &assignment->owners[member];
     while (owner->load > owner->bounds.highest && assignment->moved < moved_max) {
-        const uint32_t affordable = smaller((uint32_t)(moved_max - assignment->moved),
-                                            owner->load - owner->bounds.highest + 1);
+        const uint32_t affordable = min_of((uint32_t)(moved_max - assignment->moved),
+                                           owner->load - owner->bounds.highest + 1);
         search->size_max = moved_max == UNLIMITED ? UNLIMITED : affordable;
         const struct move move = best_push(search, member);
         if (move.cost >= (moved_max == UNLIMITED ? NO_MOVE : PEERS_PENALTY / 2)) {

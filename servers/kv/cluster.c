@@ -1,4 +1,5 @@
 /* cluster.c - the henge node, and the switch from gossip mode to a managed topology. */
+#include "base/min_max.h"
 #include "servers/kv/kv.h"
 
 #include "servers/frontend/support/log.h"
@@ -149,10 +150,6 @@ static void mark_data_as_managed(struct store *store) {
     }
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
 static void gossip_turn(struct cluster *cluster, uint64_t now) {
     if (now >= cluster->transfers_ns) {
         cluster->is_over |=
@@ -185,8 +182,8 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
     }
     if (cluster->transfers != NULL) {
         const bool has_retries = cluster->waiting_count > 0 || cluster->handoff.is_waiting;
-        next_ns = earlier(next_ns, cluster->transfers_ns);
-        next_ns = earlier(next_ns, has_retries ? cluster->retry_ns : UINT64_MAX);
+        next_ns = min_of(next_ns, cluster->transfers_ns);
+        next_ns = min_of(next_ns, has_retries ? cluster->retry_ns : UINT64_MAX);
     }
     return next_ns;
 }

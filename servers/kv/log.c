@@ -19,6 +19,7 @@
  *
  * The checksum of a batch with control records is inverted, so that the versions of kv that predate
  * them reject the log instead of misreading it. */
+#include "base/min_max.h"
 #include "servers/kv/disk.h"
 
 #include <errno.h>
@@ -213,10 +214,6 @@ static void assemble(const struct draft *draft, uint64_t previous, struct batch 
     batch->checksum = draft->has_controls ? ~checksum_of(batch) : checksum_of(batch);
 }
 
-static size_t smaller(size_t a, size_t b) {
-    return a < b ? a : b;
-}
-
 static size_t round_up(size_t offset) {
     return (offset + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
 }
@@ -229,7 +226,7 @@ static void prepare_space(struct log *log, size_t batch_bytes) {
     size_t *prepared = &log->prepared[at->start == SECOND_AREA];
     const size_t end = round_up(at->end + batch_bytes);
     const size_t size =
-        smaller(smaller(end - at->start, sizeof(zeros)), at->start + LOG_AREA_BYTES - end);
+        min_of(min_of(end - at->start, sizeof(zeros)), at->start + LOG_AREA_BYTES - end);
     if (end > *prepared && size >= 8 * batch_bytes) {
         (void)write_at(log->direct_fd, zeros, size, end);
         *prepared = end + size;
@@ -266,7 +263,7 @@ static void release_space(struct log *log, size_t start, size_t used_end, size_t
     if (end < start + LOG_AREA_BYTES) {
         (void)fallocate(log->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)end,
                         (off_t)(start + LOG_AREA_BYTES - end));
-        *prepared = smaller(*prepared, end);
+        *prepared = min_of(*prepared, end);
     }
 }
 
@@ -368,7 +365,7 @@ static bool is_only_cached(struct log *log, const struct header *header,
     log->blocks_end = 0;
     for (size_t done = 0, size; done < batch->size; done += size) {
         const size_t skipped = (start + done) % BLOCK_BYTES;
-        size = smaller(batch->size - done, DIRECT_BYTES - skipped);
+        size = min_of(batch->size - done, DIRECT_BYTES - skipped);
         const ssize_t got = pread(log->direct_fd, log->blocks, round_up(skipped + size),
                                   (off_t)(start + done - skipped));
         if (got < (ssize_t)(skipped + size) ||

@@ -7,6 +7,7 @@
  * A record cannot be divided, however. Each area of the log may hold a copy of the largest one, and
  * a change to its predecessor rewrites it, into pages that LMDB reuses only two commits later. So
  * space for those four copies is never reported as free. */
+#include "base/min_max.h"
 #include "servers/kv/disk.h"
 
 #include <sys/statvfs.h>
@@ -23,14 +24,6 @@ enum {
     REUSE_FACTOR = 16
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static uint64_t minus(uint64_t a, uint64_t b) {
     return a > b ? a - b : 0;
 }
@@ -38,7 +31,7 @@ static uint64_t minus(uint64_t a, uint64_t b) {
 /* Returns the size of the pages that a checkpoint can allocate. */
 static uint64_t page_bytes(const struct files *files, uint64_t volume_bytes) {
     const struct tree_space *tree = tree_space(files->tree);
-    return smaller(volume_bytes, minus(files->map_bytes, tree->file_bytes)) + tree->usable_bytes;
+    return min_of(volume_bytes, minus(files->map_bytes, tree->file_bytes)) + tree->usable_bytes;
 }
 
 struct budget space_budget(const struct files *files) {
@@ -48,13 +41,12 @@ struct budget space_budget(const struct files *files) {
             ? (uint64_t)volume.f_bavail * volume.f_frsize + log_file_bytes(files->log)
             : UINT64_MAX;
     /* The log cannot use the tree's free pages. */
-    const uint64_t share =
-        smaller(page_bytes(files, volume_bytes), volume_bytes) / LIMITS_PER_SPACE;
-    const size_t limit = share < LIMIT_BYTES_MIN ? LIMIT_BYTES_MIN : smaller(share, LOG_AREA_BYTES);
+    const uint64_t share = min_of(page_bytes(files, volume_bytes), volume_bytes) / LIMITS_PER_SPACE;
+    const size_t limit = share < LIMIT_BYTES_MIN ? LIMIT_BYTES_MIN : min_of(share, LOG_AREA_BYTES);
     return (struct budget){.page_bytes = page_bytes(files, volume_bytes),
                            .limit_bytes = limit,
-                           .segment_bytes = smaller(limit / 2, SEGMENT_BYTES),
-                           .step_bytes = smaller(limit / 2, STEP_BYTES)};
+                           .segment_bytes = min_of(limit / 2, SEGMENT_BYTES),
+                           .step_bytes = min_of(limit / 2, STEP_BYTES)};
 }
 
 /* A segment has 9/16 of its limit from the start, and earns 5/16 as the checkpoint advances. */
@@ -69,11 +61,11 @@ size_t space_step_bytes(const struct files *files, const struct budget *budget,
                         size_t buckets_written) {
     const bool is_behind = log_bytes(files->log) + budget->limit_bytes / 8 >
                            space_earned_bytes(budget, buckets_written);
-    return is_behind ? budget->step_bytes : smaller(budget->step_bytes, SHORT_STEP_BYTES);
+    return is_behind ? budget->step_bytes : min_of(budget->step_bytes, SHORT_STEP_BYTES);
 }
 
 void space_note(struct files *files, const struct record *record) {
-    files->largest_bytes = larger(files->largest_bytes, record_size(record));
+    files->largest_bytes = max_of(files->largest_bytes, record_size(record));
 }
 
 void space_scan(struct files *files) {
@@ -83,7 +75,7 @@ void space_scan(struct files *files) {
     const struct record *record;
     const uint64_t capacity_bytes =
         fstatvfs(files->directory_fd, &volume) == 0 && volume.f_blocks > 0
-            ? smaller((uint64_t)volume.f_blocks * volume.f_frsize, files->map_bytes)
+            ? min_of((uint64_t)volume.f_blocks * volume.f_frsize, files->map_bytes)
             : files->map_bytes;
     /* The headroom of a larger volume suffices for any record, so the scan is short. */
     while (capacity_bytes / HEADROOM_SHARE < (uint64_t)RECORD_COPIES * RESP_VALUE_MAX &&
@@ -100,16 +92,16 @@ void space_measure(struct files *files, uint64_t record_bytes, struct henge_spac
     if (space->capacity_bytes == 0 || space->capacity_bytes > files->map_bytes) {
         space->capacity_bytes = files->map_bytes;
     }
-    files->largest_bytes = smaller(files->largest_bytes, larger(record_bytes, tree->state.bytes));
+    files->largest_bytes = min_of(files->largest_bytes, max_of(record_bytes, tree->state.bytes));
     const uint64_t headroom =
-        larger(smaller(space->capacity_bytes / HEADROOM_SHARE, HEADROOM_BYTES_MAX),
+        max_of(min_of(space->capacity_bytes / HEADROOM_SHARE, HEADROOM_BYTES_MAX),
                RECORD_COPIES * files->largest_bytes);
     const uint64_t pages = minus(page_bytes(files, volume_bytes), headroom);
     /* Holes are of no use to large records, and free pages are of none to other files. So each kind
      * of space counts only while some of the more general kind is left. */
-    const uint64_t general = smaller(pages, volume_bytes);
-    space->free_bytes = minus(smaller(pages + tree->hole_bytes, REUSE_FACTOR * general), pending);
-    space->free_bytes = smaller(space->free_bytes, space->capacity_bytes);
+    const uint64_t general = min_of(pages, volume_bytes);
+    space->free_bytes = minus(min_of(pages + tree->hole_bytes, REUSE_FACTOR * general), pending);
+    space->free_bytes = min_of(space->free_bytes, space->capacity_bytes);
     space->value_bytes_max = volume_bytes / 2; /* the log's areas cannot use free pages */
     space->stored_bytes = minus(tree->file_bytes, tree->free_bytes + tree->hole_bytes) + pending;
 }

@@ -11,6 +11,7 @@
  * stops early at four reserves or a fifth. */
 #include "servers/kv/tree.h"
 
+#include "base/min_max.h"
 #include "servers/frontend/support/log.h"
 
 #include <errno.h>
@@ -18,7 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -266,13 +266,13 @@ static struct allowance allowance_of(const struct tree *tree, const struct store
     struct statvfs volume;
     if (statvfs(tree->path, &volume) == 0 && volume.f_blocks > 0) {
         const uint64_t available = (uint64_t)volume.f_bavail * volume.f_frsize;
-        capacity = MIN(capacity, (uint64_t)volume.f_blocks * volume.f_frsize);
+        capacity = min_of(capacity, (uint64_t)volume.f_blocks * volume.f_frsize);
         error = available < unallocated ? ENOSPC : error;
-        unallocated = MIN(unallocated, available);
+        unallocated = min_of(unallocated, available);
     }
-    const uint64_t reserve = MIN(capacity / RESERVE_SHARE, (uint64_t)RESERVE_BYTES_MAX);
+    const uint64_t reserve = min_of(capacity / RESERVE_SHARE, (uint64_t)RESERVE_BYTES_MAX);
     const uint64_t kept =
-        reserves * MAX(reserve, (space->file_bytes + unallocated) / RESERVE_SHARE);
+        reserves * max_of(reserve, (space->file_bytes + unallocated) / RESERVE_SHARE);
     const uint64_t pending = 2 * excess(store->state.bytes, space->state.bytes); /* in the log */
     return (struct allowance){.bytes = excess(unallocated + space->usable_bytes, kept + pending),
                               .step_bytes = reserve / STEPS_PER_RESERVE,
@@ -293,7 +293,7 @@ int tree_migrate(struct tree *tree, const struct store *store, const struct budg
         return 0;
     }
     const struct allowance planned = allowance_of(tree, store, PLANNED_RESERVES);
-    const size_t step_bytes = (size_t)MIN(budget->step_bytes, planned.step_bytes);
+    const size_t step_bytes = (size_t)min_of(budget->step_bytes, planned.step_bytes);
     struct migration migration = {.store = store};
     files_are_in_use = true;
     const struct growth growth = chain_estimate(&tree->reader, planned.bytes);

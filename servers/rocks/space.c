@@ -1,6 +1,7 @@
 /* space.c - see space.h. */
 #include "servers/rocks/space.h"
 
+#include "base/min_max.h"
 #include "servers/rocks/format.h"
 
 #include <inttypes.h>
@@ -22,14 +23,6 @@ static uint64_t property(rocksdb_t *db, const char *name) {
     const uint64_t value = text != NULL ? strtoull(text, NULL, 10) : 0;
     rocksdb_free(text);
     return value;
-}
-
-static uint64_t smaller(uint64_t one, uint64_t other) {
-    return one < other ? one : other;
-}
-
-static uint64_t larger(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
 }
 
 /* --- Reclaiming --- */
@@ -92,7 +85,7 @@ static void reclaim_if_worthwhile(struct space *space, uint64_t record_bytes, ui
     const double gain = (double)garbage_bytes / (double)(garbage_bytes + record_bytes + 1);
     const uint64_t share = free_bytes / shards;
     if (!space->is_reclaiming && gain * (double)space->usage.stored_bytes * GAIN_PER_FREE >
-                                     (double)(share - smaller(share, space->usage.reserve_bytes))) {
+                                     (double)(share - min_of(share, space->usage.reserve_bytes))) {
         space->is_reclaiming = true;
         helper_submit(&space->compactor, (struct job){.run = run_reclaim, .context = space});
     }
@@ -120,15 +113,15 @@ static uint64_t count_tables(rocksdb_t *db) {
 static void measure(struct space *space, const struct database *database) {
     rocksdb_t *db = database->db;
     const uint64_t top = tables_at(db, 0) + tables_at(db, property(db, "rocksdb.base-level"));
-    const uint64_t tables = larger(2 * top, (uint64_t)3 * COMPACTION_TABLES);
+    const uint64_t tables = max_of(2 * top, (uint64_t)3 * COMPACTION_TABLES);
     const uint64_t count = count_tables(db);
     const uint64_t table_bytes =
         property(db, "rocksdb.live-sst-files-size") + count * UNUSED_BYTES_PER_FILE;
     /* A table holds at least one record, so large values make it exceed even twice its size. */
-    const uint64_t usual_bytes = larger(database->table_bytes, table_bytes / larger(count, 1) / 2);
+    const uint64_t usual_bytes = max_of(database->table_bytes, table_bytes / max_of(count, 1) / 2);
     const uint64_t stored = table_bytes + property(db, "rocksdb.cur-size-all-mem-tables");
     const uint64_t needed =
-        smaller(stored, MEMTABLES * database->memtable_bytes + tables * usual_bytes);
+        min_of(stored, MEMTABLES * database->memtable_bytes + tables * usual_bytes);
     /* It may have ended after the disk was measured. */
     const bool is_compacting = property(db, "rocksdb.num-running-compactions") > 0;
     space->usage = (struct usage){stored, METADATA_BYTES + needed,
@@ -154,10 +147,10 @@ void space_measure(struct space *space, uint64_t record_bytes, uint64_t free_byt
  * as long as such output can explain the difference. */
 void space_correct(struct usage total, uint64_t *usable_bytes, struct henge_space *disk) {
     const uint64_t seen = disk->free_bytes + total.stored_bytes;
-    *usable_bytes = larger(seen, smaller(*usable_bytes, seen + total.borrowed_bytes));
+    *usable_bytes = max_of(seen, min_of(*usable_bytes, seen + total.borrowed_bytes));
     const uint64_t taken = total.stored_bytes + total.reserve_bytes;
     disk->stored_bytes = total.stored_bytes;
-    disk->free_bytes = larger(*usable_bytes, taken) - taken;
+    disk->free_bytes = max_of(*usable_bytes, taken) - taken;
 }
 
 bool space_allows_reopen(const struct database *database) {

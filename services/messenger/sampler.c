@@ -11,6 +11,7 @@
  * A silence check (detector_check_silence) comes much sooner, and only from a replica's messenger.
  * That also expects input after a steady stream of messages, which covers a primary that only sends
  * requests to this member. */
+#include "base/min_max.h"
 #include "core/service/node_hints.h"
 #include "services/messenger/messenger_internal.h"
 
@@ -40,8 +41,8 @@ void messenger_watch_silence(struct henge_messenger *messenger) {
 static uint64_t first_silence_check_ns(const struct henge_messenger *messenger) {
     const struct henge_config *config = messenger->env->config;
     return messenger->sampler.watches_silence && messenger->is_managed
-               ? time_later(config->probe_period_ms * NS_PER_MS / 10,
-                            config->topology_stall_ms * NS_PER_MS / 30)
+               ? max_of(config->probe_period_ms * NS_PER_MS / 10,
+                        config->topology_stall_ms * NS_PER_MS / 30)
                : 0;
 }
 
@@ -108,7 +109,7 @@ static void sample(struct henge_messenger *messenger, struct connection *connect
     /* The samples that it has skipped had no input. */
     const uint64_t intervals =
         monitor->inactive_ns != 0 ? (walk->now_ns - monitor->inactive_ns) / walk->interval_ns : 1;
-    const uint64_t shift = time_earlier(time_later(intervals, 1), HISTORY_SAMPLES);
+    const uint64_t shift = min_of(max_of(intervals, 1), HISTORY_SAMPLES);
     monitor->input_history = (uint8_t)(monitor->input_history << shift | (bytes != 0));
     monitor->inactive_ns = 0;
     if (bytes != 0) {
@@ -130,10 +131,10 @@ static void sample_all(struct henge_messenger *messenger, uint64_t now_ns) {
     const uint64_t period_ns = messenger->env->config->probe_period_ms * NS_PER_MS;
     const uint64_t silence_ns = first_silence_check_ns(messenger);
     const uint64_t interval_ns =
-        time_earlier(period_ns / 8, silence_ns != 0 ? silence_ns / 2 : TIME_NEVER);
+        min_of(period_ns / 8, silence_ns != 0 ? silence_ns / 2 : TIME_NEVER);
     struct walk walk = {.now_ns = now_ns,
                         .interval_ns = interval_ns,
-                        .elapsed_ns = time_earlier(now_ns - sampler->sampled_ns, interval_ns),
+                        .elapsed_ns = min_of(now_ns - sampler->sampled_ns, interval_ns),
                         .hint_ns = messenger->is_managed ? period_ns * 3 / 4 : period_ns * 3 / 2,
                         .silence_ns = silence_ns};
     for (struct list_link *link = sampler->active.next; link != &sampler->active;) {
@@ -162,7 +163,7 @@ static void check_all(struct henge_messenger *messenger, uint64_t now_ns) {
     for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
         struct connection *connection = LIST_ITEM(link, struct connection, live);
         link = link->next;
-        upkeep_check(messenger, connection, time_earlier(elapsed_ns, IDLE_CHECK_NS));
+        upkeep_check(messenger, connection, min_of(elapsed_ns, IDLE_CHECK_NS));
         if (checks_links && connection->state != CONNECTION_CLOSING) {
             links_check(messenger, view, connection, now_ns);
         }

@@ -1,6 +1,7 @@
 /* services/replica/replica.c - the public functions that take a replica. */
 #include "base/caller_struct.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "io/transport/descriptor_set.h"
 #include "ring/partitions.h"
 #include "services/replica/background/background.h"
@@ -32,9 +33,8 @@ static enum henge_status options_complete(struct henge_replica_options *options,
     options->repair_interval_s = (uint32_t)or_default(options->repair_interval_s, 3600);
     options->tombstone_age_s = (uint32_t)or_default(options->tombstone_age_s, 3600);
     const uint64_t largest = (uint64_t)options->key_bytes_max + options->value_bytes_max;
-    options->memory_bytes_max =
-        time_later(or_default(options->memory_bytes_max, 256 << 20),
-                   time_later(LARGEST_OPERATIONS * largest, MEMORY_BYTES_MIN));
+    options->memory_bytes_max = max_of(or_default(options->memory_bytes_max, 256 << 20),
+                                       max_of(LARGEST_OPERATIONS * largest, MEMORY_BYTES_MIN));
     if (options->storages == NULL || options->shards > HENGE_SHARDS_MAX) {
         return fail(HENGE_INVALID, "a replica needs between 1 and 128 storages", reason);
     }
@@ -136,8 +136,8 @@ static enum henge_status replica_open(struct henge_replica *replica,
 static void store_stream_rate(struct henge_replica *replica, uint64_t bytes_per_s) {
     /* Below this, a single page would take minutes. */
     const uint64_t minimum = (uint64_t)replica->options.shards * PAGE_BYTES_MIN / 4;
-    const uint64_t rate = time_later(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum);
-    counter_set(&replica->stream_bytes_per_s, time_earlier(rate, INT64_MAX));
+    const uint64_t rate = max_of(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum);
+    counter_set(&replica->stream_bytes_per_s, min_of(rate, INT64_MAX));
 }
 
 static struct henge_replica *replica_allocate(struct henge_node *node,

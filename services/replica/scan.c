@@ -1,4 +1,5 @@
 /* services/replica/scan.c - the public function that requests a page of a scan. */
+#include "base/min_max.h"
 #include "henge/scan.h"
 #include "base/caller_struct.h"
 #include "services/replica/intake.h"
@@ -29,8 +30,7 @@ bool scan_read(const struct henge_replica *replica, const struct henge_scan *giv
         return false;
     }
     caller_struct_read(&scan, sizeof(scan), FIRST_BYTES, given);
-    scan.keys_max =
-        scan.keys_max != 0 ? (uint32_t)time_earlier(scan.keys_max, HENGE_PAGE_KEYS_MAX) : PAGE_KEYS;
+    scan.keys_max = scan.keys_max != 0 ? min_of(scan.keys_max, HENGE_PAGE_KEYS_MAX) : PAGE_KEYS;
     *scan_out = scan;
     return scan.done != NULL && fits_kind(&scan) &&
            is_valid_bound(replica, scan.from, scan.from_bytes) &&

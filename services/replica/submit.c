@@ -1,5 +1,6 @@
 /* services/replica/submit.c - the public functions that start and cancel an operation. */
 #include "base/caller_struct.h"
+#include "base/min_max.h"
 #include "services/replica/intake.h"
 #include "services/replica/requests/requests.h"
 
@@ -46,13 +47,13 @@ static enum henge_status submit(struct henge_shard *shard, const struct henge_op
         shard->queues.held_ns = shard->submitted_ns;
     }
     const uint64_t end_ns = shard->submitted_ns + timeout_ns;
-    struct operation *operation = queue_add_with(
-        shard, hash, given, terms, end_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+    struct operation *operation = queue_add_with(shard, hash, given, terms,
+                                                 end_ns - min_of(timeout_ns / 8, CUTOFF_MARGIN_NS));
     if (operation == NULL) {
         return HENGE_FULL;
     }
     operation->submitted_ns = shard->submitted_ns;
-    operation->deadline_ns = end_ns - time_earlier(timeout_ns / 32, TICK_NS);
+    operation->deadline_ns = end_ns - min_of(timeout_ns / 32, TICK_NS);
     operation->charge = budget_take(&shard->budgets, charge);
     if (given->ticket_out != NULL) {
         operation->has_ticket = true;

@@ -1,4 +1,5 @@
 /* services/topology/poll.c - henge_topology_poll, and this member's report to the coordinators. */
+#include "base/min_max.h"
 #include "services/topology/member/extensions.h"
 #include "services/topology/member/topology_internal.h"
 
@@ -181,9 +182,9 @@ static void fork_check(struct henge_topology *topology) {
     }
     uint64_t epoch = counter_get(topology->env->gossip.conflict_epoch);
     if (topology_record_contradicts(record, &topology->seen)) {
-        epoch = time_later(epoch, topology->seen.epoch);
+        epoch = max_of(epoch, topology->seen.epoch);
     }
-    topology->report.fork_epoch = time_later(topology->report.fork_epoch, epoch);
+    topology->report.fork_epoch = max_of(topology->report.fork_epoch, epoch);
     topology->seen = topology_record_trace(record, topology->env->config->name);
 }
 

@@ -4,6 +4,7 @@
  * The sender of an OFFER, ASK or MISSING repeats it for as long as it matters, so any datagram may
  * be dropped, including when memory runs out. */
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 
 #define RETRY_NS (250 * NS_PER_MS)
@@ -92,7 +93,7 @@ static uint64_t request_markers(struct henge_transfers *transfers, struct store_
         message_add_range(&message, (struct range){0, 0});
         message_flush(&message);
         peer->request_wait_ns =
-            time_earlier(peer->request_wait_ns * 3 / 2 + RETRY_NS / 2, REQUEST_LAST_NS);
+            min_of(peer->request_wait_ns * 3 / 2 + RETRY_NS / 2, REQUEST_LAST_NS);
         peer->request_ns = transfers->now_ns + peer->request_wait_ns;
     }
     return peer->request_ns;
@@ -324,7 +325,7 @@ static void send_offer(struct henge_transfers *transfers, struct store_peer *pee
     message_flush(&message);
     peer->offer_from =
         count < peer->debt.count ? peer->debt.all[(first + count) % peer->debt.count].last : 0;
-    peer->offer_wait_ns = time_earlier(2 * peer->offer_wait_ns + OFFER_FIRST_NS, OFFER_LAST_NS);
+    peer->offer_wait_ns = min_of(2 * peer->offer_wait_ns + OFFER_FIRST_NS, OFFER_LAST_NS);
     peer->offer_ns = transfers->now_ns + peer->offer_wait_ns;
 }
 

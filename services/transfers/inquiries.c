@@ -11,6 +11,7 @@
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
  * Running out of memory only delays them. */
+#include "base/min_max.h"
 #include "services/transfers/transfers_internal.h"
 
 #define SILENT_NS (3 * NS_PER_S)
@@ -264,8 +265,7 @@ static void retry(struct henge_transfers *transfers) {
     transfers->plan_from = 0;
     transfers->is_planned = !has_memory;
     transfers->retry_ns = has_memory ? TIME_NEVER : transfers->now_ns + RETRY_FIRST_NS;
-    transfers->retry_wait_ns =
-        time_earlier(transfers->retry_wait_ns * 2 + RETRY_FIRST_NS, RETRY_LAST_NS);
+    transfers->retry_wait_ns = min_of(transfers->retry_wait_ns * 2 + RETRY_FIRST_NS, RETRY_LAST_NS);
 }
 
 void inquiries_step(struct henge_transfers *transfers) {
@@ -332,7 +332,7 @@ static void take_answer(struct henge_transfers *transfers, struct inquiry *inqui
         if (!ranges_remove(&transfers->begun, &transfers->memory, rest)) {
             return;
         }
-        transfers->plan_from = time_earlier(transfers->plan_from, rest.first);
+        transfers->plan_from = min_of(transfers->plan_from, rest.first);
         transfers->is_planned = false;
         range->last = entry->range.last;
     }

@@ -1,5 +1,6 @@
 /* anti_entropy.c - see anti_entropy.h. */
 #include "membership/protocol/dissemination/anti_entropy.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/state/cluster_merge.h"
@@ -71,7 +72,7 @@ static void report_convergence(const struct node_state *state, uint64_t peer_age
     const struct membership_observer *observer = &state->observer;
     const uint64_t own_age_ns = state->now_ns - state->table.fingerprint_since_ns;
     const uint64_t longer_ns = own_age_ns > peer_age_ns ? own_age_ns : peer_age_ns;
-    const uint64_t shorter_ns = time_earlier(own_age_ns, peer_age_ns);
+    const uint64_t shorter_ns = min_of(own_age_ns, peer_age_ns);
     if (shorter_ns <= recent_ns(state) && observer->on_convergence != NULL) {
         observer->on_convergence(observer->context, longer_ns - shorter_ns);
     }

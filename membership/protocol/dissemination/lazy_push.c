@@ -1,5 +1,6 @@
 /* lazy_push.c - see lazy_push.h. */
 #include "membership/protocol/dissemination/lazy_push.h"
+#include "base/min_max.h"
 #include "membership/protocol/exchange/snapshot.h"
 #include "membership/state/node_state.h"
 #include "membership/state/targets.h"
@@ -24,8 +25,7 @@ void lazy_push_init(struct lazy_push *push) {
 static uint64_t hold_ns(const struct node_state *state, uint32_t members) {
     const uint64_t period_ns = state->settings.probe_period_ns;
     return state->settings.gossip_tick_ns +
-           time_earlier(period_ns / HOLD_MEMBERS_PER_PERIOD * members,
-                        HOLD_PERIODS_MAX * period_ns);
+           min_of(period_ns / HOLD_MEMBERS_PER_PERIOD * members, HOLD_PERIODS_MAX * period_ns);
 }
 
 uint64_t lazy_push_pause_ns(const struct node_state *state, uint32_t members) {
@@ -36,7 +36,7 @@ uint64_t lazy_push_pause_ns(const struct node_state *state, uint32_t members) {
  * lower rate of joins is already a burst. */
 static uint64_t drain_ns(uint32_t members) {
     const uint64_t member_ns = NS_PER_S / JOIN_BURST_PER_S;
-    return time_later(member_ns, member_ns * members / JOIN_BURST_CLUSTER);
+    return max_of(member_ns, member_ns * members / JOIN_BURST_CLUSTER);
 }
 
 /* The bucket holds more than JOIN_BURST_MEMBERS, so that a gap in the burst, which a round of
@@ -46,8 +46,8 @@ bool lazy_push_holds_back(struct lazy_push *push, struct node_state *state) {
     const uint64_t burst_ns = JOIN_BURST_MEMBERS * member_ns;
     const uint64_t gap_ns = lazy_push_pause_ns(state, table_size(&state->table));
     const uint64_t drained_ns = (now_ns - push->arrived_ns) / node_state_scaled_ns(state, 1);
-    push->level_ns -= time_earlier(drained_ns, push->level_ns);
-    push->level_ns = time_earlier(push->level_ns + member_ns, burst_ns + gap_ns);
+    push->level_ns -= min_of(drained_ns, push->level_ns);
+    push->level_ns = min_of(push->level_ns + member_ns, burst_ns + gap_ns);
     push->arrived_ns = now_ns;
     if (push->level_ns <= burst_ns || !state->settings.profile->is_event_driven) {
         return false;

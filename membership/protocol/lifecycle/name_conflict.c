@@ -1,5 +1,6 @@
 /* name_conflict.c - see name_conflict.h. */
 #include "membership/protocol/lifecycle/name_conflict.h"
+#include "base/min_max.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 #include <string.h>
@@ -80,7 +81,7 @@ void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
 
 void name_conflict_paused(struct name_conflict *conflict, const struct node_state *state) {
     stop_asking(conflict);
-    conflict->seniority = time_later(conflict->seniority, node_state_wall_ms(state));
+    conflict->seniority = max_of(conflict->seniority, node_state_wall_ms(state));
 }
 
 static struct conflict_outcome keep_name(struct name_conflict *conflict, uint64_t generation) {

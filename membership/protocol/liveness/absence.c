@@ -1,5 +1,6 @@
 /* absence.c - see absence.h. */
 #include "membership/protocol/liveness/absence.h"
+#include "base/min_max.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/node_state.h"
@@ -7,10 +8,6 @@
 #include <string.h>
 
 enum side { SIDE_MINORITY, SIDE_UNCLEAR /* or the split is exactly even */, SIDE_MAJORITY };
-
-static uint32_t smaller(uint32_t left, uint32_t right) {
-    return left < right ? left : right;
-}
 
 static bool is_recent(const struct node_state *state, uint64_t at_ns) {
     return at_ns != 0 && state->now_ns - at_ns <= RETURNS_PERIODS * state->settings.probe_period_ns;
@@ -29,8 +26,8 @@ void absence_lost(struct absence *absence, const struct node_state *state,
         partition->returned_count = 0;
     }
     partition->lost_ns = state->now_ns;
-    partition->least_live = smaller(partition->least_live, table_size(&state->table));
-    partition->least_alive = smaller(partition->least_alive, state->table.statuses[HENGE_ALIVE]);
+    partition->least_live = min_of(partition->least_live, table_size(&state->table));
+    partition->least_alive = min_of(partition->least_alive, state->table.statuses[HENGE_ALIVE]);
 }
 
 static uint32_t returned_word(uint64_t name_hash, uint32_t bit) {
@@ -160,7 +157,7 @@ uint32_t absence_side(const struct absence *absence, const struct node_state *st
         return 1;
     }
     const uint32_t here = members_here(absence, state);
-    return absence->partition.lost_ns != 0 ? smaller(here, absence->partition.least_alive) : here;
+    return absence->partition.lost_ns != 0 ? min_of(here, absence->partition.least_alive) : here;
 }
 
 /* `sender_side` is 0 if the report does not state it. */

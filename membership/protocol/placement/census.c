@@ -1,5 +1,6 @@
 /* census.c - see census.h. */
 #include "membership/protocol/placement/census.h"
+#include "base/min_max.h"
 #include "membership/state/merge.h"
 #include "membership/state/suspicion.h"
 #include "membership/wire/wire.h"
@@ -176,7 +177,7 @@ static void end_round(struct census *census, struct node_state *state) {
     /* A random start keeps the same silent members from getting all the streams in every round. */
     census->first = (uint32_t)random_below(&state->random, census->count);
     census->due_ns = state->now_ns + census->backoff_ns;
-    census->backoff_ns = time_earlier(2 * census->backoff_ns, state->settings.probe_period_ns / 2);
+    census->backoff_ns = min_of(2 * census->backoff_ns, state->settings.probe_period_ns / 2);
 }
 
 void census_step(struct census *census, struct node_state *state, struct stream_payloads *payloads,

@@ -19,6 +19,7 @@
  * disconnected in favor of a new connection: see newcomers.h. */
 #include "servers/frontend/connections/client.h"
 
+#include "base/min_max.h"
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/routing/routing.h"
@@ -43,14 +44,6 @@ enum {
     TURN_MS = 4,     /* then the engine is polled, because an operation needs several polls */
     GAVE_UP_MS = 100 /* see has_given_up */
 };
-
-static size_t smaller(size_t a, size_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t earlier(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 static void touch(struct client *client) {
     if (!client->is_ready) {
@@ -163,7 +156,7 @@ static bool reserve_input(struct client *client) {
 
 static size_t read_input(struct client *client, size_t limit) {
     struct buffer *in = &client->in;
-    const size_t room = smaller(in->room - in->end, limit);
+    const size_t room = min_of(in->room - in->end, limit);
     const ssize_t got = client->tls != NULL ? tls_read(client->tls, in->memory + in->end, room)
                                             : read(client->fd, in->memory + in->end, room);
     in->end += got > 0 ? (size_t)got : 0;
@@ -208,7 +201,7 @@ bool client_send(struct client *client, size_t *moved) {
     struct buffer *out = &replies->out;
     for (size_t left = TURN_BYTES;;) {
         replies_flush(replies);
-        const size_t size = smaller(buffer_size(out), left);
+        const size_t size = min_of(buffer_size(out), left);
         if (size == 0) {
             return buffer_size(out) > 0;
         }
@@ -351,11 +344,11 @@ static void client_turn(struct client *client) {
         TAILQ_INSERT_TAIL(&clients->waiting, client, waiting);
     }
     if (session->wait.cause != FOR_NOTHING) {
-        clients->retry_ms = earlier(clients->retry_ms, session->wait.deadline_ms);
+        clients->retry_ms = min_of(clients->retry_ms, session->wait.deadline_ms);
     }
     if (session->wait.cause == FOR_MEMORY) {
-        clients->retry_ms = earlier(clients->retry_ms, clients->now_ms + EVICTION_MS);
-        clients->unused_bytes = smaller(clients->unused_bytes, buffers_unused() + HEAVY_BYTES);
+        clients->retry_ms = min_of(clients->retry_ms, clients->now_ms + EVICTION_MS);
+        clients->unused_bytes = min_of(clients->unused_bytes, buffers_unused() + HEAVY_BYTES);
     }
     if (is_over && !client->is_ready) {
         close_client(client);
@@ -488,7 +481,7 @@ static bool has_given_up(const struct client *client) {
         return false;
     }
     const uint32_t hangup_age_ms = info.tcpi_state == TCP_CLOSE_WAIT ? info.tcpi_last_ack_recv : 0;
-    return smaller(info.tcpi_last_data_recv, info.tcpi_last_data_sent) >=
+    return min_of(info.tcpi_last_data_recv, info.tcpi_last_data_sent) >=
            (size_t)hangup_age_ms + GAVE_UP_MS;
 }
 

@@ -6,6 +6,7 @@
 #ifndef SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 #define SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
 
+#include "base/min_max.h"
 #include "services/replica/dispatch/dispatch.h"
 #include "services/replica/storage/walker.h"
 
@@ -20,15 +21,15 @@ enum {
 /* Returns the size of a page of values at the present rate. A copy has one page in flight, so it
  * reaches that rate even if each page takes a sixteenth of a second in a busy cluster. */
 static inline uint32_t page_bytes_paced(const struct henge_shard *shard, uint32_t bytes_max) {
-    const uint64_t bytes = time_earlier(pacer_rate(shard) / 16, PAGE_BYTES_MAX);
-    return (uint32_t)time_earlier(time_later(bytes, PAGE_BYTES_MIN), bytes_max);
+    const uint64_t bytes = min_of(pacer_rate(shard) / 16, PAGE_BYTES_MAX);
+    return (uint32_t)min_of(max_of(bytes, PAGE_BYTES_MIN), bytes_max);
 }
 
 /* Returns the length of a scan that is charged to the budget. Tasks take turns by the page, so it
  * has to shrink with the pages of values, or it would take most of a small budget from them. */
 static inline uint32_t page_records_paced(const struct henge_shard *shard) {
     const uint32_t records = page_bytes_paced(shard, PAGE_BYTES_MAX) / (SCAN_COST_BYTES / 2);
-    return (uint32_t)time_earlier(records, page_scaled(shard, PAGE_RECORDS));
+    return min_of(records, page_scaled(shard, PAGE_RECORDS));
 }
 
 /* --- source.c --- */

@@ -15,6 +15,7 @@
  * Either side may end a page within a large group (listing.h). The rest of that group is then
  * compared in slices. */
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 
 enum { SEGMENT_RECORDS = 16, STEP_BUCKETS = 4096, PULL_KEYS_BYTES_MIN = 256 };
@@ -63,7 +64,7 @@ static struct pacer *receiving(struct henge_shard *shard) {
 }
 
 static enum task_class class_of(struct henge_shard *shard, const struct copy *copy) {
-    const uint64_t hash = time_later(copy->cursor.hash, copy->options.first);
+    const uint64_t hash = max_of(copy->cursor.hash, copy->options.first);
     const enum task_class class = pacer_classify(shard, hash, copy->options.is_restore);
     return copy->options.is_scrub ? TASK_SCRUB : copy->options.is_repair ? TASK_RECOVERY : class;
 }
@@ -134,7 +135,7 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
                 struct byte_buffer *body, bool is_built,
                 void (*ended)(struct henge_shard *, void *, const struct answer *)) {
     const struct request request = {.kind = kind,
-                                    .token = time_later(copy->options.epoch, shard->epoch),
+                                    .token = max_of(copy->options.epoch, shard->epoch),
                                     .flags = (copy->options.is_restore ? REQUEST_RESTORES : 0) |
                                              (kind == REQUEST_COPY ? REQUEST_WANTS_FLOOR : 0),
                                     .body = body->bytes,
@@ -171,11 +172,9 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
         const bool has_timed_out = 2 * elapsed_ns >= copy->timeout_ms * NS_PER_MS;
         copy->timeout_ms <<= has_timed_out && copy->timeout_ms < TIMEOUT_MS_MAX;
     } else if (elapsed_ns > SLOW_ANSWER_NS) {
-        shard->page_bytes =
-            (uint32_t)time_later((uint64_t)shard->page_bytes / 4 * 3, PAGE_BYTES_MIN);
+        shard->page_bytes = (uint32_t)max_of((uint64_t)shard->page_bytes / 4 * 3, PAGE_BYTES_MIN);
     } else if (elapsed_ns < SLOW_ANSWER_NS / 2) {
-        shard->page_bytes =
-            (uint32_t)time_earlier((uint64_t)shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
+        shard->page_bytes = (uint32_t)min_of((uint64_t)shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
     }
     return answer->status == ANSWER_DONE || is_incomplete;
 }
@@ -250,7 +249,7 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
         !has_lost_range(shard, copy)) {
         batch = commit_open_as(shard, BATCH_MERGE, copy->task.class);
         copy->pulled += answer->next;
-        copy->pull_keys_bytes = time_later(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
+        copy->pull_keys_bytes = max_of(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
     }
     while (batch != NULL && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);

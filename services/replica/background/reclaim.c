@@ -12,6 +12,7 @@
  * tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
  * it to all owners first. It also does that while an owner is unverified, and may have lost it. */
 #include "services/replica/background/reclaim.h"
+#include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "services/replica/dispatch/dispatch.h"
 
@@ -107,8 +108,7 @@ static void expired(struct henge_shard *shard, struct turn *turn, const struct k
         /* The clocks disagree with its version. The limit lets it follow their correction. */
         const uint64_t now_ms = shard_wall_ms(shard);
         const uint64_t left_ms = time_later(value_in(&queue->base).expires_ms, now_ms) - now_ms;
-        retry_after(shard, reclaim,
-                    (time_earlier(left_ms, CLOCK_SKEW_NS / NS_PER_MS) + 1) * NS_PER_MS);
+        retry_after(shard, reclaim, (min_of(left_ms, CLOCK_SKEW_NS / NS_PER_MS) + 1) * NS_PER_MS);
     }
 }
 
@@ -141,7 +141,7 @@ static bool are_all_verified(struct henge_shard *shard, const struct henge_quoru
             const struct peer_link *link = link_for(shard, slot, hash);
             const struct topology_member *owner = roster_at(shard->view, slot);
             are_verified &= link != NULL && owner != NULL &&
-                            link->verified_epoch >= time_later(owner->status_epoch, 1);
+                            link->verified_epoch >= max_of(owner->status_epoch, 1);
         }
     }
     return are_verified || MUTANT(FORGETS_ON_UNVERIFIED);
@@ -180,8 +180,8 @@ static uint64_t age_of(const struct henge_shard *shard, struct henge_record_vers
 }
 
 static uint64_t backoff_ns(const struct henge_shard *shard, struct henge_record_version version) {
-    const uint64_t age_ns = time_later(age_of(shard, version), BACKOFF_DIVISOR * RETRY_NS);
-    return time_earlier(age_ns, garbage_age_ns(shard)) / BACKOFF_DIVISOR;
+    const uint64_t age_ns = max_of(age_of(shard, version), BACKOFF_DIVISOR * RETRY_NS);
+    return min_of(age_ns, garbage_age_ns(shard)) / BACKOFF_DIVISOR;
 }
 
 static void note_waiting(struct reclaims *reclaims, uint64_t written_ns, uint64_t retry_ns) {

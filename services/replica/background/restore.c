@@ -22,6 +22,7 @@
  *
  * The piece is then restored except for the listed keys that still lack their version. Those may
  * have a committed write on the skipped owner alone, so they wait for it or for a newer write. */
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 #include "services/replica/background/shortfall.h"
 #include "services/replica/recovery/outage.h"
@@ -237,7 +238,7 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
 static bool fit_piece(const struct henge_shard *shard, enum henge_ring_which which,
                       struct hash_range *piece) {
     const struct pieces pieces = {.ring = henge_view_ring(shard->view, which)};
-    piece->last = time_earlier(piece->last, pieces_last(pieces, piece->first));
+    piece->last = min_of(piece->last, pieces_last(pieces, piece->first));
     return ring_has_owner(shard->view, which, piece->first, shard->self);
 }
 
@@ -300,8 +301,7 @@ static void walk(struct henge_shard *shard, struct task *task) {
     if (next == NULL || restore->is_at_end || !may_restore(shard)) {
         walk_end(shard);
     } else {
-        piece_begin(shard,
-                    (struct hash_range){time_later(next->first, restore->cursor), next->last});
+        piece_begin(shard, (struct hash_range){max_of(next->first, restore->cursor), next->last});
     }
 }
 

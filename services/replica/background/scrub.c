@@ -22,6 +22,7 @@
  * An unverified storage (continuity.h) is compared by a retry of all hashes. That includes the
  * owners that are catching up, and a piece fails unless it has been compared with some owner. */
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 #include "services/replica/network/relay.h"
 
@@ -152,7 +153,7 @@ static void retry_advanced(struct henge_shard *shard, bool has_failed) {
     }
     if (is_empty(retry->now)) {
         const uint64_t taken_ns = has_failed ? 0 : shard->now_ns - scrub->retry_began_ns;
-        retry->due_ns = shard->now_ns + time_later(RETRY_PAUSE_NS, taken_ns);
+        retry->due_ns = shard->now_ns + max_of(RETRY_PAUSE_NS, taken_ns);
     }
 }
 
@@ -256,7 +257,7 @@ static bool list_next(struct henge_shard *shard) {
     for (uint32_t i = 0; i < RANGES_PER_STEP && (walk = due_walk(shard)) != NULL; i++) {
         const uint64_t first = walk->now.first;
         *piece = (struct piece){.walk = walk,
-                                .last = time_earlier(pieces_last(pieces, first), walk->now.last),
+                                .last = min_of(pieces_last(pieces, first), walk->now.last),
                                 .route = current_owners(shard->view, first),
                                 .rings_epoch = rings_epoch(shard)};
         if (henge_route_has(&piece->route, shard->self)) {

@@ -9,6 +9,7 @@
  *
  * A check needs all owners. While one is down or runs an older release, the entry is parked, after
  * a rewrite if an owner that is up has missed this shard's last write. */
+#include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 #include "services/replica/network/relay.h"
@@ -30,7 +31,7 @@ struct attempt {
 /* The throttle applies, as to other work that restores a copy. The budget of bytes does not,
  * because a repair pass may have used it up. */
 static uint32_t turns_max(const struct henge_shard *shard) {
-    return (uint32_t)time_later((uint64_t)(TURNS_MAX * background_share(shard)), TURNS_MAX / 4);
+    return (uint32_t)max_of((uint64_t)(TURNS_MAX * background_share(shard)), TURNS_MAX / 4);
 }
 
 struct outlook {

@@ -2,6 +2,7 @@
  *
  * Requests are queued until the budgets of bandwidth, memory and time allow them, and are admitted
  * only then. One whose sender has stopped waiting is dropped without a read. */
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 
 enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SEGMENT_BYTES = 16, WAVE_GETS_MAX = 16 };
@@ -68,7 +69,7 @@ static void finish(struct henge_shard *shard, struct serving *serving, enum answ
 static bool is_awaited(struct henge_shard *shard, const struct serving *serving) {
     return shard->now_ns < serving->respondent.deadline_ns &&
            answers_admit(shard, sender_id(serving->respondent.id),
-                         time_later(pacer_of(shard, PACER_SENDING)->largest_bytes, LARGE_BYTES));
+                         max_of(pacer_of(shard, PACER_SENDING)->largest_bytes, LARGE_BYTES));
 }
 
 /* A request for keys that another shard stores would get an incomplete answer. */
@@ -193,11 +194,11 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
         return;
     }
     serving->is_incomplete |= call->is_incomplete;
-    serving->floor = time_earlier(serving->floor, shard->floor.value);
+    serving->floor = min_of(serving->floor, shard->floor.value);
     serving->newest = version_newer(serving->newest, record_in(&call->output).version);
     if (serving->values > 0 &&
         (call->status == HENGE_NO_MEMORY || serving->body.size >= serving->page.bytes_max)) {
-        serving->taken = time_earlier(serving->taken, offset);
+        serving->taken = min_of(serving->taken, offset);
         serving->is_cut = true;
     } else if (call->status != HENGE_OK) {
         serving->status = answer_of(call->status);
@@ -236,7 +237,7 @@ static void reveal(struct henge_shard *shard, struct serving *serving) {
 /* Returns about as many gets as it takes to fill the page. */
 static uint64_t wave_gets(const struct serving *serving) {
     const uint64_t size = serving->body.size, left = serving->page.bytes_max - size;
-    return time_earlier(left * serving->values / (size + 1) + 1, WAVE_GETS_MAX);
+    return min_of(left * serving->values / (size + 1) + 1, WAVE_GETS_MAX);
 }
 
 /* A disk serves its calls in turn, so a page gets its share of one by the number that it queues. */
@@ -307,7 +308,7 @@ static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
         return false;
     }
     const uint64_t epoch =
-        time_later(is_new ? shard->view->topology->record.change_epoch : 0, member->status_epoch);
+        max_of(is_new ? shard->view->topology->record.change_epoch : 0, member->status_epoch);
     /* Replication will need the connection to this shard anyway. */
     struct peer_link *link = link_for(shard, slot, shard_lane(shard).first);
     if (link != NULL && link->reached_epoch != epoch &&

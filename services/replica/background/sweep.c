@@ -7,6 +7,7 @@
  * Keys are reclaimed within the share of TASK_GARBAGE, and beyond it as far as writes have paid for
  * that (garbage_debt.h). A range is scanned if the index had no capacity for some of its keys, or
  * if this shard has just become its primary. */
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 #include "services/replica/background/reclaim.h"
 
@@ -105,7 +106,7 @@ static bool skip_others(struct henge_shard *shard, struct walker *walker) {
 
 /* Writes pay for a scan only while that finds enough. */
 static uint64_t steps_owed(const struct henge_shard *shard, const struct sweep *sweep) {
-    return sweep->is_dense ? time_earlier(shard->garbage.debt.steps, reclaims_max(shard)) : 0;
+    return sweep->is_dense ? min_of(shard->garbage.debt.steps, reclaims_max(shard)) : 0;
 }
 
 /* A page has to find as many keys as the writes have paid for meanwhile. */
@@ -116,7 +117,7 @@ static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {
         walker_stop(shard, walker);
         return 0;
     }
-    return (uint32_t)time_later(page_scaled(shard, PAGE_RECORDS), steps_owed(shard, sweep));
+    return (uint32_t)max_of(page_scaled(shard, PAGE_RECORDS), steps_owed(shard, sweep));
 }
 
 /* Returns whether the record can be reclaimed now. One from a clock that is far ahead has to be
@@ -150,7 +151,7 @@ static void visit(struct henge_shard *shard, struct walker *walker,
         garbage_debt_forgive(&shard->garbage.debt, found);
     }
     sweep->is_dense = own > 0 ? found * DENSE_RECORDS >= own : sweep->is_dense;
-    const uint64_t in_vain = examined - time_earlier(found * DENSE_RECORDS, examined);
+    const uint64_t in_vain = examined - min_of(found * DENSE_RECORDS, examined);
     sweep->rested_ns = shard->now_ns + in_vain * REST_NS_PER_RECORD;
     sweep->visited_ns = shard_steady_ns(shard);
     walker_pass(shard, walker);

@@ -20,6 +20,7 @@
  * tombstone, and the records of an answer have no key. With KIND_HAS_TERMS, the values of an
  * operation and of its result end as operation_terms.h describes, and neither is a tombstone. */
 #include "services/replica/dispatch/forward.h"
+#include "base/min_max.h"
 #include "services/replica/network/routes.h"
 
 enum {
@@ -110,8 +111,8 @@ HOT_PATH static void forwarded(struct henge_shard *shard, void *owner,
     } else {
         /* On a busy key, some write is always about to expire. The next batch must have enough time
          * to start, or none ever would. */
-        queue->lead_ns = time_earlier(2 * (shard->now_ns - queue->began_ns), CUTOFF_MARGIN_NS);
-        queue->wanted_bytes = (uint32_t)time_earlier(answer->next, WIRE_MESSAGE_BYTES_MAX);
+        queue->lead_ns = min_of(2 * (shard->now_ns - queue->began_ns), CUTOFF_MARGIN_NS);
+        queue->wanted_bytes = (uint32_t)min_of(answer->next, WIRE_MESSAGE_BYTES_MAX);
         queue_retry(shard, queue);
     }
 }
@@ -230,7 +231,7 @@ static struct call *send_batch(struct henge_shard *shard, struct key_queue *queu
         .body = body.bytes,
         .body_bytes = body.size,
         .shared = byte_buffer_shared(&body),
-        .timeout_ms = (uint32_t)time_earlier(remaining_ms + 1, INT32_MAX) + ANSWER_MS};
+        .timeout_ms = (uint32_t)min_of(remaining_ms + 1, INT32_MAX) + ANSWER_MS};
     route.is_repeatable = !may_write;
     route.patience_ns = OVERDUE_NS << queue->stalls;
     struct call *call = route_send(shard, &route, &request, forwarded, queue);
@@ -241,8 +242,7 @@ static struct call *send_batch(struct henge_shard *shard, struct key_queue *queu
 HOT_PATH void forward_begin(struct henge_shard *shard, struct key_queue *queue) {
     const struct batch_summary batch =
         choose_batch(queue, forward_is_fenced(shard, queue->primary));
-    const size_t bytes =
-        time_later(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
+    const size_t bytes = max_of(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
     const bool has_replica = peer_at(shard, queue->primary)->shards > 0;
     const struct route route = route_to(shard, queue->primary, queue->hash);
     if (has_replica &&

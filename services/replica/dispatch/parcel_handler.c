@@ -1,5 +1,6 @@
 /* parcel_handler.c - see parcel_handler.h. */
 #include "services/replica/dispatch/parcel_handler.h"
+#include "base/min_max.h"
 #include "services/replica/dispatch/forward.h"
 #include "services/replica/network/routes.h"
 
@@ -11,7 +12,7 @@ static void serve_parcel(struct henge_shard *shard, struct parcel *parcel) {
     struct request request = parcel->request;
     struct shared_bytes *held = parcel->held;
     parcel->held = NULL;
-    request.timeout_ms -= (uint32_t)time_earlier(waited_ms, request.timeout_ms);
+    request.timeout_ms -= (uint32_t)min_of(waited_ms, request.timeout_ms);
     if (request.timeout_ms == 0 || shard->epoch == 0) {
         respond_with(shard, respondent, ANSWER_REJECTED);
     } else if (parcel->errand.slot == HENGE_NO_SLOT) {

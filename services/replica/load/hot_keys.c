@@ -7,6 +7,7 @@
  *
  * A window begins by sampling every operation, and halves that rate after each SAMPLES_PER_STRIDE.
  * A quiet shard thus counts exactly, and a busy one takes about 1,000 samples a second. */
+#include "base/min_max.h"
 #include "services/replica/load/load.h"
 
 #define WINDOW_NS (5 * NS_PER_S)
@@ -83,7 +84,7 @@ static void window_end(struct hot_keys *hot, uint64_t now_ns) {
                                     .key_bytes = candidate->key_bytes};
         if (key.operations_per_s >= HOT_PER_S_MIN &&
             candidate->operations >= hot->operations / HOT_SHARE_DIVISOR) {
-            memcpy(key.key, candidate->key, time_earlier(key.key_bytes, sizeof(key.key)));
+            memcpy(key.key, candidate->key, min_of(key.key_bytes, sizeof(key.key)));
             insert(list, &key);
         }
     }
@@ -110,13 +111,13 @@ static size_t candidate_for(struct hot_keys *hot, struct key key) {
             return i;
         }
         lowest = hot->bounds[i] < lowest_bound ? i : lowest;
-        lowest_bound = time_earlier(hot->bounds[i], lowest_bound);
+        lowest_bound = min_of(hot->bounds[i], lowest_bound);
     }
     struct hot_candidate *candidate = &hot->candidates[lowest];
     hot->hashes[lowest] = hash;
     candidate->operations = candidate->writes = 0;
     candidate->key_bytes = key.size;
-    memcpy(candidate->key, key.bytes, time_earlier(key.size, sizeof(candidate->key)));
+    memcpy(candidate->key, key.bytes, min_of(key.size, sizeof(candidate->key)));
     return lowest;
 }
 

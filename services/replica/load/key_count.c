@@ -15,6 +15,7 @@
  * down after QUICK_RECORDS.
  *
  * Only the ranges of the current ring count, so ranges that are moving in or out do no harm. */
+#include "base/min_max.h"
 #include "services/replica/load/load.h"
 #include "services/replica/storage/walker.h"
 
@@ -68,15 +69,15 @@ static uint64_t ring_of(const struct henge_shard *shard) {
 }
 
 static uint64_t piece_last(const struct henge_shard *shard, uint64_t hash) {
-    return time_earlier(pieces_last(current_pieces(shard->view), hash), hash | PIECE_MASK);
+    return min_of(pieces_last(current_pieces(shard->view), hash), hash | PIECE_MASK);
 }
 
 /* Returns how many of the hashes in (after, last] belong to this shard. The low 32 bits select it,
  * so its keys come in bursts, and in a large storage a page spans only a few of those. */
 static double hashes_between(const struct henge_shard *shard, uint64_t after, uint64_t last) {
     const struct lane lane = shard_lane(shard);
-    const uint64_t from = time_earlier(time_later((uint32_t)after, lane.first), lane.last);
-    const uint64_t until = time_earlier(time_later((uint32_t)last, lane.first), lane.last);
+    const uint64_t from = min_of(max_of((uint32_t)after, lane.first), lane.last);
+    const uint64_t until = min_of(max_of((uint32_t)last, lane.first), lane.last);
     return (double)((last >> 32) - (after >> 32)) * ((double)(lane.last - lane.first) + 1) +
            ((double)until - (double)from);
 }
@@ -105,12 +106,12 @@ static void pass_end(struct henge_shard *shard, enum henge_key_count count) {
     /* A number that moves quickly is soon outdated. It takes many writes to move it so far, so the
      * extra pass is cheap in comparison. */
     const uint64_t change = total > keys->total ? total - keys->total : keys->total - total;
-    const bool is_moving = change > time_later(total, keys->examined) / MOVING_DIVISOR;
+    const bool is_moving = change > max_of(total, keys->examined) / MOVING_DIVISOR;
     const uint64_t rest_ns = is_moving ? 0 : RESTS_PER_PASS * (shard->now_ns - keys->began_ns);
     keys->total = total;
     counter_set(&keys->result, count != HENGE_KEYS_UNKNOWN ? total << RESULT_SHIFT | count : 0);
     keys->was_slow = keys->examined > QUICK_RECORDS;
-    keys->rested_ns = shard->now_ns + time_earlier(time_later(rest_ns, REST_MIN_NS), REST_MAX_NS);
+    keys->rested_ns = shard->now_ns + min_of(max_of(rest_ns, REST_MIN_NS), REST_MAX_NS);
 }
 
 /* Ends the pass without a result. The next one does not wait for a write. */
@@ -227,7 +228,7 @@ static uint32_t page_records(const struct henge_shard *shard) {
     }
     const uint64_t records =
         (keys->sample_keys - piece->keys) * (piece->records + 1) / (piece->keys + 1);
-    return (uint32_t)time_earlier(time_later(records, PAGE_RECORDS_MIN), PAGE_RECORDS_MAX);
+    return (uint32_t)min_of(max_of(records, PAGE_RECORDS_MIN), PAGE_RECORDS_MAX);
 }
 
 static uint32_t prepare(struct henge_shard *shard, struct walker *walker) {

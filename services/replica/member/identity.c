@@ -5,6 +5,7 @@
  * the number of shards, and then with it. No request is admitted before that. A storage that has
  * the number therefore proves that all of them had the identity, and one that lacks it now is
  * missing or misplaced. The storages also save each epoch, in the background: see epoch_file.h. */
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 #include "services/replica/member/epoch_file.h"
 #include "services/topology/member/extensions.h"
@@ -27,7 +28,7 @@ static enum henge_status check_epochs(struct henge_replica *replica,
                 i, epoch, expected);
             return HENGE_CONFLICT;
         }
-        saved->epoch = time_earlier(saved->epoch, epoch);
+        saved->epoch = min_of(saved->epoch, epoch);
     }
     return HENGE_OK;
 }
@@ -117,7 +118,7 @@ static bool take_result(struct henge_replica *replica) {
     }
     const bool has_failed = atomic_load_explicit(&order->has_failed, memory_order_relaxed);
     const bool is_epoch =
-        order->kind == ORDER_SAVE && order->state.epoch > time_later(member->saved.epoch, 1);
+        order->kind == ORDER_SAVE && order->state.epoch > max_of(member->saved.epoch, 1);
     if (has_failed && order->kind == ORDER_SAVE && !is_epoch) {
         fail(replica, HENGE_SYSTEM,
              "the storage cannot save the member's identity. Check the disk and its free space, "
@@ -246,7 +247,7 @@ bool identity_step(struct henge_replica *replica) {
     set_open(replica, !is_new && state.shards == shards && member->lease_wait_ns == 0);
     if (is_new || state.shards != shards) {
         state.disk_id = disk.disk_id;
-        state.epoch = time_later(state.epoch, 1);
+        state.epoch = max_of(state.epoch, 1);
         state.shards = is_new && shards > 1 ? 0 : shards;
         issue(replica, ORDER_SAVE, state);
         return false;
@@ -259,7 +260,7 @@ bool identity_step(struct henge_replica *replica) {
         return prepare_refill(replica, disk.refill_epoch);
     }
     state.epoch = replica->shards[0]->epoch;
-    if (state.epoch > time_later(member->saved.epoch, time_later(member->attempted_epoch, 1)) &&
+    if (state.epoch > max_of(member->saved.epoch, max_of(member->attempted_epoch, 1)) &&
         replica->env->config->data_dir[0] != '\0') {
         member->attempted_epoch = state.epoch;
         issue(replica, ORDER_SAVE, state);

@@ -8,6 +8,7 @@
  * A new member need not wait, nor one that has lost its data_dir. That one has no vote until it has
  * refilled, and its sources include another member of the holder's quorum, which keeps its own
  * promise. */
+#include "base/min_max.h"
 #include "core/storage/data_file.h"
 #include "services/replica/tasks/offloading.h"
 #include <errno.h>
@@ -54,8 +55,7 @@ enum henge_status lease_file_open(struct henge_replica *replica, char reason[HEN
     struct local_member *member = &replica->member;
     member->saved_lease_ms = MUTANT(LEASE_RESTART_USES_SETTING) ? 0 : read_ms(config);
     const bool is_new = replica->shards[0]->storage.engine.state.disk_id == 0;
-    const uint64_t wait_ms =
-        time_later(member->saved_lease_ms, is_new ? 0 : config->topology_lease_ms);
+    const uint64_t wait_ms = max_of(member->saved_lease_ms, is_new ? 0 : config->topology_lease_ms);
     if (wait_ms != 0 && !MUTANT(LEASE_RESTART_NOT_AWAITED)) {
         member->lease_wait_ns = lease_clock_ns(replica) + wait_ms * NS_PER_MS;
     }

@@ -2,6 +2,7 @@
  * flags and conditions from them. */
 #include "base/caller_struct.h"
 #include "base/descriptors.h"
+#include "base/min_max.h"
 #include "henge/health.h"
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
@@ -27,10 +28,9 @@ void henge_replica_stats(const struct henge_replica *replica,
         for (size_t j = 0; j < sizeof(totals) / sizeof(totals[0]); j++) {
             totals[j] += counter_get(&shard->stats[j]);
         }
-        passes = time_earlier(passes, counter_get(STAT(shard, repair_passes)));
-        garbage_lag_ms = time_later(garbage_lag_ms, counter_get(STAT(shard, garbage_lag_ms)));
-        tombstone_wait_ms =
-            time_later(tombstone_wait_ms, counter_get(STAT(shard, tombstone_wait_ms)));
+        passes = min_of(passes, counter_get(STAT(shard, repair_passes)));
+        garbage_lag_ms = max_of(garbage_lag_ms, counter_get(STAT(shard, garbage_lag_ms)));
+        tombstone_wait_ms = max_of(tombstone_wait_ms, counter_get(STAT(shard, tombstone_wait_ms)));
         pending += scrub_is_pending(shard);
         memory_bytes += blocks_held(&shard->blocks);
     }

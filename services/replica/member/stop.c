@@ -8,6 +8,7 @@
  *   while, because an operation that arrived as the connection closed would be in doubt.
  * - Then, or shortly before the timeout, the shards stop voting and seal their storages. One whose
  *   list is empty saves an infinite floor, and each saves its list. */
+#include "base/min_max.h"
 #include "services/replica/background/background.h"
 #include "services/topology/member/extensions.h"
 
@@ -83,7 +84,7 @@ void stop_member_step(struct henge_shard *shard) {
         atomic_store_explicit(&replica->has_no_successor, true, memory_order_relaxed);
     }
     if ((step >= STOP_IDLE ||
-         elapsed_ns >= timeout_ns - time_earlier(timeout_ns / CLOSING_PARTS, CLOSE_WAIT_NS)) &&
+         elapsed_ns >= timeout_ns - min_of(timeout_ns / CLOSING_PARTS, CLOSE_WAIT_NS)) &&
         !atomic_exchange_explicit(&replica->is_closing, true, memory_order_relaxed)) {
         replica_wake_all(replica);
     }

@@ -9,6 +9,7 @@
  * tombstone collection are not relayed. A forwarded write that is stuck on the failing link, or at
  * a relay that fails, ends in doubt. Other operations are repeated on the new path. */
 #include "services/replica/network/relay.h"
+#include "base/min_max.h"
 #include <stdio.h>
 #include "services/replica/state/fence.h"
 
@@ -111,7 +112,7 @@ static struct call *send_through(struct henge_shard *shard, uint32_t relay,
         .kind = REQUEST_RELAY,
         .next_hop = shards > 0 ? link_at(shard, relay, shard->index % shards) : NULL};
     request.envelope = &envelope;
-    request.timeout_ms = (uint32_t)time_earlier((uint64_t)request.timeout_ms + HOP_MS, UINT32_MAX);
+    request.timeout_ms = (uint32_t)min_of((uint64_t)request.timeout_ms + HOP_MS, UINT32_MAX);
     return envelope.next_hop != NULL && address(shard, target->slot, &envelope)
                ? call_send(shard, target, &request, ended, owner)
                : NULL;

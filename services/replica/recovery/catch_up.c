@@ -3,6 +3,7 @@
  * A write that it has missed cannot have been settled. So a primary that is ready, and whose own
  * list is complete, lists every such key, and copy.c need not compare the others. Once all of its
  * primaries have sent such a list, the shard's own is complete too, even before its rescan ends. */
+#include "base/min_max.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { RANGES_PER_STEP = 4096 };
@@ -111,6 +112,6 @@ void catch_up_step(struct henge_shard *shard) {
     } else if (!task_is_scheduled(&catch_up->task) &&
                (!catch_up->has_all || gap_has_grown(&shard->gap, catch_up->mark))) {
         const uint64_t pause_ns = RETRY_NS_MIN + (shard->now_ns - catch_up->began_ns) / 4;
-        task_schedule(shard, &catch_up->task, shard->now_ns + time_earlier(pause_ns, RETRY_NS_MAX));
+        task_schedule(shard, &catch_up->task, shard->now_ns + min_of(pause_ns, RETRY_NS_MAX));
     }
 }

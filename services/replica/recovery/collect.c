@@ -10,6 +10,7 @@
  *              u64 the floor with which the sender has started (not in 0.3.0)
  *     answer   `next` is the next cursor, or 0 at the end; u64 flags, u64 the serial that the
  *              target remembers of the sender, and records without values */
+#include "base/min_max.h"
 #include "services/replica/recovery/recovery.h"
 
 enum {
@@ -308,7 +309,6 @@ void collect_step(struct henge_shard *shard) {
     struct collection *collection = &shard->collection;
     if (!is_done(shard) && shard->epoch != 0 && !task_is_scheduled(&collection->task)) {
         const uint64_t pause_ns = RETRY_NS_MIN + (shard->now_ns - collection->began_ns) / 4;
-        task_schedule(shard, &collection->task,
-                      shard->now_ns + time_earlier(pause_ns, RETRY_NS_MAX));
+        task_schedule(shard, &collection->task, shard->now_ns + min_of(pause_ns, RETRY_NS_MAX));
     }
 }

@@ -1,5 +1,6 @@
 /* outage.c - see outage.h. */
 #include "services/replica/recovery/outage.h"
+#include "base/min_max.h"
 #include "services/replica/network/peers.h"
 #include "services/replica/state/fence.h"
 
@@ -13,7 +14,7 @@ static uint64_t floor_of_owner(struct henge_shard *shard, uint32_t slot) {
     if (start_epoch == 0) {
         return FLOOR_INFINITE;
     }
-    const uint64_t epoch = time_later(roster_at(shard->view, slot)->status_epoch, start_epoch);
+    const uint64_t epoch = max_of(roster_at(shard->view, slot)->status_epoch, start_epoch);
     return floor_of(version_newer(first_version_of(epoch), peer_at(shard, slot)->involved)) + 1;
 }
 
@@ -22,7 +23,7 @@ uint64_t outage_floor(struct henge_shard *shard, const struct henge_route *owner
     for (uint32_t i = 0; i < owners->owners_count; i++) {
         const uint32_t slot = owners->owners[i].slot;
         if (slot != shard->self && roster_is_down(shard->view, slot)) {
-            floor = time_later(floor, floor_of_owner(shard, slot));
+            floor = max_of(floor, floor_of_owner(shard, slot));
         }
     }
     return floor;

@@ -5,6 +5,7 @@
  * So no result shows an expiry that a primary with a slower clock could undo.
  *
  * Only a batch that meets or sets an expiry time depends on the clocks (clocks.h). */
+#include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 #include "services/replica/storage/call_handler.h"
 
@@ -77,7 +78,7 @@ struct henge_record_version version_assign(struct henge_shard *shard,
                                            const struct key_queue *queue) {
     const uint64_t unused = queue->has_expiry ? LIFETIME_MASK : 0;
     const uint64_t sequence =
-        time_later((shard->sequence | unused) + 1, shard_steady_ns(shard) & ~unused);
+        max_of((shard->sequence | unused) + 1, shard_steady_ns(shard) & ~unused);
     shard->sequence = sequence;
     return (struct henge_record_version){VERSION_MANAGED |
                                              (MUTANT(VERSION_OF_CLOCK) ? 1 : queue->quorum.epoch),
@@ -285,7 +286,7 @@ static uint64_t expiry_of_put(struct application *batch, const struct operation 
         return terms != NULL ? terms->expires_ms : 0;
     }
     const uint64_t now_ms = now_ms_of(batch);
-    return now_ms + time_earlier(terms->ttl_ms, UINT64_MAX - now_ms);
+    return now_ms + min_of(terms->ttl_ms, UINT64_MAX - now_ms);
 }
 
 static enum henge_status apply_kind(struct application *batch, struct operation *operation) {

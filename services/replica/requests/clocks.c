@@ -1,5 +1,6 @@
 /* services/replica/requests/clocks.c - see clocks.h. */
 #include "services/replica/requests/clocks.h"
+#include "base/min_max.h"
 #include "services/replica/network/relay.h"
 #include "services/replica/tasks/tasks.h"
 
@@ -32,7 +33,7 @@ static bool choose_witnesses(struct henge_shard *shard) {
     struct clocks *clocks = &shard->clocks;
     const struct pieces pieces = current_pieces(shard->view);
     const uint64_t wanted =
-        time_earlier(CLOCK_WITNESSES, shard->view->topology->record.members_count - 1);
+        min_of(CLOCK_WITNESSES, shard->view->topology->record.members_count - 1);
     bool is_owner = false;
     uint64_t hash = clocks->first_hash;
     bool has_passed_zero = hash == 0;
@@ -139,7 +140,7 @@ void clocks_end_epoch(struct henge_shard *shard) {
 }
 
 void clocks_receive(struct henge_shard *shard, uint64_t id) {
-    const uint64_t body = htole64(time_later(read_local_time(shard).wall_ms, 1));
+    const uint64_t body = htole64(max_of(read_local_time(shard).wall_ms, 1));
     respond(shard, (struct respondent){.id = id},
             &(struct answer){.body = (const uint8_t *)&body, .body_bytes = sizeof(body)});
 }

@@ -23,6 +23,7 @@
  * A member that is joining or catching up does not begin to lag. Reads from a slow disk are not
  * measured, unless they block the shard's thread. */
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "services/replica/requests/requests.h"
 
@@ -46,8 +47,8 @@ static uint64_t tick_ns(const struct henge_shard *shard) {
 
 /* Distance alone should not make a member late, so this exceeds any normal round trip. */
 static uint64_t margin_ns(const struct henge_shard *shard) {
-    return time_later(evidence_of(shard)->stall_ns / MARGINS_PER_STALL,
-                      shard->replica->env->config->health_slow_ms * NS_PER_MS);
+    return max_of(evidence_of(shard)->stall_ns / MARGINS_PER_STALL,
+                  shard->replica->env->config->health_slow_ms * NS_PER_MS);
 }
 
 static bool is_recent(const struct henge_shard *shard, uint64_t at_ns) {
@@ -62,7 +63,7 @@ static struct strain own_strain(const struct henge_shard *shard) {
         strain.reads_per_min += counter_get(&lag->reads_per_min);
         strain.reads_running += counter_get(&lag->reads_running);
         if (is_recent(shard, counter_get(&lag->committed_ns))) {
-            strain.commit_ns = time_later(strain.commit_ns, counter_get(&lag->commit_ns));
+            strain.commit_ns = max_of(strain.commit_ns, counter_get(&lag->commit_ns));
         }
     }
     return strain;
@@ -188,7 +189,7 @@ void lag_receive(struct henge_shard *shard, uint32_t sender, const struct reques
                  uint64_t id) {
     const struct strain strain = own_strain(shard);
     /* This shard's own time counts however old it is, because it is about to be tested again. */
-    const uint64_t commit_ns = time_later(strain.commit_ns, counter_get(&shard->lag.commit_ns));
+    const uint64_t commit_ns = max_of(strain.commit_ns, counter_get(&shard->lag.commit_ns));
     const uint64_t body[] = {
         htole64(commit_ns), htole64(strain.load_per_s),
         htole64(strain_is_behind_reads(strain, commit_ns) ? strain.reads_per_min : 0)};
@@ -215,7 +216,7 @@ void lag_receive(struct henge_shard *shard, uint32_t sender, const struct reques
 static uint64_t reference_delay_ns(const struct henge_shard *shard, const struct gauge *gauge) {
     uint64_t delay_ns = gauge->judge.delay_ns;
     for (const struct probe *probe = gauge->probes; probe < gauge->probes + LAG_PROBES; probe++) {
-        delay_ns = time_later(delay_ns, probe->call != NULL ? shard->now_ns - probe->sent_ns : 0);
+        delay_ns = max_of(delay_ns, probe->call != NULL ? shard->now_ns - probe->sent_ns : 0);
     }
     return delay_ns;
 }
@@ -227,8 +228,8 @@ static struct lag_references references_for(struct henge_shard *shard, const str
     GAUGES_FOR_EACH(other, shard) {
         if (other != gauge && is_comparable(shard, other->link->slot)) {
             const uint64_t delay_ns = reference_delay_ns(shard, other);
-            references.fastest_ns = time_earlier(references.fastest_ns, delay_ns);
-            references.slowest_ns = time_later(references.slowest_ns, delay_ns);
+            references.fastest_ns = min_of(references.fastest_ns, delay_ns);
+            references.slowest_ns = max_of(references.slowest_ns, delay_ns);
         }
     }
     return references;
@@ -251,7 +252,7 @@ static void judge(struct henge_shard *shard, struct gauge *gauge) {
  * counts for as long as it may take to send. */
 static void update_rate(const struct henge_shard *shard, counter *rate, uint64_t count) {
     const uint64_t elapsed_ms = (shard->now_ns - shard->lag.ticked_ns) / NS_PER_MS;
-    const uint64_t window_ms = time_later(LOAD_TICKS * tick_ns(shard) / NS_PER_MS, elapsed_ms);
+    const uint64_t window_ms = max_of(LOAD_TICKS * tick_ns(shard) / NS_PER_MS, elapsed_ms);
     counter_set(rate, (counter_get(rate) * (window_ms - elapsed_ms) + count * 1000) / window_ms);
 }
 

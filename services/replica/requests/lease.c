@@ -11,6 +11,7 @@
  * uses the shorter of their settings, or no lease if either has 0, so the setting can be changed in
  * a rolling restart. A promise delays the owner's adoption of the whole epoch, so every key that
  * the epoch affects may wait for up to one lease. */
+#include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 
 enum { REQUEST_MS = 2000 };
@@ -35,7 +36,7 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     struct lease *lease = owner;
     const uint64_t asked_ms = shard->leases.duration_ms;
     const uint64_t granted_ms =
-        MUTANT(LEASE_IGNORES_GRANT) ? asked_ms : time_earlier(answer->next, asked_ms);
+        MUTANT(LEASE_IGNORES_GRANT) ? asked_ms : min_of(answer->next, asked_ms);
     /* The promise started at an unknown time after the request was sent. */
     const uint64_t start_ns =
         MUTANT(LEASE_COUNTED_FROM_ANSWER) ? lease_clock_ns(shard->replica) : lease->asked_ns;
@@ -117,7 +118,7 @@ static void release(struct henge_shard *shard, struct peer_link *target, uint64_
 /* Returns the milliseconds granted. */
 static uint32_t promise(struct henge_shard *shard, struct lease *lease, uint64_t epoch,
                         uint32_t asked_ms) {
-    const uint32_t granted_ms = (uint32_t)time_earlier(asked_ms, shard->leases.duration_ms);
+    const uint32_t granted_ms = min_of(asked_ms, shard->leases.duration_ms);
     /* Once the shard has seen a later epoch, it must not delay adopting it any further. It becomes
      * ready in that epoch only after all earlier promises have expired. */
     if (granted_ms == 0 || fence_ready_epoch(shard) != shard->epoch ||

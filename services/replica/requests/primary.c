@@ -12,6 +12,7 @@
  * A batch that changes nothing needs only a barrier or a lease (leases.h) if its base is trusted.
  * Any other base is rewritten under a new version, so that no failed write can supersede it later.
  * All rounds of one attempt use the same token. */
+#include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 
 /* What an attempt is charged in addition to its values, and for values until it knows them. */
@@ -381,7 +382,7 @@ HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call
     } else if (call->status != HENGE_OK || is_outdated || is_from_the_future(queue, &queue->base) ||
                !may_reveal(shard, queue->hash)) {
         queue->wanted_bytes =
-            (uint32_t)time_later(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
+            (uint32_t)max_of(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
         queue_retry(shard, queue);
     } else if (!is_single_request(queue) && !turns_end_loads(shard, queue, call->is_incomplete)) {
         queue_advance(shard, queue);
@@ -422,7 +423,7 @@ HOT_PATH void primary_begin(struct henge_shard *shard, struct key_queue *queue) 
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
     if (!admit_write(shard, queue) ||
-        !reserve(shard, queue, time_later(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
+        !reserve(shard, queue, max_of(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
         return;
     }
     queue->has_expiry = expiry_is_enabled(shard) || MUTANT(EXPIRY_BEFORE_EPOCH);

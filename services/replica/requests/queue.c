@@ -2,6 +2,7 @@
  *
  * One batch per key is in flight. That keeps pipelined operations in order across retries and
  * failovers, and lets those that arrive meanwhile on a hot key share the next round. */
+#include "base/min_max.h"
 #include "services/replica/load/load.h"
 #include "services/replica/requests/requests.h"
 
@@ -33,7 +34,7 @@ void queue_review_now(struct henge_shard *shard, struct key_queue *queue) {
 void queue_review_at(struct henge_shard *shard, struct key_queue *queue, uint64_t ns) {
     struct queues *queues = &shard->queues;
     const uint64_t tick =
-        time_earlier(time_later(ns / TICK_NS, queues->tick + 1), queues->tick + WHEEL_TICKS);
+        min_of(max_of(ns / TICK_NS, queues->tick + 1), queues->tick + WHEEL_TICKS);
     list_remove(&queue->review);
     list_insert_last(&queues->wheel[tick % WHEEL_TICKS], &queue->review);
     queue->review_tick = tick;
@@ -41,7 +42,7 @@ void queue_review_at(struct henge_shard *shard, struct key_queue *queue, uint64_
 
 void queues_turn(struct queues *queues, uint64_t now_ns) {
     const uint64_t tick = now_ns / TICK_NS;
-    for (uint64_t i = queues->tick + 1; i <= time_earlier(tick, queues->tick + WHEEL_TICKS); i++) {
+    for (uint64_t i = queues->tick + 1; i <= min_of(tick, queues->tick + WHEEL_TICKS); i++) {
         struct list_link *slot = &queues->wheel[i % WHEEL_TICKS];
         /* This joins the two rings and then drops the slot's head, without visiting the queues. */
         struct list_link *last = slot->previous, *last_due = queues->due.previous;
@@ -429,5 +430,5 @@ uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct key_qu
         last_ns = time_later(last_ns, operation->deadline_ns);
     }
     const uint64_t ns = time_later(is_first ? first_ns : last_ns, shard->now_ns) - shard->now_ns;
-    return (uint32_t)time_earlier(ns / NS_PER_MS + 1, INT32_MAX);
+    return (uint32_t)min_of(ns / NS_PER_MS + 1, INT32_MAX);
 }

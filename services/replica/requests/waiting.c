@@ -3,6 +3,7 @@
  * A key that lacks memory waits in line until its budget is released. Any other obstacle, such as a
  * missing primary or quorum, usually ends with a new epoch, which wakes all keys. For the rest, a
  * key is tried again at each review, and those become rarer the longer it waits. */
+#include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 
 #define OVERLOAD_NS (100 * NS_PER_MS) /* lasts this long after a new operation was held */
@@ -63,7 +64,7 @@ struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_wri
                            !may_write            ? WORK_READ
                            : bytes < LARGE_BYTES ? WORK_SMALL
                                                  : WORK_LARGE,
-                           time_later(bytes, shard->flows.unit_bytes));
+                           max_of(bytes, shard->flows.unit_bytes));
 }
 
 static struct charge flow_of(struct henge_shard *shard, const struct operation *operation) {

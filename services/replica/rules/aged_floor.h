@@ -7,6 +7,7 @@
 #ifndef SERVICES_REPLICA_RULES_AGED_FLOOR_H
 #define SERVICES_REPLICA_RULES_AGED_FLOOR_H
 
+#include "base/min_max.h"
 #include "services/replica/rules/floor.h"
 
 #define FLOOR_AGE_NS (6 * NS_PER_S)
@@ -20,8 +21,8 @@ struct aged_floor {
 
 /* Call this whenever the floor may have changed, and about once a second. */
 static inline void aged_floor_note(struct aged_floor *floor, uint64_t now_ns, uint64_t value) {
-    floor->aged = time_earlier(floor->aged, value);
-    floor->candidate = time_earlier(floor->candidate, value);
+    floor->aged = min_of(floor->aged, value);
+    floor->candidate = min_of(floor->candidate, value);
     if (now_ns >= floor->began_ns + FLOOR_AGE_NS) {
         *floor = (struct aged_floor){floor->candidate, value, now_ns};
     }

@@ -1,6 +1,7 @@
 /* clock_judge.c - see clock_judge.h. */
 #include "services/replica/rules/clock_judge.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include <stddef.h>
 
@@ -8,7 +9,7 @@
 #define WALL_MS_MAX (UINT64_C(1) << 60)
 
 static int64_t minus_monotonic_ms(uint64_t wall_ms, uint64_t monotonic_ns) {
-    return (int64_t)time_earlier(wall_ms, WALL_MS_MAX) - (int64_t)(monotonic_ns / NS_PER_MS);
+    return (int64_t)min_of(wall_ms, WALL_MS_MAX) - (int64_t)(monotonic_ns / NS_PER_MS);
 }
 
 static void insert_sorted(int64_t *values, uint32_t count, int64_t value) {
@@ -121,9 +122,9 @@ bool clock_judge_end_round(struct clock_judge *judge) {
 
 /* The local clock is `offset_ms` ahead of one time, and `other_ms` ahead of another. */
 static struct judged_time time_between(struct local_time now, int64_t offset_ms, int64_t other_ms) {
-    const uint64_t own_ms = time_earlier(now.wall_ms, WALL_MS_MAX);
+    const uint64_t own_ms = min_of(now.wall_ms, WALL_MS_MAX);
     const uint64_t one = own_ms - (uint64_t)offset_ms, other = own_ms - (uint64_t)other_ms;
-    return (struct judged_time){time_earlier(one, other), time_later(one, other), other_ms,
+    return (struct judged_time){min_of(one, other), max_of(one, other), other_ms,
                                 one == other ? TIME_AGREED : TIME_DISPUTED};
 }
 

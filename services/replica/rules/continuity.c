@@ -1,6 +1,7 @@
 /* continuity.c - see continuity.h. */
 #include "services/replica/rules/continuity.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 
 enum event { EVENT_PROOF, EVENT_ROLLBACK, EVENT_UP };
@@ -51,7 +52,7 @@ static enum continuity_action note_rollback(struct continuity *continuity, uint6
     if (continuity->predates_tombstones) {
         return CONTINUITY_FAIL;
     }
-    continuity->lost_serial = time_later(continuity->lost_serial, remembered);
+    continuity->lost_serial = max_of(continuity->lost_serial, remembered);
     transition(continuity, EVENT_ROLLBACK);
     if (is_known) {
         return CONTINUITY_PROCEED;

@@ -3,11 +3,12 @@
  * A power failure or a failure of the storage may keep any of the saves since the last sync. */
 #include "services/replica/rules/floor.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 
 static void allow_for(struct stored_words *bounds, struct stored_words words) {
-    bounds->floor = time_later(bounds->floor, words.floor);
-    bounds->serial = time_earlier(bounds->serial, words.serial);
+    bounds->floor = max_of(bounds->floor, words.floor);
+    bounds->serial = min_of(bounds->serial, words.serial);
 }
 
 void floor_load(struct floor *floor, uint64_t value, uint64_t serial) {
@@ -60,8 +61,8 @@ void floor_write_failed(struct floor *floor) {
 }
 
 void floor_write_ended(struct floor *floor) {
-    floor->unsynced = time_earlier(floor->unsynced, floor->writing);
-    floor->merged = time_earlier(floor->merged, floor->writing);
+    floor->unsynced = min_of(floor->unsynced, floor->writing);
+    floor->merged = min_of(floor->merged, floor->writing);
     floor->writing = FLOOR_INFINITE;
     floor->has_changes = true;
 }
@@ -85,8 +86,7 @@ void floor_roll_back(struct floor *floor) {
 }
 
 bool floor_may_lose(const struct floor *floor, struct henge_record_version version) {
-    return floor_of(version) >=
-           time_earlier(floor->writing, time_earlier(floor->unsynced, floor->in_sync));
+    return floor_of(version) >= min_of(floor->writing, min_of(floor->unsynced, floor->in_sync));
 }
 
 /* --- Checkpoints --- */
@@ -98,7 +98,7 @@ bool floor_may_rise(const struct floor *floor, bool has_gap) {
 
 /* A primary's clock may be behind this shard's, and `merged` allows for that. */
 bool floor_raise(struct floor *floor, struct henge_record_version oldest) {
-    const uint64_t limit = time_earlier(floor->goal, time_earlier(floor->merged, floor_of(oldest)));
+    const uint64_t limit = min_of(floor->goal, min_of(floor->merged, floor_of(oldest)));
     if (limit <= floor->value) {
         return false;
     }
@@ -129,7 +129,7 @@ void floor_gap_closed(struct floor *floor) {
 
 void floor_restore_serial(struct floor *floor, uint64_t serial) {
     floor->has_changes |= serial != 0;
-    floor->serial = time_later(floor->serial, serial);
+    floor->serial = max_of(floor->serial, serial);
 }
 
 void floor_seal(struct floor *floor) {

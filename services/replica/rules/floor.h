@@ -11,6 +11,7 @@
 #define SERVICES_REPLICA_RULES_FLOOR_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "services/replica/rules/record.h"
 
 enum { WORD_FLOOR = 0, WORD_SERIAL };
@@ -20,12 +21,11 @@ enum { FLOOR_SHIFT = 30 }; /* a step of the floor is about a second */
 /* Returns the highest finite floor that is not above the version. */
 static inline uint64_t floor_of(struct henge_record_version version) {
     const uint64_t epoch = version_epoch(version);
-    return epoch == 0
-               ? 0
-               : time_earlier(epoch, UINT32_MAX - 1) << 32 |
-                     (epoch < UINT32_MAX
-                          ? time_earlier(version_sequence(version) >> FLOOR_SHIFT, UINT32_MAX)
-                          : 0);
+    return epoch == 0 ? 0
+                      : min_of(epoch, UINT32_MAX - 1) << 32 |
+                            (epoch < UINT32_MAX
+                                 ? min_of(version_sequence(version) >> FLOOR_SHIFT, UINT32_MAX)
+                                 : 0);
 }
 
 static inline bool floor_is_above(uint64_t floor, struct henge_record_version version) {

@@ -22,6 +22,7 @@
 #include "services/replica/rules/flows.h"
 #include "base/assert.h"
 #include "base/inlining.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 
 #define INTERVAL_NS (10 * NS_PER_MS) /* the shortest, unless the flow drains */
@@ -79,14 +80,14 @@ uint64_t flow_limit_ns(const struct flows *flows, uint64_t now_ns, struct charge
         MUTANT(CANCELLATIONS_IGNORED)) {
         return limit_ns;
     }
-    return time_earlier(limit_ns, limit_after_loss(now_ns, flow->impatient_ns,
-                                                   since(flow->patience_ns, waited_ns)));
+    return min_of(limit_ns, limit_after_loss(now_ns, flow->impatient_ns,
+                                             since(flow->patience_ns, waited_ns)));
 }
 
 /* The work that was submitted since the last poll. Under a light load, the measured rate is only
  * the offered one, so such a burst is accepted whole. */
 static uint64_t burst_of(const struct flow *flow, uint64_t outstanding) {
-    return outstanding - time_earlier(outstanding, flow->before_burst);
+    return outstanding - min_of(outstanding, flow->before_burst);
 }
 
 /* One fast sync does not end an overload. Admitting everything after it would make the next one
@@ -162,12 +163,12 @@ SLOW_PATH static enum henge_status check_limits(struct flows *flows, const struc
      * work could pile up. It may also be waiting for a failover, so that counts only here. */
     const uint64_t stalled_ns = outstanding > 0 ? since(now_ns, flow->progress_ns) : 0;
     if ((misses_limit && !is_probe) ||
-        is_flow_over(flows, now_ns, flow, outstanding, time_later(flow->latency_ns, stalled_ns),
+        is_flow_over(flows, now_ns, flow, outstanding, max_of(flow->latency_ns, stalled_ns),
                      limit_ns)) {
         return shed(flow, now_ns, limit_ns);
     }
     if (is_probe) {
-        flows->next_probe_ns = now_ns + time_earlier(delay_ns, limit_ns);
+        flows->next_probe_ns = now_ns + min_of(delay_ns, limit_ns);
         flows->probed_user = charge.user;
     }
     return HENGE_OK;
@@ -181,7 +182,7 @@ enum henge_status flow_check(struct flows *flows, const struct budgets *budgets,
         flow->burst_ns = now_ns;
         flow->before_burst = outstanding;
     }
-    if (time_earlier(limit_ns, delay_ns) != TIME_NEVER &&
+    if (min_of(limit_ns, delay_ns) != TIME_NEVER &&
         check_limits(flows, budgets, now_ns, charge, limit_ns, delay_ns) != HENGE_OK) {
         return HENGE_BUSY;
     }
@@ -205,7 +206,7 @@ SLOW_PATH static void interval_end(struct flow *flow, uint64_t now_ns) {
         flow->work -= flow->work / DECAY;
         flow->busy_ns -= flow->busy_ns / DECAY;
     } else { /* an operation that has failed would have taken at least that long */
-        flow->latency_ns = time_later(flow->latency_ns, interval->failed_ns);
+        flow->latency_ns = max_of(flow->latency_ns, interval->failed_ns);
     }
     flow->last_latency_ns = flow->latency_ns;
     flow->measured_ns = now_ns;

@@ -1,6 +1,7 @@
 /* gap.c - see gap.h. */
 #include "services/replica/rules/gap.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 
 /* Only a graceful stop with an empty list saves an infinite floor. */
@@ -21,7 +22,7 @@ bool gap_note_start(struct gap *gap, uint64_t epoch) {
 void gap_extend(struct gap *gap, struct henge_record_version oldest,
                 struct henge_record_version newest) {
     if (!MUTANT(EVICTION_KEEPS_LOWEST)) {
-        gap->lowest = time_earlier(gap->lowest, floor_of(oldest));
+        gap->lowest = min_of(gap->lowest, floor_of(oldest));
     }
     if (!MUTANT(EVICTION_LEAVES_NO_GAP)) {
         gap->evicted = version_newer(gap->evicted, newest);

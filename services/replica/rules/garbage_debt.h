@@ -16,6 +16,7 @@
 #define SERVICES_REPLICA_RULES_GARBAGE_DEBT_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include <stdbool.h>
 
 /* The surcharge is in parts of a step, and reaches a whole one when garbage is this overdue. */
@@ -42,16 +43,16 @@ static inline void garbage_debt_note_write(struct garbage_debt *debt, bool is_de
 /* The oldest garbage has been due for this long. */
 static inline void garbage_debt_note_backlog(struct garbage_debt *debt, uint64_t overdue_ns) {
     debt->surcharge =
-        (uint32_t)(time_earlier(overdue_ns, FULL_SURCHARGE_NS) * STEP_PARTS / FULL_SURCHARGE_NS);
+        (uint32_t)(min_of(overdue_ns, FULL_SURCHARGE_NS) * STEP_PARTS / FULL_SURCHARGE_NS);
 }
 
 static inline void garbage_debt_pay(struct garbage_debt *debt, uint64_t steps) {
-    debt->steps -= time_earlier(debt->steps, steps);
+    debt->steps -= min_of(debt->steps, steps);
 }
 
 /* No more than this many steps are urgent. */
 static inline void garbage_debt_forgive(struct garbage_debt *debt, uint64_t remaining_steps) {
-    debt->steps = time_earlier(debt->steps, remaining_steps);
+    debt->steps = min_of(debt->steps, remaining_steps);
 }
 
 /* Writes that far outnumber the steps in flight, or are much faster, would outrun them. So they are
@@ -64,7 +65,7 @@ static inline uint64_t garbage_debt_write_limit(struct garbage_debt *debt, uint6
         return UINT64_MAX;
     }
     const uint64_t halvings = debt->steps / (DEBT_PER_HALVING * steps_max);
-    return time_later(first_limit >> time_earlier(halvings, 63), 1);
+    return max_of(first_limit >> min_of(halvings, 63), 1);
 }
 
 #endif

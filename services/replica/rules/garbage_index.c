@@ -6,6 +6,7 @@
 #include "services/replica/rules/garbage_index.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 
 enum { MEMORY_DIVISOR = 16, RESERVE_DIVISOR = 64, RANGE_SHIFT = 64 - GARBAGE_RANGE_BITS };
 /* Each doubling of a key's delay, from a second on, denies it one of these parts of the list. */
@@ -141,7 +142,7 @@ static void unlink_key(struct garbage_index *index, struct garbage_key *key) {
 /* Returns false if out of memory. */
 static bool grow_table(struct garbage_index *index) {
     struct garbage_key **old = index->buckets;
-    const size_t old_count = index->bucket_count, count = time_later(2 * old_count, BUCKETS_MIN);
+    const size_t old_count = index->bucket_count, count = max_of(2 * old_count, BUCKETS_MIN);
     struct garbage_key **buckets = blocks_alloc(index->blocks, count * sizeof(void *));
     if (buckets == NULL) {
         return false;
@@ -161,7 +162,7 @@ static bool grow_table(struct garbage_index *index) {
 /* --- Keys --- */
 
 static size_t block_bytes(size_t key_bytes) {
-    return time_later(offsetof(struct garbage_key, key) + key_bytes, sizeof(struct garbage_key));
+    return max_of(offsetof(struct garbage_key, key) + key_bytes, sizeof(struct garbage_key));
 }
 
 /* The heap and the table may have twice the capacity that they need. */
@@ -242,7 +243,7 @@ static bool admits(const struct garbage_index *index, size_t key_bytes, uint64_t
         return index->bytes < index->bytes_max + index->blocks->bytes_max / RESERVE_DIVISOR;
     }
     const uint64_t doublings = 63 - (uint64_t)__builtin_clzll((due_ns - now_ns) / NS_PER_S + 1);
-    const uint64_t parts = CAPACITY_PARTS - time_earlier(doublings, CAPACITY_PARTS);
+    const uint64_t parts = CAPACITY_PARTS - min_of(doublings, CAPACITY_PARTS);
     return (index->bytes + listed_bytes(key_bytes)) * CAPACITY_PARTS <= index->bytes_max * parts;
 }
 
@@ -273,7 +274,7 @@ void garbage_index_add(struct garbage_index *index, const struct henge_record *r
     struct garbage_key *key = find(index, record);
     if (key != NULL && !henge_record_version_is_newer(record->version, key->version)) {
         /* The taker may have removed the record just before a repair has brought it back. */
-        key->due_ns = key->is_taken ? time_earlier(key->due_ns, due_ns) : key->due_ns;
+        key->due_ns = key->is_taken ? min_of(key->due_ns, due_ns) : key->due_ns;
         return;
     }
     if (key != NULL && !key->is_taken && due_ns >= key->due_ns) {

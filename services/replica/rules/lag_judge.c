@@ -1,6 +1,7 @@
 /* lag_judge.c - see lag_judge.h. */
 #include "services/replica/rules/lag_judge.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 
 enum { RATIO = 5 };
@@ -30,13 +31,12 @@ bool lag_judge_is_suspected(const struct lag_judge *judge, uint64_t now_ns) {
 
 void lag_judge_sample(struct lag_judge *judge, struct lag_sample sample, struct strain own,
                       uint64_t margin_ns) {
-    const uint64_t commit_ns = time_earlier(sample.commit_ns, UINT64_MAX / 4 / RATIO);
-    judge->sample_ns = time_later(judge->sample_ns, sample.trip_ns + commit_ns + 1);
-    judge->has_slow_disk = commit_ns > time_later(sample.trip_ns, margin_ns / 2);
+    const uint64_t commit_ns = min_of(sample.commit_ns, UINT64_MAX / 4 / RATIO);
+    judge->sample_ns = max_of(judge->sample_ns, sample.trip_ns + commit_ns + 1);
+    judge->has_slow_disk = commit_ns > max_of(sample.trip_ns, margin_ns / 2);
     /* A hot key would saturate its next primary too. Operations explain a slow round trip, but
      * only reads explain a slow disk, because the other owners store the same writes. */
-    const bool has_more_load =
-        sample.load_per_s >= time_later(BUSY_LOAD_PER_S, own.load_per_s * 3 / 2);
+    const bool has_more_load = sample.load_per_s >= max_of(BUSY_LOAD_PER_S, own.load_per_s * 3 / 2);
     const bool has_more_reads = sample.reads_per_min > own.reads_per_min * 3 / 2;
     judge->is_busy =
         (has_more_load && commit_ns <= RATIO * sample.trip_ns && !MUTANT(HOT_KEY_MOVES)) ||
@@ -44,7 +44,7 @@ void lag_judge_sample(struct lag_judge *judge, struct lag_sample sample, struct 
 }
 
 void lag_judge_end_samples(struct lag_judge *judge, uint64_t write_ns) {
-    judge->sample_ns = time_later(judge->sample_ns, write_ns);
+    judge->sample_ns = max_of(judge->sample_ns, write_ns);
     judge->delay_ns = judge->sample_ns != 0 ? judge->sample_ns : judge->delay_ns;
 }
 
@@ -57,7 +57,7 @@ static bool is_late(uint64_t delay_ns, struct lag_references references, bool is
     }
     const uint64_t reference_ns =
         is_aside || MUTANT(LAG_OF_ANY_REFERENCE) ? references.fastest_ns : references.slowest_ns;
-    return reference_ns <= time_earlier(delay_ns - references.margin_ns, delay_ns / RATIO);
+    return reference_ns <= min_of(delay_ns - references.margin_ns, delay_ns / RATIO);
 }
 
 /* Only answers count, so a pause or a partition is a single sample however long it lasts. A
@@ -67,11 +67,11 @@ bool lag_judge_tick(struct lag_judge *judge, uint64_t now_ns, struct lag_referen
     ASSERT(judge->sample_ns == 0 || judge->sample_ns == judge->delay_ns);
     if (judge->sample_ns != 0 && lag_judge_is_suspected(judge, now_ns)) {
         if (!is_late(judge->delay_ns, references, judge->is_lagging && !is_up)) {
-            judge->score -= (uint32_t)time_earlier(judge->score, POINTS_FORGIVEN);
+            judge->score -= min_of(judge->score, POINTS_FORGIVEN);
         } else if (!judge->is_busy) {
-            const uint64_t points = time_earlier(judge->delay_ns / references.margin_ns, POINTS_MAX)
+            const uint64_t points = min_of(judge->delay_ns / references.margin_ns, POINTS_MAX)
                                     << judge->was_quiet;
-            judge->score = (uint32_t)time_earlier(judge->score + points, SCORE_LAGGING);
+            judge->score = (uint32_t)min_of(judge->score + points, SCORE_LAGGING);
         }
     }
     judge->was_quiet = judge->sample_ns == 0;

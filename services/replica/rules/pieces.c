@@ -1,6 +1,6 @@
 /* pieces.c - see pieces.h. */
 #include "services/replica/rules/pieces.h"
-#include "base/clock.h"
+#include "base/min_max.h"
 #include "core/record/topology_record.h"
 #include "ring/partitioned.h"
 
@@ -22,9 +22,8 @@ static uint64_t fence_last(const struct topology_record *record, uint64_t hash) 
 }
 
 uint64_t pieces_last(struct pieces pieces, uint64_t hash) {
-    const uint64_t last =
-        time_earlier(range_last(pieces.ring, hash), range_last(pieces.next_ring, hash));
-    return time_earlier(last, fence_last(pieces.record, hash));
+    const uint64_t last = min_of(range_last(pieces.ring, hash), range_last(pieces.next_ring, hash));
+    return min_of(last, fence_last(pieces.record, hash));
 }
 
 static uint64_t first_owned(const struct henge_ring *ring, uint32_t slot, uint64_t hash) {
@@ -32,8 +31,7 @@ static uint64_t first_owned(const struct henge_ring *ring, uint32_t slot, uint64
 }
 
 uint64_t pieces_skip_others(struct pieces pieces, uint32_t slot, uint64_t from) {
-    return time_earlier(first_owned(pieces.ring, slot, from),
-                        first_owned(pieces.next_ring, slot, from));
+    return min_of(first_owned(pieces.ring, slot, from), first_owned(pieces.next_ring, slot, from));
 }
 
 struct lane lane_part(struct lane lane, uint32_t index, uint32_t shards) {

@@ -7,6 +7,7 @@
 #define SERVICES_REPLICA_RULES_RETRY_BUDGET_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include <stdbool.h>
 
 enum { COMMITS_PER_RETRY = 32, SAVED_RETRIES_MAX = 256 };
@@ -38,9 +39,8 @@ static inline bool retry_budget_take(struct retry_budget *budget, uint64_t now_n
     if (budget->commits < COMMITS_PER_RETRY) {
         return now_ns >= time_later(budget->missed_ns, overdue_ns) + RETRY_QUIET_NS;
     }
-    budget->commits =
-        time_earlier(budget->commits, (uint64_t)SAVED_RETRIES_MAX * COMMITS_PER_RETRY) -
-        COMMITS_PER_RETRY;
+    budget->commits = min_of(budget->commits, (uint64_t)SAVED_RETRIES_MAX * COMMITS_PER_RETRY) -
+                      COMMITS_PER_RETRY;
     return true;
 }
 

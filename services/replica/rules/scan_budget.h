@@ -8,6 +8,7 @@
 #define SERVICES_REPLICA_RULES_SCAN_BUDGET_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include <stdatomic.h>
 
 /* Unused budget accumulates for up to this long, which absorbs the pauses between pages. */
@@ -26,7 +27,7 @@ static inline void scan_budget_charge(struct scan_budget *budget, uint64_t bytes
 /* Pays for the time since the last call. Returns how long the next step has to wait. */
 static inline uint64_t scan_budget_wait_ns(struct scan_budget *budget, uint64_t now_ns,
                                            uint64_t bytes_per_s) {
-    const double bytes_per_ns = (double)time_earlier(bytes_per_s, UINT64_C(1) << 40) / NS_PER_S;
+    const double bytes_per_ns = (double)min_of(bytes_per_s, UINT64_C(1) << 40) / NS_PER_S;
     uint64_t paid_ns = atomic_load_explicit(&budget->paid_ns, memory_order_relaxed);
     double payment = now_ns > paid_ns ? bytes_per_ns * (double)(now_ns - paid_ns) : 0;
     /* Only one thread pays for each interval, and none for less than a byte. */

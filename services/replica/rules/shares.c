@@ -1,6 +1,7 @@
 /* shares.c - see shares.h. */
 #include "services/replica/rules/shares.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 
 static const double initial_shares[TASK_CLASSES] = {[TASK_RECOVERY] = 1.0 / 8,
                                                     [TASK_MOVES] = 1.0 / 16,
@@ -11,14 +12,6 @@ static const double initial_shares[TASK_CLASSES] = {[TASK_RECOVERY] = 1.0 / 8,
 /* A slice also counts the time for which its thread was preempted or paused, so no debt is allowed
  * to take longer than this to pay off. */
 #define DEBT_NS_MAX NS_PER_S
-
-static double lesser(double one, double other) {
-    return one < other ? one : other;
-}
-
-static double greater(double one, double other) {
-    return one > other ? one : other;
-}
 
 void shares_init(struct shares *shares) {
     *shares = (struct shares){.tolerated.share = 1};
@@ -32,9 +25,9 @@ void shares_init(struct shares *shares) {
  * long again between two polls. */
 static void fill(struct account *account, double share, uint64_t elapsed_ns,
                  uint64_t foreground_ns) {
-    const double most_ns = greater(SLICE_NS, lesser(2 * share, 1) * (double)foreground_ns);
+    const double most_ns = max_of(SLICE_NS, min_of(2 * share, 1) * (double)foreground_ns);
     account->share = share;
-    account->balance_ns = lesser(account->balance_ns + share * (double)elapsed_ns, most_ns);
+    account->balance_ns = min_of(account->balance_ns + share * (double)elapsed_ns, most_ns);
 }
 
 void shares_fill(struct shares *shares, uint64_t now_ns, double tolerated, uint64_t foreground_ns) {
@@ -42,8 +35,8 @@ void shares_fill(struct shares *shares, uint64_t now_ns, double tolerated, uint6
     for (uint32_t i = TASK_RECOVERY; i < TASK_CLASSES; i++) {
         uint64_t *backlog_ns = &shares->backlog_ns[i];
         *backlog_ns = (shares->waiting >> i & 1) != 0
-                          ? time_earlier(*backlog_ns + elapsed_ns, SHARE_DOUBLING_NS)
-                          : *backlog_ns - time_earlier(*backlog_ns, elapsed_ns);
+                          ? min_of(*backlog_ns + elapsed_ns, SHARE_DOUBLING_NS)
+                          : *backlog_ns - min_of(*backlog_ns, elapsed_ns);
         const double share = initial_shares[i] * (1 + (double)*backlog_ns / SHARE_DOUBLING_NS);
         fill(&shares->guaranteed[i], share, elapsed_ns, foreground_ns);
     }
@@ -54,7 +47,7 @@ void shares_fill(struct shares *shares, uint64_t now_ns, double tolerated, uint6
 
 static void charge(struct account *account, uint64_t elapsed_ns) {
     account->balance_ns =
-        greater(account->balance_ns - (double)elapsed_ns, -account->share * DEBT_NS_MAX);
+        max_of(account->balance_ns - (double)elapsed_ns, -account->share * DEBT_NS_MAX);
 }
 
 /* What a class runs beyond its guarantee does not count against that later. */
@@ -72,8 +65,8 @@ void shares_note_waiting(struct shares *shares, enum task_class class) {
 }
 
 uint64_t shares_left_ns(const struct shares *shares, enum task_class class) {
-    return (uint64_t)greater(
-        greater(shares->guaranteed[class].balance_ns, shares->tolerated.balance_ns), 0);
+    return (uint64_t)max_of(
+        max_of(shares->guaranteed[class].balance_ns, shares->tolerated.balance_ns), 0);
 }
 
 /* It waits for a balance that is worth a wake-up. */
@@ -87,5 +80,5 @@ uint64_t shares_due_ns(const struct shares *shares, enum task_class class) {
         return shares->filled_ns;
     }
     return shares->filled_ns +
-           (uint64_t)lesser(wait_ns(&shares->guaranteed[class]), wait_ns(&shares->tolerated));
+           (uint64_t)min_of(wait_ns(&shares->guaranteed[class]), wait_ns(&shares->tolerated));
 }

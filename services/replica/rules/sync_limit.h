@@ -7,6 +7,7 @@
 #define SERVICES_REPLICA_RULES_SYNC_LIMIT_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 
 enum { SYNC_BYTES_MIN = 256 << 10, SYNC_BYTES_FIRST = 4 << 20 };
 
@@ -28,11 +29,11 @@ static inline void sync_limit_begin(struct sync_limit *limit) {
 /* A sync also has a fixed cost, and a cache may absorb a small one. So only one that is late lowers
  * the limit, and only a large one raises it. With a `target_ns` of 0, there is no limit. */
 static inline void sync_limit_end(struct sync_limit *limit, uint64_t took_ns, uint64_t target_ns) {
-    const double factor = (double)target_ns / (double)time_later(took_ns, target_ns / 4 + 1);
+    const double factor = (double)target_ns / (double)max_of(took_ns, target_ns / 4 + 1);
     const uint64_t bytes = (uint64_t)(factor * (double)limit->syncing_bytes);
-    limit->bytes_max =
-        target_ns == 0 ? UINT64_MAX
-                       : time_later(bytes, took_ns > target_ns ? SYNC_BYTES_MIN : limit->bytes_max);
+    limit->bytes_max = target_ns == 0
+                           ? UINT64_MAX
+                           : max_of(bytes, took_ns > target_ns ? SYNC_BYTES_MIN : limit->bytes_max);
 }
 
 #endif

@@ -22,6 +22,7 @@
  * keep such steps small. */
 #include "services/replica/rules/throttle.h"
 #include "base/inlining.h"
+#include "base/min_max.h"
 
 #define WINDOW_NS (100 * NS_PER_MS)
 enum { WINDOW_SAMPLES_MIN = 16 };
@@ -67,11 +68,11 @@ double throttle_share(const struct throttle *throttle, uint64_t now_ns) {
 }
 
 static uint32_t level_of(uint64_t latency_ns) {
-    const uint64_t ns = time_later(latency_ns, UINT64_C(1) << LEVEL_0_BITS);
+    const uint64_t ns = max_of(latency_ns, UINT64_C(1) << LEVEL_0_BITS);
     const uint32_t bits = 63 - (uint32_t)__builtin_clzll(ns);
     const uint64_t fraction = (ns >> (bits - 2)) % LEVELS_PER_DOUBLING;
-    return (uint32_t)time_earlier((uint64_t)(bits - LEVEL_0_BITS) * LEVELS_PER_DOUBLING + fraction,
-                                  LATENCY_LEVELS - 1);
+    return (uint32_t)min_of((uint64_t)(bits - LEVEL_0_BITS) * LEVELS_PER_DOUBLING + fraction,
+                            LATENCY_LEVELS - 1);
 }
 
 static uint32_t tail_level(const struct latencies *latencies) {

@@ -6,6 +6,7 @@
 #include "services/replica/rules/unsettled.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "services/replica/memory/lists.h"
 #include <limits.h>
@@ -292,7 +293,7 @@ void unsettled_note_review(struct unsettled *list, struct entry *entry, uint64_t
 }
 
 bool unsettled_note_attempt(struct unsettled *list, struct entry *entry) {
-    entry->attempts = (uint8_t)time_earlier(entry->attempts + 1U, PROMPT_ATTEMPTS);
+    entry->attempts = (uint8_t)min_of(entry->attempts + 1U, PROMPT_ATTEMPTS);
     if (entry->attempts < PROMPT_ATTEMPTS) {
         return false;
     }

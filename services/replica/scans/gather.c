@@ -9,6 +9,7 @@
  *
  * Steps follow each other until the page is full, so that small ranges do not make small pages. */
 #include "services/replica/scans/gather.h"
+#include "base/min_max.h"
 #include "services/replica/load/load.h"
 #include "services/replica/requests/requests.h"
 #include "services/replica/scans/part_wire.h"
@@ -295,24 +296,24 @@ static size_t step_bytes(const struct gather *gather) {
     const size_t guessed =
         GUESSED_KEY_BYTES + (gather->scan.wants_values ? GUESSED_VALUE_BYTES : 0);
     const size_t entry_bytes = gather->count > 0 ? gather->entries.size / gather->count : 0;
-    return time_earlier((gather->scan.keys_max - gather->count) *
-                            time_later(guessed, entry_bytes + entry_bytes / 4),
-                        LISTING_BYTES_MAX - gather->entries.size);
+    return min_of((gather->scan.keys_max - gather->count) *
+                      max_of(guessed, entry_bytes + entry_bytes / 4),
+                  LISTING_BYTES_MAX - gather->entries.size);
 }
 
 static void request_part(struct henge_shard *shard, struct gather *gather, struct lane lane) {
     const struct henge_scan *scan = &gather->scan;
     const uint32_t parts = gather->shares_capacity;
-    struct part_request request = {
-        .last = gather->last,
-        .lane = lane,
-        .keys_max = (scan->keys_max - gather->count + parts - 1) / parts,
-        .bytes_max = (uint32_t)time_later(step_bytes(gather) / parts, PART_BYTES_MIN),
-        .flags = (is_group(gather) ? PART_IS_GROUP : 0u) |
-                 (scan->is_reverse ? PART_IS_REVERSE : 0u) |
-                 (scan->wants_values ? PART_WANTS_VALUES : 0u) |
-                 (scan->keeps_groups_whole ? PART_KEEPS_GROUPS : 0u),
-        .until = key_in(&gather->until)};
+    struct part_request request = {.last = gather->last,
+                                   .lane = lane,
+                                   .keys_max = (scan->keys_max - gather->count + parts - 1) / parts,
+                                   .bytes_max =
+                                       (uint32_t)max_of(step_bytes(gather) / parts, PART_BYTES_MIN),
+                                   .flags = (is_group(gather) ? PART_IS_GROUP : 0u) |
+                                            (scan->is_reverse ? PART_IS_REVERSE : 0u) |
+                                            (scan->wants_values ? PART_WANTS_VALUES : 0u) |
+                                            (scan->keeps_groups_whole ? PART_KEEPS_GROUPS : 0u),
+                                   .until = key_in(&gather->until)};
     if (!first_in_lane(lane, scan->hash, gather->last, &request.hash)) {
         return;
     }
@@ -345,9 +346,9 @@ static bool request_parts(struct henge_shard *shard, struct gather *gather) {
     }
     /* A bound applies to one hash. The rest of that hash is read first, on its own. */
     const bool is_one_hash = is_group(gather) || gather->from.size > 0;
-    gather->last = is_one_hash ? hash
-                               : time_earlier(last_hash(gather),
-                                              pieces_last(fenced_pieces(shard->view), hash));
+    gather->last = is_one_hash
+                       ? hash
+                       : min_of(last_hash(gather), pieces_last(fenced_pieces(shard->view), hash));
     if (MUTANT(PAGE_CROSSES_RANGES) && !is_one_hash) {
         gather->last = last_hash(gather);
     }
@@ -378,17 +379,15 @@ static uint64_t wait_ns(struct henge_shard *shard, const struct gather *gather, 
     if (is_group(gather)) {
         return 0;
     }
-    const uint64_t rate = time_earlier(pacer_rate(shard), UINT32_MAX) * replica->options.shards;
-    return time_earlier(scan_budget_wait_ns(&replica->scan_budget, now_ns, rate),
-                        BUDGET_WAIT_NS_MAX);
+    const uint64_t rate = min_of(pacer_rate(shard), UINT32_MAX) * replica->options.shards;
+    return min_of(scan_budget_wait_ns(&replica->scan_budget, now_ns, rate), BUDGET_WAIT_NS_MAX);
 }
 
 static void skip_other_primaries(struct henge_shard *shard, struct gather *gather) {
     while (gather->scan.is_local && has_topology(shard) && !gather->is_at_end &&
            henge_view_primary(shard->view, gather->scan.hash, NULL) != shard->self) {
         const struct pieces pieces = current_pieces(shard->view);
-        pass_hash(shard, gather,
-                  time_earlier(pieces_last(pieces, gather->scan.hash), last_hash(gather)));
+        pass_hash(shard, gather, min_of(pieces_last(pieces, gather->scan.hash), last_hash(gather)));
     }
 }
 

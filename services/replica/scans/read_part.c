@@ -9,6 +9,7 @@
  * Each key is thus read as by a get (primary.c), but all that are settled share one round. A part
  * has a queue of its own, which retries it and enforces its deadline. */
 #include "services/replica/scans/read_part.h"
+#include "base/min_max.h"
 #include "services/replica/scans/candidates.h"
 #include "services/replica/scans/survey.h"
 
@@ -196,9 +197,8 @@ static size_t wave_gets(const struct part *part) {
     }
     return part->gets == 0
                ? FIRST_WAVE_GETS
-               : time_earlier((part->request.bytes_max - part->bytes) * part->gets / part->bytes +
-                                  1,
-                              WAVE_GETS_MAX);
+               : min_of((part->request.bytes_max - part->bytes) * part->gets / part->bytes + 1,
+                        WAVE_GETS_MAX);
 }
 
 static void get_next(struct henge_shard *shard, struct part *part) {
@@ -372,8 +372,7 @@ static bool admit(struct henge_shard *shard, struct key_queue *queue,
                                             .end = PART_OTHER_LANES};
     struct byte_buffer answer = {0};
     if (!part_get_request((struct key){queue->key, queue->key_bytes}, request) ||
-        time_later(request->from.size, request->until.size) >
-            shard->replica->options.key_bytes_max) {
+        max_of(request->from.size, request->until.size) > shard->replica->options.key_bytes_max) {
         queue_fail_batch(shard, queue, HENGE_INVALID);
         return false;
     }

@@ -1,5 +1,6 @@
 /* survey.c - see survey.h. */
 #include "services/replica/scans/survey.h"
+#include "base/min_max.h"
 #include "services/replica/recovery/recovery.h"
 
 enum { TIMEOUT_MS = 2000 };
@@ -202,7 +203,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 static uint64_t admit(struct henge_shard *shard, uint32_t sender, const struct request *request,
                       struct part_request *part_out) {
     return part_get_request((struct key){request->body, request->body_bytes}, part_out) &&
-                   time_later(part_out->from.size, part_out->until.size) <=
+                   max_of(part_out->from.size, part_out->until.size) <=
                        shard->replica->options.key_bytes_max &&
                    shard_has(shard, part_out->lane.first) && shard_has(shard, part_out->lane.last)
                ? fence_admit(shard, part_out->hash, sender, request->token, false)

@@ -5,6 +5,7 @@
  * of any key that depends on it times out, until keys are deleted or the owner returns. Nothing is
  * lost. */
 #include "services/replica/space/space.h"
+#include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "core/record/quorum.h"
 
@@ -32,7 +33,7 @@ bool space_step(struct henge_shard *shard) {
     }
     const uint64_t number = counter_get(&measured->number);
     if (number != space->number) {
-        space->pending_bytes >>= time_earlier(number - space->number, 63);
+        space->pending_bytes >>= min_of(number - space->number, 63);
         space->number = number;
         space->free_bytes = counter_get(&measured->free_bytes);
         space->reserve_bytes = counter_get(&measured->reserve_bytes);
@@ -54,7 +55,7 @@ static uint64_t pending_bytes(const struct henge_shard *shard) {
 }
 
 static uint64_t free_above(const struct shard_space *space, uint64_t floor_bytes) {
-    return time_later(space->free_bytes, floor_bytes) - floor_bytes;
+    return max_of(space->free_bytes, floor_bytes) - floor_bytes;
 }
 
 static void want_measurement(struct henge_shard *shard) {
@@ -75,7 +76,7 @@ static void charge(struct henge_shard *shard, const struct henge_record *record)
  * engine may take a while to reclaim. */
 static bool has_outrun_measurement(struct henge_shard *shard, bool is_primary) {
     const struct shard_space *space = &shard->space;
-    const uint64_t basis = time_later(space->free_bytes, space->reserve_bytes / 16);
+    const uint64_t basis = max_of(space->free_bytes, space->reserve_bytes / 16);
     /* Several primaries write to an owner, and delaying a write there is better than missing it. */
     const uint64_t limit = basis / (is_primary ? 4 : space->level >= SPACE_FULL ? 2 : 1);
     if (space->level != SPACE_EXHAUSTED && pending_bytes(shard) <= limit) {

@@ -1,5 +1,6 @@
 /* space_level.c - turns measurements into a level, and announces it to the shards,
  * the node and the other members. See space.h. */
+#include "base/min_max.h"
 #include "core/record/fault_report.h"
 #include "core/record/space_report.h"
 #include "services/replica/space/space.h"
@@ -24,7 +25,7 @@ static enum space_level level_of(const struct henge_space *space, enum space_lev
     /* A large disk that other files have mostly filled may still have ample space for this data. */
     const uint64_t usable = space->stored_bytes + space->free_bytes;
     const uint64_t thresholds[] = {[SPACE_NEARLY_FULL] =
-                                       time_later(NEARLY_FULL_RESERVES * reserve, usable / 20 * 3),
+                                       max_of(NEARLY_FULL_RESERVES * reserve, usable / 20 * 3),
                                    [SPACE_SHORT] = reserve * 3 / 2,
                                    [SPACE_FULL] = reserve};
     enum space_level level = reserve != 0 ? SPACE_FULL : SPACE_AMPLE;
@@ -40,7 +41,7 @@ static enum space_level level_of(const struct henge_space *space, enum space_lev
 static bool is_exhausted(struct member_space *own, const struct henge_space *space,
                          enum space_level previous) {
     own->stored_when_full = previous >= SPACE_FULL
-                                ? time_earlier(own->stored_when_full, space->stored_bytes)
+                                ? min_of(own->stored_when_full, space->stored_bytes)
                                 : space->stored_bytes;
     return space->free_bytes < reserve_of(space) / 4 &&
            space->stored_bytes > own->stored_when_full + space->free_bytes;
@@ -70,18 +71,18 @@ static bool should_stand_aside(struct henge_shard *shard) {
 /* --- Announcing --- */
 
 static bool differs(uint64_t reported, uint64_t actual, uint64_t tolerance) {
-    return time_later(reported, actual) - time_earlier(reported, actual) >
-           time_later(time_later(tolerance, reported / 16), 1 << SPACE_REPORT_SHIFT);
+    return max_of(reported, actual) - min_of(reported, actual) >
+           max_of(max_of(tolerance, reported / 16), 1 << SPACE_REPORT_SHIFT);
 }
 
 /* A member that fills up from empty reports about 80 times. */
 static void report(struct henge_shard *shard, const struct henge_space *space, bool is_urgent) {
     struct member_space *own = &shard->replica->space;
     const uint64_t reserve = reserve_of(space);
-    const struct space_report actual = {.spare_bytes = time_later(space->free_bytes, 2 * reserve) -
-                                                       2 * reserve,
+    const struct space_report actual = {.spare_bytes =
+                                            max_of(space->free_bytes, 2 * reserve) - 2 * reserve,
                                         .stored_bytes = space->stored_bytes};
-    const uint64_t tolerance = time_later(reserve / 4, space->stored_bytes / 64);
+    const uint64_t tolerance = max_of(reserve / 4, space->stored_bytes / 64);
     struct space_report reported;
     struct henge_member self;
     char text[SPACE_REPORT_BYTES];
@@ -93,8 +94,8 @@ static void report(struct henge_shard *shard, const struct henge_space *space, b
           !differs(reported.stored_bytes, actual.stored_bytes, tolerance)))) {
         return;
     }
-    own->report_ns = shard->now_ns + time_later(IDLE_PERIOD_NS, henge_members_count(shard->view) *
-                                                                    REPORT_NS_PER_MEMBER);
+    own->report_ns = shard->now_ns + max_of(IDLE_PERIOD_NS, henge_members_count(shard->view) *
+                                                                REPORT_NS_PER_MEMBER);
     space_report_write(actual, text);
     /* The call also wakes the gossip thread, which then advertises the new flags. A failure is
      * retried at report_ns. */

@@ -1,5 +1,6 @@
 /* services/replica/space/space_meter.c - see space_meter.h. */
 #include "services/replica/space/space_meter.h"
+#include "base/min_max.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
@@ -51,8 +52,8 @@ static const struct root *root_at(const struct space_meter *meter, dev_t device,
 
 /* Blocks that are preallocated beyond the end of a file hold no records. */
 static uint64_t used_bytes(const struct stat *file) {
-    return time_earlier((uint64_t)file->st_blocks * STAT_BLOCK_BYTES,
-                        (uint64_t)file->st_size + (uint64_t)file->st_blksize);
+    return min_of((uint64_t)file->st_blocks * STAT_BLOCK_BYTES,
+                  (uint64_t)file->st_size + (uint64_t)file->st_blksize);
 }
 
 /* Returns the space that the first FILES_MAX files under a root use, without the other roots. */

@@ -1,5 +1,6 @@
 /* volumes.c - see volumes.h. */
 #include "services/replica/space/volumes.h"
+#include "base/min_max.h"
 
 /* While the reserve is intact, a value of this fraction of the free space passes the rule for large
  * puts in space.h. */
@@ -7,12 +8,11 @@ enum { VALUES_PER_FREE = 8 };
 
 static uint64_t scale(uint64_t bytes, uint32_t own_shards, uint32_t all_shards) {
     const uint64_t share = bytes / own_shards;
-    return own_shards == all_shards ? bytes
-                                    : time_earlier(share, INT64_MAX / all_shards) * all_shards;
+    return own_shards == all_shards ? bytes : min_of(share, INT64_MAX / all_shards) * all_shards;
 }
 
 static double free_reserves(uint64_t capacity_bytes, uint64_t free_bytes) {
-    return (double)free_bytes / (double)time_later(space_reserve_of(capacity_bytes), 1);
+    return (double)free_bytes / (double)max_of(space_reserve_of(capacity_bytes), 1);
 }
 
 /* Records do not fill such a volume, so its size limits nothing. But the member cannot run without

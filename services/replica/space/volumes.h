@@ -7,6 +7,7 @@
 #define SERVICES_REPLICA_SPACE_VOLUMES_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "henge/replica.h"
 
 enum { RESERVE_BYTES_MAX = 512 << 20, NEARLY_FULL_RESERVES = 3 };
@@ -26,7 +27,7 @@ struct volume_summary {
 
 /* See space.h. */
 static inline uint64_t space_reserve_of(uint64_t capacity_bytes) {
-    return time_earlier(capacity_bytes / 20, RESERVE_BYTES_MAX);
+    return min_of(capacity_bytes / 20, RESERVE_BYTES_MAX);
 }
 
 /* Sets only the capacity and the free bytes of `space`, which are 0 if no shard was measured. */

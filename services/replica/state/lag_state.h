@@ -6,6 +6,7 @@
 #define SERVICES_REPLICA_STATE_LAG_STATE_H
 
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "core/node/counters.h"
 #include "services/replica/rules/lag_judge.h"
 #include "services/replica/wire/wire.h"
@@ -67,13 +68,13 @@ static inline void lag_note_answer(struct link_times *times, enum request_kind k
     const bool is_lost = answer->status == ANSWER_NONE && answer->is_in_doubt;
     const uint64_t took_ns = is_lost ? TIME_NEVER : now_ns - sent_ns;
     if (kind == REQUEST_FORWARD || kind == REQUEST_FORWARD_EXTENDED) {
-        times->forward_ns = time_later(times->forward_ns, took_ns);
+        times->forward_ns = max_of(times->forward_ns, took_ns);
         return;
     }
     times->used_ns = now_ns;
-    times->round_ns = time_later(times->round_ns, took_ns);
+    times->round_ns = max_of(times->round_ns, took_ns);
     if (kind == REQUEST_WRITE && answer->status == ANSWER_DONE) {
-        times->write_ns = time_later(times->write_ns, took_ns);
+        times->write_ns = max_of(times->write_ns, took_ns);
     }
 }
 

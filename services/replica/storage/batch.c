@@ -1,6 +1,7 @@
 /* batch.c - collects writes, and those who wait for them, in the queue of batches. It implements
  * the functions of commit.h that add to that queue, and commit.c those that work it off. */
 #include "services/replica/storage/batch.h"
+#include "base/min_max.h"
 #include "services/replica/state/fence.h"
 
 enum {
@@ -60,7 +61,7 @@ static struct batch *last_of(const struct list_link *list) {
 
 /* A sync may exceed its limit by one batch, so those have to be smaller. */
 static bool fits(const struct commit *commit, const struct batch *batch, enum batch_kind kind) {
-    const uint64_t bytes_max = time_earlier(BATCH_BYTES, commit->limit.bytes_max / 4);
+    const uint64_t bytes_max = min_of(BATCH_BYTES, commit->limit.bytes_max / 4);
     return batch != NULL && (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
                              (batch->kind == kind && kind != BATCH_SAVE &&
                               batch->large_bytes == 0 && batch_bytes(batch) < bytes_max));
@@ -131,7 +132,7 @@ static bool borrow(struct henge_shard *shard, struct batch *batch,
 
 void commit_note_listed(struct batch *batch, struct henge_record_version version) {
     if (!MUTANT(FLOOR_NOT_LOWERED)) {
-        batch->floor = time_earlier(batch->floor, floor_of(version));
+        batch->floor = min_of(batch->floor, floor_of(version));
     }
 }
 

@@ -6,6 +6,7 @@
  * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
  * discarded. So its caller sees no error, only that a read is incomplete. */
 #include "services/replica/storage/engine.h"
+#include "base/min_max.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/call_handler.h"
 #include "services/replica/storage/garbage.h"
@@ -117,7 +118,7 @@ struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct 
     if (call != NULL) {
         call->listing = listing_init(call->bytes, scan);
         call->listing->scan.records_max =
-            (uint32_t)time_earlier(scan->records_max, shard->storage.listed_records_max);
+            min_of(scan->records_max, shard->storage.listed_records_max);
         call->hold = fence_hold(shard, epoch);
         storage_issue(shard, call);
     }
@@ -146,7 +147,7 @@ static bool yield_to_get(struct henge_storage_call *call, struct henge_record re
     }
     call->needed_bytes =
         wire_record_bytes(record.key_bytes, record.is_deleted ? 0 : record.value_bytes);
-    if (call->needed_bytes > time_later(call->get.reserved_bytes, SMALL_RESULT_BYTES)) {
+    if (call->needed_bytes > max_of(call->get.reserved_bytes, SMALL_RESULT_BYTES)) {
         _Atomic uint64_t *total = &call->shard->storage.unreserved_bytes;
         if (atomic_fetch_add_explicit(total, call->needed_bytes, memory_order_relaxed) >=
             blocks->bytes_max / UNRESERVED_DIVISOR) {
@@ -316,7 +317,7 @@ static void adjust_loads(struct henge_shard *shard, struct henge_storage_call *e
     const uint64_t window = LOADS_MIN + storage->gets_done[0] + storage->gets_done[1];
     loads->user_max = MUTANT(LOADS_UNLIMITED)
                           ? UINT64_MAX
-                          : window - time_earlier(storage->gets_running - loads->used, window - 1);
+                          : window - min_of(storage->gets_running - loads->used, window - 1);
     shard->budgets.has_released = true;
 }
 

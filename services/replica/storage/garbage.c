@@ -1,5 +1,6 @@
 /* garbage.c - see garbage.h. */
 #include "services/replica/storage/garbage.h"
+#include "base/min_max.h"
 
 enum { SCARCE_AGE_S = 3 };
 /* By this age, a tombstone has normally been below the floor for long enough (aged_floor.h). */
@@ -12,7 +13,7 @@ uint64_t garbage_age_ns(const struct henge_shard *shard) {
     if (age_s == UINT32_MAX) {
         return TIME_NEVER;
     }
-    return (shard->space.is_scarce ? time_earlier(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
+    return (shard->space.is_scarce ? min_of(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
 }
 
 static uint64_t tombstone_due_ns(const struct henge_shard *shard,
@@ -29,8 +30,7 @@ static uint64_t tombstone_due_ns(const struct henge_shard *shard,
         version_epoch(tombstone->version) < token) {
         return now_ns;
     }
-    return written_ns +
-           (shard->replica->collects_early ? time_earlier(age_ns, EARLY_AGE_NS) : age_ns);
+    return written_ns + (shard->replica->collects_early ? min_of(age_ns, EARLY_AGE_NS) : age_ns);
 }
 
 uint64_t garbage_due_ns(const struct henge_shard *shard, const struct henge_record *record) {

@@ -1,5 +1,6 @@
 /* walker.c - see walker.h. */
 #include "services/replica/storage/walker.h"
+#include "base/min_max.h"
 #include "services/replica/tasks/tasks.h"
 
 /* --- Ending a page --- */
@@ -35,8 +36,7 @@ void walker_retry(struct henge_shard *shard, struct walker *walker, enum henge_s
     const uint64_t max_ns = policy->is_housekeeping && status != HENGE_NO_MEMORY
                                 ? WALKER_HOUSEKEEPING_BACKOFF_MAX_NS
                                 : WALKER_BACKOFF_MAX_NS;
-    walker->backoff_ns =
-        time_earlier(time_later(2 * walker->backoff_ns, WALKER_BACKOFF_MIN_NS), max_ns);
+    walker->backoff_ns = min_of(max_of(2 * walker->backoff_ns, WALKER_BACKOFF_MIN_NS), max_ns);
     walker_continue(shard, walker, shard->now_ns + walker->backoff_ns);
 }
 

@@ -1,5 +1,6 @@
 /* pacer.c - see pacer.h. */
 #include "services/replica/tasks/pacer.h"
+#include "base/min_max.h"
 
 /* Nothing else limits how many pages others ask for, and their values may be larger than
  * expected. */
@@ -33,8 +34,7 @@ uint64_t pacer_ceiling(const struct henge_shard *shard) {
 uint64_t pacer_rate(const struct henge_shard *shard) {
     const uint64_t ceiling = pacer_ceiling(shard);
     const uint64_t floor = THROTTLED_BYTES_PER_S_MIN / shard->replica->options.shards;
-    return time_earlier(time_later((uint64_t)((double)ceiling * background_share(shard)), floor),
-                        ceiling);
+    return min_of(max_of((uint64_t)((double)ceiling * background_share(shard)), floor), ceiling);
 }
 
 static void pay(const struct henge_shard *shard, struct pacer *pacer) {
@@ -57,7 +57,7 @@ void pacer_settle(struct henge_shard *shard, struct pacer *pacer, struct task *t
     pacer_charge(shard, pacer, bytes);
     pacer->debt_bytes -= (double)task->charged_bytes;
     task->charged_bytes = 0;
-    pacer->largest_bytes = time_later(bytes, pacer->largest_bytes - pacer->largest_bytes / 16);
+    pacer->largest_bytes = max_of(bytes, pacer->largest_bytes - pacer->largest_bytes / 16);
 }
 
 void pacer_release(struct pacer *pacer, struct task *task) {
@@ -96,10 +96,10 @@ void pacer_enqueue(struct task *task) {
 /* A page exceeds its limit by up to one value, and exists twice while it is being copied. */
 static uint64_t reservation_of(const struct henge_shard *shard, const struct task *task) {
     const struct pacer *pacer = task->pacer;
-    const uint64_t bytes = 2 * time_later(task->page_bytes, pacer->largest_bytes);
+    const uint64_t bytes = 2 * max_of(task->page_bytes, pacer->largest_bytes);
     const uint64_t least =
         pacer->pages_max != 0 ? background_bytes_max(shard) / pacer->pages_max : 0;
-    return task->page_bytes == 0 ? 0 : time_later(bytes, least);
+    return task->page_bytes == 0 ? 0 : max_of(bytes, least);
 }
 
 /* One page is allowed whatever its size. */

@@ -1,5 +1,6 @@
 /* tasks.c - see tasks.h. */
 #include "services/replica/tasks/tasks.h"
+#include "base/min_max.h"
 
 /* A longer poll was probably paused, and does not justify a longer slice. */
 #define FOREGROUND_NS_MAX (100 * NS_PER_MS)
@@ -140,7 +141,7 @@ uint64_t tasks_end_poll(struct henge_shard *shard) {
     struct tasks *tasks = &shard->tasks;
     const uint64_t poll_ns = slice_begin(shard) - shard->polled_ns;
     tasks->foreground_ns =
-        time_earlier(poll_ns - time_earlier(poll_ns, tasks->background_ns), FOREGROUND_NS_MAX);
+        min_of(poll_ns - min_of(poll_ns, tasks->background_ns), FOREGROUND_NS_MAX);
     tasks->background_ns = 0;
 
     uint64_t due_ns =

@@ -6,11 +6,12 @@
 #ifndef SERVICES_REPLICA_TASKS_TASKS_H
 #define SERVICES_REPLICA_TASKS_TASKS_H
 
+#include "base/min_max.h"
 #include "services/replica/tasks/pacer.h"
 
 /* A request can wait for a whole scan, so those shrink while the throttle is mostly closed. */
 static inline uint32_t page_scaled(const struct henge_shard *shard, uint32_t size) {
-    return (uint32_t)time_earlier((uint64_t)(4 * background_share(shard) * size), size);
+    return (uint32_t)min_of((uint64_t)(4 * background_share(shard) * size), size);
 }
 
 void tasks_init(struct henge_shard *shard);

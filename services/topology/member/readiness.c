@@ -10,6 +10,7 @@
  *    records the disk as empty, the application must also have set its old records aside.
  *
  * The first two advance synced_epoch and quiesced_epoch. The third is enum readiness_state. */
+#include "base/min_max.h"
 #include "services/topology/member/topology_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -276,8 +277,7 @@ static void await_readers(struct henge_topology *topology) {
     }
     /* Nothing signals the end of a read-side critical section, but most end within microseconds. */
     const uint64_t waited_ns = topology->now_ns - readiness->awaited_ns;
-    wake_at(topology,
-            topology->now_ns + time_earlier(NS_PER_MS + waited_ns / 8, GRACE_RETRY_MAX_NS));
+    wake_at(topology, topology->now_ns + min_of(NS_PER_MS + waited_ns / 8, GRACE_RETRY_MAX_NS));
 }
 
 /* --- The state --- */

@@ -1,5 +1,6 @@
 /* steering.c - drives the coordinator of a member that has a store: feeds it the
  * view, store results and census answers, and executes its requests. */
+#include "base/min_max.h"
 #include "services/topology/member/extensions.h"
 #include "base/hash.h"
 #include "core/service/node_census.h"
@@ -233,7 +234,7 @@ static bool step_end(struct henge_topology *topology) {
     steering->may_propose = output->may_propose;
     topology->report.exceeded = output->exceeded;
     topology->report.lacks_space = output->lacks_space;
-    topology->report.fork_epoch = time_later(topology->report.fork_epoch, output->fork_epoch);
+    topology->report.fork_epoch = max_of(topology->report.fork_epoch, output->fork_epoch);
     (void)snprintf(steering->store_reason, sizeof(steering->store_reason), "%s",
                    output->store_reason);
     if (output->has_change_ended) {

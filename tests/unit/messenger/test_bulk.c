@@ -1,6 +1,7 @@
 /* The bulk queue: what may overtake a large message, and the limits of each queue. */
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
@@ -206,7 +207,7 @@ Test(bulk, a_random_mix_keeps_its_order_and_withdrawn_requests_never_arrive) {
         const uint64_t draw = hash64_pair(1, step);
         const size_t bytes = sizes[(draw >> 8) % (sizeof(sizes) / sizeof(sizes[0]))];
         const enum call_kind kind = (enum call_kind)((draw >> 16) % CALL_KINDS);
-        struct sent *recent = &sent[count - time_earlier(count, (draw >> 24) % 8 + 1)];
+        struct sent *recent = &sent[count - min_of(count, (draw >> 24) % 8 + 1)];
         if (draw % 8 == 0 && messenger_withdraw(world.messengers[CLIENT], recent->id)) {
             recent->is_withdrawn = true;
             withdrawn_count++;

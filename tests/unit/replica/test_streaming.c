@@ -1,4 +1,5 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
+#include "base/min_max.h"
 #include "services/replica/state/state.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
@@ -246,8 +247,7 @@ Test(streaming, pages_take_a_small_part_of_the_memory_however_many_are_requested
     replicas.members[1].tables[0].load_ms = 30;
     const struct henge_shard *source = henge_replica_shard(replicas.members[1].replica, 0);
     uint64_t most = 0;
-    REPLICAS_AWAIT(
-        (most = time_later(most, blocks_held(&source->blocks)), replicas_count(0) == 128));
+    REPLICAS_AWAIT((most = max_of(most, blocks_held(&source->blocks)), replicas_count(0) == 128));
     cr_expect(most < MEMORY_BYTES / 8, "%" PRIu64 " bytes", most);
     cr_expect_eq(replicas_stats(0).repair_failures, 0);
 }

@@ -1,4 +1,5 @@
 /* The walker, driven by a policy that only records what it sees. */
+#include "base/min_max.h"
 #include "services/replica/storage/walker.h"
 #include "tests/unit/replica/members.h"
 
@@ -115,8 +116,8 @@ Test(walker, visits_each_record_once_per_pass) {
 }
 
 Test(walker, includes_both_ends_of_its_range_and_nothing_else) {
-    const struct hash_range range = {time_earlier(hash_of(0), hash_of(1)),
-                                     time_later(hash_of(0), hash_of(1))};
+    const struct hash_range range = {min_of(hash_of(0), hash_of(1)),
+                                     max_of(hash_of(0), hash_of(1))};
     walker_init(&walker, &policy, range);
     walk_for(MOMENT_MS);
     for (uint32_t key = 0; key < KEYS; key++) {

@@ -1,4 +1,5 @@
 /* tests/unit/ring/test_partitions.c - seeded properties of the partition assignment. */
+#include "base/min_max.h"
 #include "base/random.h"
 #include "ring/partitions.h"
 #include "tests/support/tier.h"
@@ -26,10 +27,6 @@ static size_t table_bytes(void) {
     return sizeof(*table) * layout.partitions * layout.replicas;
 }
 
-static uint32_t smaller(uint32_t one, uint32_t other) {
-    return one < other ? one : other;
-}
-
 /* A row is uneven if a zone with a member to spare has two owners fewer than another. */
 static uint32_t count_uneven_rows(void) {
     enum { ZONES = sizeof(zones) / sizeof(zones[0]) };
@@ -45,7 +42,7 @@ static uint32_t count_uneven_rows(void) {
         }
         for (uint32_t zone = 0; zone < ZONES; zone++) {
             most = owners[zone] > most ? owners[zone] : most;
-            fewest = owners[zone] < sizes[zone] ? smaller(fewest, owners[zone]) : fewest;
+            fewest = owners[zone] < sizes[zone] ? min_of(fewest, owners[zone]) : fewest;
         }
         uneven += most > fewest + 1;
     }
@@ -61,7 +58,7 @@ static void check_rules(void) {
         spares_members |= members[i].only_fills;
         zones_used |= members[i].weight > 0 ? 1u << (*members[i].zone - 'a') : 0;
     }
-    const uint32_t spread = smaller((uint32_t)__builtin_popcount(zones_used), layout.replicas);
+    const uint32_t spread = min_of((uint32_t)__builtin_popcount(zones_used), layout.replicas);
     bool is_valid = true;
     for (size_t cell = 0; cell < (size_t)layout.partitions * layout.replicas && is_valid; cell++) {
         const uint32_t position = (uint32_t)(cell % layout.replicas);

@@ -7,6 +7,7 @@
  * another has stopped, and an automatic swap with an unknown outcome needs no follow-up. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/min_max.h"
 #include "services/topology/coordinator/decisions/operator_requests.h"
 #include "services/topology/coordinator/gossip/blame.h"
 #include "services/topology/coordinator/loop/coordinator_internal.h"
@@ -82,8 +83,8 @@ void coordinator_census_answer(struct coordinator *coordinator, uint64_t census_
     if (census->wanted == 0 || is_fork || epoch > session->floor) {
         coordinator->next_ns = 0;
     }
-    session->floor = time_later(session->floor, epoch);
-    session->fork_epoch = time_later(session->fork_epoch, is_fork ? epoch : 0);
+    session->floor = max_of(session->floor, epoch);
+    session->fork_epoch = max_of(session->fork_epoch, is_fork ? epoch : 0);
 }
 
 /* Chooses the record to work from, and hands out a stored one that this node lacks. */
@@ -95,7 +96,7 @@ static void take_outcome(struct coordinator *coordinator, struct round *round) {
         if (coordinator->change.is_recovery && session->content == CONTENT_RECORD) {
             const uint64_t epoch =
                 record_epoch_of_proposal(&session->record, coordinator->change.proposal);
-            session->floor = time_later(session->floor, epoch);
+            session->floor = max_of(session->floor, epoch);
         }
         store_session_validate(session, round->situation.survey);
     }
@@ -211,7 +212,7 @@ static void run_round(struct coordinator *coordinator, const struct coordinator_
                                         .wall_ms = input->wall_ms,
                                         .next_ns = input->now_ns + EVALUATION_PERIOD_NS}};
     struct store_session *session = &coordinator->session;
-    session->floor = time_later(session->floor, coordinator->held_epoch);
+    session->floor = max_of(session->floor, coordinator->held_epoch);
     if (input->store_result != NULL && session->is_in_flight) {
         round.outcome = store_session_complete(session, input->store_result, input->now_ns);
     }

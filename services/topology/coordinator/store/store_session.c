@@ -3,6 +3,7 @@
 #include "services/topology/coordinator/store/store_session.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "services/topology/coordinator/recovery_epochs.h"
 #include "services/topology/coordinator/salt_tag.h"
@@ -181,7 +182,7 @@ static enum store_outcome complete_swap(struct store_session *session,
             return OUTCOME_AMBIGUOUS;
         }
         (void)snprintf(session->revision, HENGE_REVISION_BYTES, "%.63s", result->revision);
-        session->floor = time_later(session->floor, session->record.epoch);
+        session->floor = max_of(session->floor, session->record.epoch);
         session->health = HENGE_STORE_OK;
         session->reason[0] = '\0';
         return OUTCOME_SWAPPED;
@@ -342,7 +343,7 @@ void store_session_validate(struct store_session *session, const struct survey *
         session->health = HENGE_STORE_OK;
         session->reason[0] = '\0';
         if (session->content == CONTENT_RECORD) {
-            session->floor = time_later(session->floor, stored->epoch);
+            session->floor = max_of(session->floor, stored->epoch);
         }
     }
 }
@@ -363,7 +364,7 @@ void store_session_check_fork(struct store_session *session, const struct survey
     const struct topology_trace trace =
         held != NULL ? topology_record_trace(held, "") : (struct topology_trace){0};
     if (topology_record_contradicts(stored, &trace)) {
-        session->fork_epoch = time_later(session->fork_epoch, trace.epoch);
+        session->fork_epoch = max_of(session->fork_epoch, trace.epoch);
     }
     for (size_t i = 0; i < survey->count; i++) {
         const struct peer *peer = &survey->peers[i];

@@ -10,6 +10,7 @@
  * there is other work. */
 #include "services/topology/coordinator/watches/pace.h"
 #include "base/clock.h"
+#include "base/min_max.h"
 #include <stddef.h>
 
 /* A step is a sixteenth of a member's share, unless that would take less or more time than this. */
@@ -38,8 +39,8 @@ bool step_clock_follow(struct step_clock *clock, uint64_t change_epoch, uint64_t
 }
 
 uint64_t step_clock_deadline_ns(const struct step_clock *clock) {
-    const uint64_t slowest_ns = time_later(clock->slowest_ns[0], clock->slowest_ns[1]);
-    return clock->begun_ns + time_later(PATIENCE_MIN_NS, PATIENCE_FACTOR * slowest_ns);
+    const uint64_t slowest_ns = max_of(clock->slowest_ns[0], clock->slowest_ns[1]);
+    return clock->begun_ns + max_of(PATIENCE_MIN_NS, PATIENCE_FACTOR * slowest_ns);
 }
 
 void pace_observe(struct pace *pace, struct step_clock *clock, double amount, uint64_t run,
@@ -64,16 +65,12 @@ void pace_observe(struct pace *pace, struct step_clock *clock, double amount, ui
     }
 }
 
-static double smaller(double one, double other) {
-    return one < other ? one : other;
-}
-
 double pace_quota(const struct pace *pace, double share) {
     if (pace == NULL || pace->duration_ns == 0) {
         return share / FIRST_STEPS_PER_SHARE;
     }
     const double per_ns = pace->amount / (double)pace->duration_ns;
-    const double least = smaller(per_ns * (double)STEP_MIN_NS, pace->amount * GROWTH_MAX);
-    const double usual = smaller(per_ns * (double)STEP_MAX_NS, share / STEPS_PER_SHARE);
+    const double least = min_of(per_ns * (double)STEP_MIN_NS, pace->amount * GROWTH_MAX);
+    const double usual = min_of(per_ns * (double)STEP_MAX_NS, share / STEPS_PER_SHARE);
     return least > usual ? least : usual;
 }

@@ -1,4 +1,5 @@
 /* The rate of a member's scans. */
+#include "base/min_max.h"
 #include "services/replica/rules/scan_budget.h"
 #include <criterion/criterion.h>
 
@@ -16,7 +17,7 @@ static uint64_t read_pages(uint64_t page_bytes) {
             scan_budget_charge(&budget, page_bytes);
             bytes += page_bytes;
         }
-        now_ns += time_later(wait_ns, 1000);
+        now_ns += max_of(wait_ns, 1000);
     }
     return bytes;
 }
