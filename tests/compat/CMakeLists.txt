@@ -1,52 +1,82 @@
-# Tests of the released version together with this one. Not in sanitizer builds: other programs cannot load
-# their libhenge.so, and they send and store the same bytes anyway.
-if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
-    henge_integration_test(compat_programs TIER ci SCRIPT programs.sh ARGUMENTS ${PROJECT_BINARY_DIR}
-        TIMEOUT 900)
+# Tests of this version together with each release in releases.txt. Not in sanitizer builds: other
+# programs cannot load their libhenge.so, and they send and store the same bytes anyway.
+if(NOT HENGE_SANITIZE STREQUAL "" OR HENGE_COVERAGE)
+    return()
+endif()
 
-    henge_integration_test(compat_messengers TIER ci SCRIPT messengers.sh ARGUMENTS ${PROJECT_BINARY_DIR}
-        TIMEOUT 900)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
+file(STRINGS releases.txt releases REGEX "^[0-9a-f]")
+list(TRANSFORM releases REPLACE "^(.......).*" "\\1")
+list(GET releases -2 -1 latest_releases)
 
-    henge_integration_test(compat_oracle TIER ci SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} be3b84a
-        TIMEOUT 900)
-    henge_integration_test(compat_oracle_0_3 TIER long
-        SCRIPT oracle.sh ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da
-        TIMEOUT 900)
-    add_dependencies(integration_tests data_oracle)
+# Registers compat_NAME_RELEASE, which runs `SCRIPT BUILD RELEASE ARGUMENTS...`, for the releases from
+# FIRST to LAST, or to the latest one. NEEDS is a target without which there is no such test, and
+# WAITS is the cost for henge_waits.
+function(henge_compat_tests name script)
+    cmake_parse_arguments(TEST "" "FIRST;LAST;NEEDS;WAITS" "ARGUMENTS" ${ARGN})
+    if(TEST_NEEDS)
+        if(NOT TARGET ${TEST_NEEDS})
+            return()
+        endif()
+        add_dependencies(integration_tests ${TEST_NEEDS})
+    endif()
+    list(FIND releases ${TEST_FIRST} first)
+    list(SUBLIST releases ${first} -1 selected)
+    foreach(release IN LISTS selected)
+        set(test compat_${name}_${release})
+        set(tier long)
+        if(release IN_LIST latest_releases)
+            set(tier ci)
+        endif()
+        string(REPLACE <TAP> ${HENGE_RESULTS}/${test}.tap arguments "${TEST_ARGUMENTS}")
+        henge_integration_test(${test} TIER ${tier} SCRIPT ${script}
+            ARGUMENTS ${PROJECT_BINARY_DIR} ${release} ${arguments} TIMEOUT 900)
+        if(TEST_WAITS)
+            henge_waits(${TEST_WAITS} ${test})
+        endif()
+        # Each script builds its release if necessary, but should not spend its time limit on that.
+        if(name STREQUAL "build")
+            set_tests_properties(${test} PROPERTIES FIXTURES_SETUP release_${release})
+        else()
+            set_tests_properties(${test} PROPERTIES FIXTURES_REQUIRED release_${release})
+        endif()
+        if(release STREQUAL TEST_LAST)
+            break()
+        endif()
+    endforeach()
+endfunction()
 
-    if(TARGET example_kv)
-        henge_integration_test(compat_topology TIER ci SCRIPT topology.py ARGUMENTS ${PROJECT_BINARY_DIR}
-            TIMEOUT 900)
-        henge_integration_test(compat_kv_upgrade TIER ci SCRIPT kv_upgrade.py
-            ARGUMENTS ${PROJECT_BINARY_DIR} e68fd72 TIMEOUT 900)
-        henge_integration_test(compat_replica_upgrade TIER ci SCRIPT kv_upgrade.py
-            ARGUMENTS ${PROJECT_BINARY_DIR} be3b84a TIMEOUT 900)
-        henge_integration_test(compat_partitions TIER ci SCRIPT partitions.py
+henge_test_program(test_compat test_compat.c)
+henge_test_program(test_compat_first test_compat_broadcast.c test_compat_reach.c
+    ${PROJECT_SOURCE_DIR}/tests/support/nodes.c)
+foreach(program test_compat test_compat_first)
+    target_link_libraries(${program} PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
+endforeach()
+
+# Every new release gets these tests.
+henge_compat_tests(build released FIRST 55b2cf1)
+henge_compat_tests(programs programs.sh FIRST 55b2cf1 NEEDS henge_admin_shared)
+henge_compat_tests(applications applications.py FIRST 0c7c3da NEEDS example_kv)
+henge_compat_tests(daemons daemons.sh FIRST 0c7c3da WAITS 50 ARGUMENTS $<TARGET_FILE:test_compat> <TAP>)
+henge_compat_tests(messengers messengers.sh FIRST fd04e62 NEEDS henge_shared)
+henge_compat_tests(oracle oracle.sh FIRST be3b84a NEEDS data_oracle)
+henge_compat_tests(kv kv_upgrade.py FIRST e68fd72 NEEDS example_kv WAITS 10)
+henge_compat_tests(blocks blocks.py FIRST 0c7c3da NEEDS example_kv WAITS 10)
+henge_compat_tests(rocks rocks_upgrade.py FIRST be3b84a NEEDS example_rocks WAITS 20)
+foreach(engine kv rocks)
+    henge_compat_tests(standalone_${engine} standalone.py FIRST 3827b09 NEEDS example_${engine}
+        WAITS 10 ARGUMENTS ${engine})
+endforeach()
+
+# These cover what one early release lacks.
+henge_compat_tests(daemons daemons.sh FIRST 55b2cf1 LAST 55b2cf1 WAITS 50
+    ARGUMENTS $<TARGET_FILE:test_compat> <TAP>)
+henge_compat_tests(gossip daemons.sh FIRST 55b2cf1 LAST 55b2cf1 WAITS 50
+    ARGUMENTS $<TARGET_FILE:test_compat_first> <TAP>)
+if(TARGET example_kv)
+    foreach(feature topology partitions expiry zones)
+        henge_integration_test(compat_${feature} TIER long SCRIPT ${feature}.py
             ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-        henge_integration_test(compat_expiry TIER ci
-            SCRIPT expiry.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-        henge_integration_test(compat_zones TIER ci
-            SCRIPT zones.py ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-        henge_integration_test(compat_blocks TIER long
-            SCRIPT blocks.py ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da
-            TIMEOUT 900)
-        henge_waits(10 compat_zones compat_expiry compat_topology compat_partitions compat_kv_upgrade compat_replica_upgrade)
-    endif()
-
-    if(TARGET example_rocks)
-        henge_integration_test(compat_rocks TIER ci SCRIPT rocks_upgrade.py
-            ARGUMENTS ${PROJECT_BINARY_DIR} be3b84a TIMEOUT 900)
-        henge_waits(20 compat_rocks)
-        henge_integration_test(compat_rocks_0_3 TIER long SCRIPT rocks_upgrade.py
-            ARGUMENTS ${PROJECT_BINARY_DIR} 0c7c3da TIMEOUT 900)
-    endif()
-
-    add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c
-        ${PROJECT_SOURCE_DIR}/tests/support/nodes.c)
-    target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
-    henge_integration_test(compat_daemons TIER ci SCRIPT daemons.sh
-        ARGUMENTS ${PROJECT_BINARY_DIR} $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap
-        TIMEOUT 900)
-    add_dependencies(integration_tests henge_shared test_compat)
-    henge_waits(50 compat_daemons)
+        henge_waits(10 compat_${feature})
+    endforeach()
 endif()

@@ -2,6 +2,7 @@
 """expiry.py BUILD: a kv of 0.2.0 keeps its cluster from storing expiry times, and cannot serve in
 one that has them.
 
+Tier: long.
 Exit code 77: the repository has no history of the released version."""
 import os
 import signal

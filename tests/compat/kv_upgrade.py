@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""kv_upgrade.py BUILD COMMIT: a durable kv cluster of 0.2.0 is upgraded member by member, under
-load. Two commits were released as that version.
+"""kv_upgrade.py BUILD COMMIT: a durable kv cluster of that release is upgraded member by member,
+under load.
 
 While the cluster is mixed, a member of each version catches up from the other version, and one of
 each joins and drains. The clients' history must be linearizable, which rules out lost writes and
@@ -10,7 +10,6 @@ import itertools
 import os
 import random
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
@@ -22,9 +21,7 @@ from harness.kv import KvCluster  # noqa: E402
 from harness.linearizability import violations  # noqa: E402
 from harness.resp import Client, Error  # noqa: E402
 from harness.waiting import until  # noqa: E402
-
-HERE = os.path.dirname(os.path.abspath(__file__))
-
+from release import build_release, check_libraries, libraries_of  # noqa: E402
 
 CLIENTS, HOT_KEYS = 4, 4
 COMMANDS = {"get": "get {}", "set": "set {} {}", "setnx": "set {} {} nx", "del": "del {}",
@@ -166,7 +163,26 @@ def from_replica_layer(upgrade, first, second, third):
     upgrade.join_and_drain("kv-3", OLD)
 
 
-UPGRADES = {"e68fd72": from_own_protocol, "be3b84a": from_replica_layer}
+def there_and_back(upgrade, first, second, third):
+    """From 0.3.0 on. The first live member is the coordinator, so each version gets to add and
+    drain a member of the other."""
+    expiring = [f"expiring{number}" for number in range(30)]
+    for key in expiring:
+        assert first.ask("set", key, 1, "ex", 10**6) == "OK"
+    upgrade.join_and_drain("kv-3", NEW)
+    upgrade.restart(third, NEW, signal.SIGKILL)
+    upgrade.restart(second, OLD, **libraries_of(BUILD))
+    check_libraries(second.process.pid, BUILD)
+    upgrade.restart(first, NEW)
+    upgrade.join_and_drain("kv-4", OLD)
+    upgrade.restart(second, NEW)
+    assert all(0 < second.ask("ttl", key) <= 10**6 for key in expiring)
+    for member in (first, second, third):
+        upgrade.restart(member, OLD)
+    assert all(0 < second.ask("ttl", key) <= 10**6 for key in expiring)
+
+
+UPGRADES_FROM_0_2 = {"e68fd72": from_own_protocol, "be3b84a": from_replica_layer}
 
 
 def main(directory):
@@ -179,7 +195,7 @@ def main(directory):
             assert first.ask("set", "large", str(number) * 2**23) == "OK"
         values["large"] = "8" * 2**23
         upgrade = Upgrade(cluster)
-        UPGRADES[COMMIT](upgrade, first, second, third)
+        UPGRADES_FROM_0_2.get(COMMIT[:7], there_and_back)(upgrade, first, second, third)
         upgrade.load.finish()
         upgrade.load.read_everything()
         second.ask.check(values)
@@ -191,10 +207,7 @@ def main(directory):
 
 if __name__ == "__main__":
     BUILD, COMMIT = os.path.realpath(sys.argv[1]), sys.argv[2]
-    built = subprocess.run([f"{HERE}/released", BUILD, COMMIT],
-                           stdout=subprocess.PIPE, text=True)
-    if built.returncode != 0:
-        sys.exit(built.returncode)
-    OLD, NEW = (f"{each}/examples/example_kv" for each in (f"{built.stdout.strip()}/build", BUILD))
+    RELEASED = build_release(BUILD, COMMIT)
+    OLD, NEW = (f"{each}/examples/example_kv" for each in (RELEASED / "build", BUILD))
     with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
         main(scratch)

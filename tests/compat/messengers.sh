@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# tests/compat/messengers.sh BUILD: a messenger of this version and one of the first release that had
-# messengers work together, each as the client and as the server. See messenger_peer.c.
+# tests/compat/messengers.sh BUILD COMMIT: a messenger of this version and one of that release
+# work together, each as the client and as the server. See messenger_peer.c.
 #
 # Exit codes: 0 passed, 77 the repository has no history, 1 they are incompatible.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$1" && pwd)
-released=$("$top/tests/compat/released" "$build" fd04e62190626aef3e57f00b52d0209c9b48b40c)
+released=$("$top/tests/compat/released" "$build" "$2")
 scratch=$(mktemp -d)
 server=
 trap '[ -z "$server" ] || kill "$server"; rm -rf "$scratch"' EXIT

@@ -2,6 +2,7 @@
 """partitions.py BUILD: a member of 0.2.0, which cannot decode a record with partitions, is named
 and takes no part in such a topology.
 
+Tier: long.
 Exit code 77: the repository has no history of the released version."""
 import os
 import signal

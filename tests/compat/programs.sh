@@ -1,24 +1,23 @@
 #!/usr/bin/env bash
-# tests/compat/programs.sh BUILD: programs, scripts and config files of the released versions work with
-# this one unchanged.
+# tests/compat/programs.sh BUILD COMMIT: programs, scripts and config files of that release work with
+# this version unchanged.
 #
 #   library   exports the same symbols, and public types have the same layout in memory
 #   programs  compiled against the released headers run with this libhenge.so, and their sources
 #             compile against these headers. The programs are examples/embed.c, henge and henged of
-#             the first release, and old_limits.c for the later ones.
-#   commands  accept every command and flag of the released versions
+#             the first release, and old_limits.c for the later ones. See also applications.py.
+#   commands  accept every command and flag of the release
+#   settings  of the servers, and metrics, are all still in the generated reference
 #   config    a file with all settings gives the same values
 #
-# Leaves henge and henged of the released sources, linked to this libhenge.so, in BUILD/compat/linked.
+# Leaves henge and henged of the first release, linked to this libhenge.so, in BUILD/compat/linked.
 # Exit codes: 0 passed, 77 the repository has no history, 1 something is incompatible.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$1" && pwd)
-released=$("$top/tests/compat/released" "$build")
+released=$("$top/tests/compat/released" "$build" "$2")
+commit=${released##*-}
 old=$released/source old_build=$released/build
-second=$("$top/tests/compat/released" "$build" fd04e62)
-third=$("$top/tests/compat/released" "$build" e68fd72)
-fourth=$("$top/tests/compat/released" "$build" be3b84a)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export LC_ALL=C
@@ -38,10 +37,9 @@ missing() {
 
 # --- library ---
 exported() { nm -D --defined-only "$1" | awk '{ print $NF }'; }
-for library in {"$released","$second","$third","$fourth"}/build/libhenge.so \
-    {"$third","$fourth"}/build/libhenge-stores.so "$fourth/build/tools/libhenge-admin.so"; do
-    [ -n "$(exported "$library")" ] || fail "$library exports nothing"
-    missing "no longer exported" <(exported "$library") <(exported "$build/${library##*/build/}")
+for library in $(find "$old_build" -name 'libhenge-*.so' -printf '%P\n') libhenge.so; do
+    [ -n "$(exported "$old_build/$library")" ] || fail "$library exports nothing"
+    missing "no longer exported" <(exported "$old_build/$library") <(exported "$build/$library")
 done
 
 # types INCLUDE-DIRECTORY: prints "henge_address.port 16", "henge_address 20", "HENGE_OK 0" and so on from
@@ -81,13 +79,9 @@ types() {
         END { close_item(); close_type() }'
 }
 types "$top/include" >"$scratch/types.new"
-for release in "$released" "$second" "$third" "$fourth"; do
-    types "$release/source/include" >"$scratch/types.old"
-    if ! grep -qx 'henge_address.port 16' "$scratch/types.old"; then
-        fail "the debug information is not understood"
-    fi
-    missing "a public type or value of ${release##*/} has changed, was" "$scratch/types.old" "$scratch/types.new"
-done
+types "$old/include" >"$scratch/types.old"
+grep -qx 'henge_address.port 16' "$scratch/types.old" || fail "the debug information is not understood"
+missing "a public type or value has changed, was" "$scratch/types.old" "$scratch/types.new"
 
 # --- programs ---
 tools() { printf "$old/tools/%s.c " "$@"; }
@@ -106,51 +100,62 @@ compile() {
     cc -std=c11 -w -D_GNU_SOURCE -DHENGE_VERSION='"0.1.0"' -I "$include" -I "$old" "$@" \
         -o "$program" -L "$library" -lhenge -ljansson -lpthread
 }
-linked=$build/compat/linked
-mkdir -p "$linked"
-for program in embed henge henged; do
-    case $program in
-        embed) sources=$old/examples/embed.c ;;
-        henge) sources=$henge_sources ;;
-        henged) sources=$henged_sources ;;
-    esac
-    # shellcheck disable=SC2086 # a list of words
-    compile "$linked/$program" "$old/include" "$old_build" $sources ||
-        fail "$program cannot be compiled against the released library"
-    # shellcheck disable=SC2086
-    compile "$scratch/$program" "$top/include" "$build" $sources ||
-        fail "$program cannot be compiled against this library"
-done
-export LD_LIBRARY_PATH=$build
-for program in "$linked" "$scratch"; do
-    "$program/embed" >"$scratch/embed.out" 2>&1 || fail "$program/embed: $(cat "$scratch/embed.out")"
-    "$program/henged" --version >"$scratch/version" || fail "$program/henged does not start"
-done
 
-# limits RELEASE BUFFER-BYTES METADATA-BYTES: what the release's headers promised.
-limits() {
-    compile "$scratch/limits" "$1/source/include" "$1/build" "$top/tests/compat/old_limits.c"
-    LD_LIBRARY_PATH=$1/build "$scratch/limits" "$2" "$3" >"$scratch/metrics.old" ||
-        fail "${1##*/} does not have the limits $2 and $3"
-    "$scratch/limits" "$2" "$3" >"$scratch/metrics.new" || fail "a limit of ${1##*/} is tighter"
-    missing "$2 bytes no longer hold a metric of ${1##*/}" "$scratch/metrics.old" "$scratch/metrics.new"
+first_programs() {
+    linked=$build/compat/linked
+    mkdir -p "$linked"
+    for program in embed henge henged; do
+        case $program in
+            embed) sources=$old/examples/embed.c ;;
+            henge) sources=$henge_sources ;;
+            henged) sources=$henged_sources ;;
+        esac
+        # shellcheck disable=SC2086 # a list of words
+        compile "$linked/$program" "$old/include" "$old_build" $sources ||
+            fail "$program cannot be compiled against the released library"
+        # shellcheck disable=SC2086
+        compile "$scratch/$program" "$top/include" "$build" $sources ||
+            fail "$program cannot be compiled against this library"
+    done
+    for program in "$linked" "$scratch"; do
+        "$program/embed" >"$scratch/embed.out" 2>&1 || fail "$program/embed: $(cat "$scratch/embed.out")"
+        "$program/henged" --version >"$scratch/version" || fail "$program/henged does not start"
+    done
 }
-limits "$second" $((32 * 1024)) 993
-limits "$third" $((36 * 1024)) 961
+
+# limits BUFFER-BYTES METADATA-BYTES: what the release's headers promised.
+limits() {
+    compile "$scratch/limits" "$old/include" "$old_build" "$top/tests/compat/old_limits.c"
+    LD_LIBRARY_PATH=$old_build "$scratch/limits" "$1" "$2" >"$scratch/metrics.old" ||
+        fail "the release does not have the limits $1 and $2"
+    "$scratch/limits" "$1" "$2" >"$scratch/metrics.new" || fail "a limit is tighter"
+    missing "$1 bytes no longer hold a metric" "$scratch/metrics.old" "$scratch/metrics.new"
+}
+
+export LD_LIBRARY_PATH=$build
+case $commit in
+    55b2cf1) first_programs ;;
+    fd04e62) limits $((32 * 1024)) 993 ;;
+    e68fd72) limits $((36 * 1024)) 961 ;;
+    *) for kib in 32 36 64; do limits $((kib * 1024)) 993; done ;;
+esac
+unset LD_LIBRARY_PATH
 
 # --- commands ---
 # flags COMMAND...: one per line, out of its --usage.
 flags() { "$@" --usage | grep -oE -- '--[a-z][a-z-]*(\[?=[A-Z]+\]?)?|-[a-zA-Z] [A-Z]+' || true; }
-for verb in "" members info lookup ring "ring plan" events join leave set-meta set-weight evict drain \
-    activate keygen "cluster up" "cluster status" "cluster kill" "cluster stop" \
-    "cluster start" "cluster down"; do
-    # shellcheck disable=SC2086
-    flags "$old_build/tools/henge" $verb >"$scratch/flags.old"
-    # shellcheck disable=SC2086
-    flags "$build/tools/henge" $verb >"$scratch/flags.new"
-    [ -s "$scratch/flags.old" ] || fail "henge $verb --usage is not understood"
-    missing "henge $verb lacks" "$scratch/flags.old" "$scratch/flags.new"
-done
+first_commands() {
+    for verb in "" members info lookup ring "ring plan" events join leave set-meta set-weight evict drain \
+        activate keygen "cluster up" "cluster status" "cluster kill" "cluster stop" \
+        "cluster start" "cluster down"; do
+        # shellcheck disable=SC2086
+        flags "$old_build/tools/henge" $verb >"$scratch/flags.old"
+        # shellcheck disable=SC2086
+        flags "$build/tools/henge" $verb >"$scratch/flags.new"
+        [ -s "$scratch/flags.old" ] || fail "henge $verb --usage is not understood"
+        missing "henge $verb lacks" "$scratch/flags.old" "$scratch/flags.new"
+    done
+}
 # From 0.2.0 on, the commands are listed in a generated manual.
 documented() {
     awk '/^##/ { verb = $2 == "henge" ? $3 " " $4 : "" }
@@ -158,14 +163,28 @@ documented() {
         verb != "" && /^\| `-/ && match($0, /--[a-z-]+/) { print verb, substr($0, RSTART, RLENGTH) }' \
         "$1/docs/reference/commands.md"
 }
-documented "$third/source" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
-missing "henge lacks" <(documented "$third/source"; documented "$fourth/source") <(documented "$top")
-for release in "$released" "$second" "$third" "$fourth"; do
-    missing "henged lacks" <(flags "$release/build/tools/henged") <(flags "$build/tools/henged")
+case $commit in
+    55b2cf1 | fd04e62) first_commands ;;
+    *)
+        documented "$old" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
+        missing "henge lacks" <(documented "$old") <(documented "$top")
+        ;;
+esac
+missing "henged lacks" <(flags "$old_build/tools/henged") <(flags "$build/tools/henged")
+
+# --- settings and metrics ---
+# names PAGE: the first column of a generated reference's tables.
+names() { awk -F '`' '/^\| `/ { print $2 }' "$1"; }
+for page in docs/reference/{servers,metrics}.md; do
+    [ -e "$old/$page" ] || continue
+    [ -n "$(names "$old/$page")" ] || fail "$page is not understood"
+    missing "$page lacks" <(names "$old/$page") <(names "$top/$page")
 done
 
 # --- config ---
-"$old_build/tools/henge" keygen >"$scratch/key"
+henge=$build/tools/henge
+[ "$commit" != 55b2cf1 ] || henge=$old_build/tools/henge
+"$henge" keygen >"$scratch/key"
 chmod 600 "$scratch/key"
 "$old_build/tools/henged" --print-config --preset wan --name a.b-c --bind 127.0.0.2:7001 \
     --advertise 127.0.0.3:7002 --join one:1,two.example:2 --role storage --region r --zone z \
@@ -182,15 +201,9 @@ chmod 600 "$scratch/key"
     fail "a config file of the released version is refused: $(cat "$scratch/new.conf")"
 grep -E '^[a-z_.]+ = ' "$scratch/old.conf" >"$scratch/old.values"
 missing "the value of a config file is lost" "$scratch/old.values" "$scratch/new.conf"
-for release in "$second" "$third" "$fourth"; do
-    "$release/build/tools/henged" --config "$scratch/old.conf" --print-config >"$scratch/later.conf" ||
-        fail "henged of ${release##*/} prints no config"
-    missing "a setting of ${release##*/} is lost" <(grep -E '^[a-z_.]+ = ' "$scratch/later.conf") \
-        <("$build/tools/henged" --config "$scratch/later.conf" --print-config)
-done
 
 if [ "$failures" -ne 0 ]; then
-    echo "$failures things of the released versions do not work as they did"
+    echo "$failures things of $commit do not work as they did"
     exit 1
 fi
 echo "passed"

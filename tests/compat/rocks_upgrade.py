@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """rocks_upgrade.py BUILD RELEASE: rocks opens the data of an earlier release, also after crashes
-while its records are being rewritten, and that release then refuses the data.
+while its records are being rewritten. That release then opens the data again, or refuses it if it
+predates inline records.
 
 Exit code 77: the repository has no history of the released version."""
 import os
 import signal
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -14,8 +14,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.kv import KvCluster  # noqa: E402
 from harness.resp import encode  # noqa: E402
 from harness.waiting import until  # noqa: E402
+from release import build_release, check_libraries, libraries_of  # noqa: E402
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+BEFORE_INLINE_RECORDS = ("be3b84a", "0c7c3da")
 KEYS = 1200
 SIZES = [1, 512, None, 513, 0, 9000, 100]  # None: the key is deleted
 
@@ -56,43 +57,53 @@ def crash_while_writing(cluster, numbers, version, versions):
         versions[number].add(version)
 
 
+def restart(cluster, member, program, versions, **variables):
+    member.program = program
+    member.start(**variables)
+    cluster.settle()
+    cluster.await_down(0)
+    check(cluster, versions)
+
+
+def roll(cluster, program, first_version, versions):
+    for version, member in enumerate(cluster.members, first_version):
+        write(member, range(version, KEYS, 7), version, versions)
+        member.stop(signal.SIGINT)
+        restart(cluster, member, program, versions)
+
+
+def check_refusal(cluster, old_program, new_program, versions):
+    member = cluster.members[0]
+    member.stop(signal.SIGINT)
+    member.program = old_program
+    result = member.run_to_exit()
+    assert result.returncode != 0 and "has not written" in result.stderr, result
+    restart(cluster, member, new_program, versions)
+
+
 def main(old_program, new_program, directory):
     versions = {}
     with KvCluster(old_program, directory, variables={"KV_SHARDS": "2"}) as cluster:
         write(cluster.members[0], range(KEYS), 1, versions)
         cluster.crash_and_restart()  # which moves the records to tables
         check(cluster, versions)
-        for version, member in enumerate(cluster.members, 2):
-            write(member, range(version, KEYS, 7), version, versions)
-            member.stop(signal.SIGINT)
-            member.program = new_program
-            cluster.restart([member])
-            cluster.settle()
-            cluster.await_down(0)
-            check(cluster, versions)
+        # The released application runs with these libraries.
+        second = cluster.members[1]
+        second.stop(signal.SIGINT)
+        restart(cluster, second, old_program, versions, **libraries_of(BUILD))
+        check_libraries(second.process.pid, BUILD)
+        roll(cluster, new_program, 2, versions)
         for version in (5, 6):
             crash_while_writing(cluster, range(version % 3, KEYS, 3), version, versions)
             check(cluster, versions)
-        member = cluster.members[0]
-        member.stop(signal.SIGINT)
-        member.program = old_program
-        result = member.run_to_exit()
-        assert result.returncode != 0 and "has not written" in result.stderr, result
-        member.program = new_program
-        cluster.restart([member])
-        cluster.settle()
-        cluster.await_down(0)
-        check(cluster, versions)
+        if COMMIT.startswith(BEFORE_INLINE_RECORDS):
+            check_refusal(cluster, old_program, new_program, versions)
+        else:
+            roll(cluster, old_program, 7, versions)
 
 
 if __name__ == "__main__":
-    BUILD = os.path.realpath(sys.argv[1])
-    built = subprocess.run([f"{HERE}/released", BUILD, sys.argv[2]],
-                           stdout=subprocess.PIPE, text=True)
-    if built.returncode != 0:
-        sys.exit(built.returncode)
-    OLD = built.stdout.strip()
-    subprocess.run(["flock", f"{OLD}/lock", "cmake", "--build", f"{OLD}/build", "--target",
-                    "example_rocks"], check=True)
+    BUILD, COMMIT = os.path.realpath(sys.argv[1]), sys.argv[2]
+    OLD = build_release(BUILD, COMMIT, "example_rocks")
     with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
         main(f"{OLD}/build/examples/example_rocks", f"{BUILD}/examples/example_rocks", scratch)

@@ -315,7 +315,15 @@ static void site_replace(int at, enum version version) {
     cr_assert_gt(daemon_number_of(observer, site->name, "generation"), before);
 }
 
-/* The first daemon is of this version, and so many others are not. */
+/* The first release advertises neither its version nor any features. */
+static bool predates_features(const struct daemon *daemon) {
+    struct paths *info = ask(RELEASED, daemon, "info");
+    const bool predates = !paths_have(info, ".features array");
+    free(info);
+    return predates;
+}
+
+/* The first daemon is of this version, and so many others predate features. */
 static void expect_waiting_for(int older) {
     use(PRESENT);
     json_t *status = daemon_ask(&upgrade.daemons[0], "status");
@@ -350,10 +358,11 @@ static void upgrade_begin(void) {
 Test(compat, a_cluster_is_upgraded_one_by_one_and_back, .timeout = 800) {
     pthread_t client;
     upgrade_begin();
+    const bool is_older = predates_features(&upgrade.daemons[0]);
     cr_assert_eq(pthread_create(&client, NULL, client_run, NULL), 0);
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, PRESENT);
-        expect_waiting_for(upgrade.count - 1 - i);
+        expect_waiting_for(is_older ? upgrade.count - 1 - i : 0);
     }
     for (int i = 0; i < upgrade.count; i++) {
         site_replace(i, RELEASED);
@@ -377,7 +386,9 @@ Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300
     char directory[128];
     struct daemon daemons[VERSIONS];
     pair_start(daemons, directory);
-    run_ok(PRESENT, "-s $D/present.sock status | grep -q 'mixed: .*1 older'");
+    if (predates_features(&daemons[RELEASED])) {
+        run_ok(PRESENT, "-s $D/present.sock status | grep -q 'mixed: .*1 older'");
+    }
     run_ok(PRESENT, "-s $D/present.sock set-health slow");
     wait_number(&daemons[RELEASED], "present", "vnodes", 50);
     run_ok(PRESENT, "-s $D/present.sock set-health failing");

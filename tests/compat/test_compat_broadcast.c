@@ -1,6 +1,6 @@
 /* tests/compat/test_compat_broadcast.c - broadcasts and installed rings in a cluster of both
  * versions: the released daemons ignore them without harm, and all nodes of this version get them.
- */
+ * Tier: long. */
 #include "bench/common/daemons.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>

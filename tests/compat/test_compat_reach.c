@@ -1,5 +1,5 @@
 /* tests/compat/test_compat_reach.c - a member advertises a wrong address in a cluster of both
- * versions. */
+ * versions. Tier: long. */
 #include "bench/common/daemons.h"
 #include <criterion/criterion.h>
 #include <signal.h>

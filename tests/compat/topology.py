@@ -3,6 +3,7 @@
 
 A durable kv cluster of 0.2.0 is upgraded member by member. The first live member by name is the
 coordinator, so each version gets to mark down, catch up, add and drain members of the other.
+Tier: long.
 Exit code 77: the repository has no history of the released version."""
 import os
 import signal

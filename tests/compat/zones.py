@@ -3,6 +3,7 @@
 they are in an upgrade, until the status's remedy moves them. That release cannot join or reopen
 a cluster with ring.even_zones.
 
+Tier: long.
 Exit code 77: the repository has no history of the released version."""
 import os
 import signal

@@ -21,5 +21,5 @@ henge_durability_test(cold_start_data_dir ci run.py cold-start $<TARGET_FILE:fil
 henge_durability_test(black_hole ci black_hole.py $<TARGET_FILE:example_kv>)
 # Like tests/compat, this needs a build of the release, which has no sanitizers.
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
-    henge_durability_test(upgrade ci upgrade.sh ${PROJECT_BINARY_DIR} $<TARGET_FILE:file_store>)
+    henge_durability_test(upgrade long upgrade.sh ${PROJECT_BINARY_DIR} $<TARGET_FILE:file_store>)
 endif()
