@@ -12,7 +12,7 @@ if(FRONTEND_LUA_FOUND)
         scripting/library.c scripting/matcher.c scripting/patterns.c scripting/sandbox.c)
     target_link_libraries(server_interpreter PRIVATE PkgConfig::FRONTEND_LUA m)
 else()
-    message(WARNING "Lua 5.1 was not found, so kv and rocks are built WITHOUT SCRIPTS. They will "
+    henge_notice("Lua 5.1 was not found, so kv and rocks are built WITHOUT SCRIPTS. They will "
         "reject EVAL, EVALSHA and SCRIPT, which most libraries for locks and rate limits need. "
         "To include scripts, install Lua 5.1 (liblua5.1-0-dev) and run CMake again.")
     add_library(server_interpreter STATIC scripting/no_interpreter.c)
