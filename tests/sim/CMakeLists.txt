@@ -18,7 +18,7 @@ endif()
 
 # Stories, one program per theme.
 foreach(theme absences detecting diagnosing installing managing placing publishing reaching returning spreading)
-    henge_unit_test(test_${theme} TIER quick SANITIZED long
+    henge_unit_test(test_${theme} TIER quick
         SOURCES stories/test_${theme}.c LINK sim_stage)
 endforeach()
 
@@ -26,6 +26,6 @@ endforeach()
 add_dependencies(sim_tests henge)
 henge_sim_test(sim_command TIER ci SANITIZED long
     SCRIPT command.sh ARGUMENTS ${PROJECT_BINARY_DIR}/tools ${PROJECT_SOURCE_DIR})
-henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 10 --shrink 20)
+henge_sim_test(sim_swarm_sample TIER quick PROGRAM henge_sim ARGUMENTS --swarm --seeds 30 --shrink 20)
 henge_seeds(seeds 300)
 henge_sim_test(sim_swarm TIER ci PROGRAM henge_sim ARGUMENTS --swarm --seeds ${seeds} --shrink 20)

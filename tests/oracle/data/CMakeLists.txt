@@ -21,10 +21,10 @@ target_link_options(data_oracle_objects PUBLIC LINKER:--wrap=henge_ring_hash) # 
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects replica transfers)
 
-henge_sim_test(data_oracle_sample TIER quick PROGRAM data_oracle ARGUMENTS --seeds 3)
+henge_sim_test(data_oracle_sample TIER quick PROGRAM data_oracle ARGUMENTS --seeds 5)
 foreach(mode managed replica)
     henge_sim_test(data_oracle_${mode}_sample TIER quick
-        PROGRAM data_oracle ARGUMENTS --${mode} --seeds 2)
+        PROGRAM data_oracle ARGUMENTS --${mode} --seeds 3)
 endforeach()
 
 henge_seeds(seeds 100)

@@ -1,6 +1,7 @@
 /* Members that were declared dead and return: who counts an absence, who rejoins as JOINING, and
  * what the removal delay does to the rings. Every test watches all nodes after every step. */
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
@@ -134,7 +135,7 @@ static void split_busily(uint32_t border, uint64_t seconds) {
     run_s(40);
 }
 
-Test(absences, the_minority_rejoins_as_joining_and_the_majority_stays_active) {
+Test(absences, the_minority_rejoins_as_joining_and_the_majority_stays_active, TIER_CI) {
     const uint32_t shapes[][2] = {{3, 2}, {5, 4}, {5, 3}, {7, 4}, {12, 7}, {20, 17}};
     for (seed = 1; seed <= SEEDS; seed++) {
         for (size_t i = 0; i < sizeof(shapes) / sizeof(shapes[0]); i++) {
@@ -150,7 +151,7 @@ Test(absences, the_minority_rejoins_as_joining_and_the_majority_stays_active) {
 }
 
 /* Partitions that heal while members are being declared dead, in quick succession. */
-Test(absences, a_member_that_the_majority_declared_dead_finds_out_after_any_partition) {
+Test(absences, a_member_that_the_majority_declared_dead_finds_out_after_any_partition, TIER_CI) {
     for (seed = 1; seed <= SEEDS; seed++) {
         const uint32_t hosts = 3 + 2 * ((uint32_t)seed % 5), border = hosts / 2 + 1;
         prepare(hosts, 0);
@@ -343,7 +344,7 @@ Test(absences, a_member_that_returns_after_the_delay_is_joining) {
 
 /* Hosts 5 and 6 restart together: through a running member, through each other, or without a seed.
  * Only the cluster remembers their tokens. */
-Test(absences, no_other_ring_changes_when_members_restart_within_the_delay) {
+Test(absences, no_other_ring_changes_when_members_restart_within_the_delay, TIER_CI) {
     const uint32_t seed_hosts[][2] = {{0, 1}, {6, 5}, {5, 6}};
     for (seed = 1; seed <= SEEDS; seed++) {
         form_with_delay(7);

@@ -2,6 +2,7 @@
  * load and restarts, and comparing rings costs them nothing while idle. */
 #include "membership/wire/message.h"
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -42,7 +43,7 @@ Test(diagnosing, an_idle_cluster_sends_no_comparisons) {
     cr_assert_eq(stage_end(&stage), 0U);
 }
 
-Test(diagnosing, heavy_packet_loss_is_not_blocked_udp) {
+Test(diagnosing, heavy_packet_loss_is_not_blocked_udp, TIER_CI_SANITIZED_LONG) {
     for (size_t i = 0; i < SIZES; i++) {
         form(sizes[i]);
         stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 2);
@@ -52,7 +53,7 @@ Test(diagnosing, heavy_packet_loss_is_not_blocked_udp) {
     }
 }
 
-Test(diagnosing, rolling_restarts_of_slow_members_under_loss_leave_no_lasting_difference) {
+Test(diagnosing, rolling_restarts_of_slow_members_under_loss_leave_no_lasting_difference, TIER_CI) {
     for (size_t i = 0; i < SIZES; i++) {
         const uint32_t hosts = sizes[i];
         form(hosts);

@@ -21,7 +21,7 @@ static bool have_all(const struct stage *play) {
     return host == play->settings.hosts;
 }
 
-Test(installing, a_thousand_nodes_have_the_ring_within_a_second, TIER_LONG) {
+Test(installing, a_thousand_nodes_have_the_ring_within_a_second, TIER_CI_SANITIZED_LONG) {
     stage_init(&stage, 1000, 1);
     cr_assert(stage_form(&stage));
     stage_act(&stage, SIM_INSTALL, 17, 1, 0, 1);

@@ -2,6 +2,7 @@
  * committed epochs. */
 #include "core/node/view_topology.h"
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include "tools/sim/engine/model_store.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -59,7 +60,7 @@ Test(managing, a_coordinator_probes_a_suspect_and_marks_it_down_before_it_is_dea
 }
 
 /* The loss also makes swaps time out, whether or not they have succeeded. */
-Test(managing, epochs_reach_all_nodes_despite_faults) {
+Test(managing, epochs_reach_all_nodes_despite_faults, TIER_CI) {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         form(12, seed, SIM_MILLION / 20);
         stage_split(&stage, 2, 20 * STAGE_SECOND);

@@ -1,6 +1,7 @@
 /* Stories of choosing a place in the ring, in virtual time: one at a time, all at once, after a
  * restart. */
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,7 +92,7 @@ static double peak_of_records(void) {
 }
 
 /* BURST_MEMBERS start within BURST_SPREAD_MS of each other. */
-Test(placing, a_join_burst_is_balanced) {
+Test(placing, a_join_burst_is_balanced, TIER_CI) {
     const uint32_t hosts = number_from("BURST_MEMBERS", 200);
     const uint64_t spread_ns = number_from("BURST_SPREAD_MS", 0) * STAGE_MS;
     configure(hosts, number_from("BURST_SEED", 1));

@@ -1,5 +1,6 @@
 /* Stories of views and rings, in virtual time: how many, when, of whom. */
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -18,7 +19,7 @@ static uint64_t ring_version(uint32_t host) {
 
 /* Publication waits for the suspicions that are left, at most one shortest suspicion; who is probed
  * for the first time only then makes a second version, which is rare in a big cluster. */
-Test(publishing, ten_crashes_at_once_are_one_ring_version_or_two) {
+Test(publishing, ten_crashes_at_once_are_one_ring_version_or_two, TIER_CI) {
     enum { HOSTS = 100, LIVE = 90, SEEDS = 5 };
     uint32_t ones = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {

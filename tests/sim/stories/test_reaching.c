@@ -6,6 +6,7 @@
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -50,7 +51,7 @@ static bool is_out(const struct stage *play) {
            stage_count(play, subject, HENGE_DEAD) + stage_count(play, subject, -1) == subject;
 }
 
-Test(reaching, a_member_with_a_wrong_address_leaves_the_ring_within_half_a_minute) {
+Test(reaching, a_member_with_a_wrong_address_leaves_the_ring_within_half_a_minute, TIER_CI) {
     const uint32_t sizes[] = {2, 3, 4, 5, 8, 40};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         for (uint64_t seed = 1; seed <= 3; seed++) {
@@ -70,7 +71,7 @@ Test(reaching, a_member_with_a_wrong_address_leaves_the_ring_within_half_a_minut
 
 /* A node of the released version does not find out by itself. It leaves the ring since the others
  * declare it dead, time and again. */
-Test(reaching, a_member_unaware_that_it_is_unreachable_owns_no_keys_either) {
+Test(reaching, a_member_unaware_that_it_is_unreachable_owns_no_keys_either, TIER_CI) {
     const uint32_t sizes[] = {2, 3, 4, 5, 8, 40};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         for (uint64_t seed = 1; seed <= 3; seed++) {
@@ -122,7 +123,7 @@ static void expect_all_in(const char *what, uint32_t hosts) {
     cr_assert_eq(stage.tally.verdicts[HENGE_DEAD], 0, "%s, %u hosts", what, hosts);
 }
 
-Test(reaching, packet_loss_makes_nobody_unreachable) {
+Test(reaching, packet_loss_makes_nobody_unreachable, TIER_CI) {
     const uint32_t sizes[] = {2, 3, 5, 24};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         stage_init(&stage, sizes[i], 1);

@@ -1,6 +1,7 @@
 /* Members that return, in virtual time: restarts, clocks that went backwards, partitions that heal.
  * Some tests cover known defects of other implementations. */
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -154,7 +155,8 @@ Test(returning, a_live_member_declared_dead_refutes_at_a_higher_version) {
 
 /* Halves of seventy, too many for all to have room among the addresses that are kept: whoever is
  * not here has a place of his own there. Nobody is left in the end who ever met the others. */
-Test(returning, two_halves_merge_again_though_all_nodes_have_restarted_meanwhile, .timeout = 120) {
+Test(returning, two_halves_merge_again_though_all_nodes_have_restarted_meanwhile, .timeout = 120,
+     TIER_CI) {
     enum { HALF = 70 };
     stage_init(&stage, 2 * HALF, 1);
     stage.settings.config.dead_shown_s = 10;

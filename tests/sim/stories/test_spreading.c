@@ -2,6 +2,7 @@
  * of copies. Some tests cover known defects of other implementations. */
 #include "membership/wire/message.h"
 #include "tests/sim/stage.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 static struct stage stage;
@@ -63,7 +64,7 @@ static double gossip_per_node(uint32_t hosts, const struct profile *profile) {
 
 /* Elsewhere the limit is a multiple of ceil(log10(N + 1)), so the hundredth node, or the
  * thousandth, makes every update a third or a half dearer. */
-Test(spreading, the_limit_of_transmissions_has_no_steps) {
+Test(spreading, the_limit_of_transmissions_has_no_steps, TIER_CI) {
     double below = gossip_per_node(98, &profile_henge);
     double above = gossip_per_node(102, &profile_henge);
     cr_assert_gt(below, 1);

@@ -1,5 +1,6 @@
 /* tests/unit/coordinator/test_faults.c - seeded mixtures of faults and requests. The invariants
  * hold throughout, and the cluster settles by itself once the faults stop. */
+#include "tests/support/tier.h"
 #include "tests/unit/coordinator/world.h"
 #include <stdio.h>
 
@@ -88,7 +89,7 @@ static void heal(void) {
     }
 }
 
-Test(faults, the_cluster_stays_consistent_and_settles) {
+Test(faults, the_cluster_stays_consistent_and_settles, TIER_CI) {
     uint64_t epochs = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         world_begin_managed(3 + (uint32_t)(seed % 5), seed);

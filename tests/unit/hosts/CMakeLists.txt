@@ -27,22 +27,22 @@
 henge_unit_test(test_hosts TIER quick
     SOURCES test_keys.c test_no_memory.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
-henge_unit_test(test_gray_failures TIER quick SANITIZED long
+henge_unit_test(test_gray_failures TIER quick
     SOURCES test_detection.c test_eviction.c test_health.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
-henge_unit_test(test_network_faults TIER quick SANITIZED long
+henge_unit_test(test_network_faults TIER quick
     SOURCES test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 henge_unit_test(test_memory_bound TIER quick
     SOURCES test_memory_bound.c test_stalled_readers.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
 # tools/dev/attacks takes each counter-measure away, and sees these fail.
-henge_unit_test(test_attacks TIER quick SANITIZED long
+henge_unit_test(test_attacks TIER quick
     SOURCES attacker.c test_liar.c test_replay.c test_strangers.c test_thief.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
-henge_unit_test(test_conditions TIER quick SANITIZED long
+henge_unit_test(test_conditions TIER quick
     SOURCES test_application_conditions.c test_conditions.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)

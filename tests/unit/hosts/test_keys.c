@@ -4,6 +4,7 @@
 #include "services/messenger/messenger_internal.h"
 #include "tests/support/cases.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 enum { WAIT_MS = HOSTS_WAIT_MS, TYPE_KEYS = 14 };
@@ -74,7 +75,7 @@ static bool lose_three_of_ten(struct host_datagram *datagram) {
     return random_below(&chance, 10) >= 3;
 }
 
-Test(keys, change_every_five_seconds_at_30_percent_loss_with_joins_and_crashes) {
+Test(keys, change_every_five_seconds_at_30_percent_loss_with_joins_and_crashes, TIER_CI) {
     enum { STAYING = 8, COMING = 4, ROTATIONS = 120 };
     uint64_t key = 1;
     begin(STAYING);
@@ -129,7 +130,7 @@ static void away(enum key_change first, uint64_t ms) {
     hosts_end();
 }
 
-Test(keys, a_member_that_was_away_catches_up) {
+Test(keys, a_member_that_was_away_catches_up, TIER_CI) {
     away(KEY_INSTALL, 0);
     away(KEY_USE, 0);
     away(KEY_INSTALL, 600000);

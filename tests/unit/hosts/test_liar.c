@@ -40,7 +40,7 @@ Test(liar, a_member_survives_verdicts_at_the_highest_and_lowest_incarnations) {
     }
 }
 
-Test(liar, a_million_announced_members_leave_the_memory_flat, TIER_LONG) {
+Test(liar, a_million_announced_members_leave_the_memory_flat, TIER_CI_SANITIZED_LONG) {
     enum { ANNOUNCED = 1000000, IN_ONE = 8 };
     uint64_t memory = 0;
     attack_begin(2);

@@ -3,6 +3,7 @@
 #include "base/random.h"
 #include "core/runtime/runtime_internal.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -145,7 +146,8 @@ static bool block_once_first_is_contacted(struct host_datagram *datagram) {
 
 /* In some cases, the first probe that fails is that of the healthy member. It is then suspected
  * before the block is diagnosed, and the next periodic probe of it may come too late. */
-Test(network, blocked_udp_and_a_failed_link_get_no_healthy_member_declared_dead) {
+Test(network, blocked_udp_and_a_failed_link_get_no_healthy_member_declared_dead,
+     TIER_CI_SANITIZED_LONG) {
     for (int i = 0; i < 16; i++) {
         reset();
         form(i < SIZES ? sizes[i] : NOWHERE);
@@ -443,7 +445,7 @@ static bool lose_a_third(struct host_datagram *datagram) {
     return random_below(&dice, 3) != 0;
 }
 
-Test(network, packet_loss_and_a_rolling_restart_raise_nothing) {
+Test(network, packet_loss_and_a_rolling_restart_raise_nothing, TIER_CI) {
     for (int i = 0; i < SIZES; i++) {
         reset();
         form(sizes[i]);

@@ -3,6 +3,7 @@
  * crash, hang or leak, and after a single failure the node comes to see what the others see. */
 #include "tests/support/hooked_allocator.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,10 +107,10 @@ static void fail_each(bool stays_short) {
     cr_log_info("%d allocations", (int)heap.calls);
 }
 
-Test(no_memory, once, .timeout = 280) {
+Test(no_memory, once, .timeout = 280, TIER_CI) {
     fail_each(false);
 }
 
-Test(no_memory, from_then_on, .timeout = 280) {
+Test(no_memory, from_then_on, .timeout = 280, TIER_CI) {
     fail_each(true);
 }

@@ -3,6 +3,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "henge/inline.h"
 #include "tests/support/hosts.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdio.h>
@@ -162,11 +163,11 @@ static void preempt_at_every_instruction(void) {
     cr_assert_eq(retained_max, 2, "%d instead of its own view and the answer", retained_max);
 }
 
-Test(stalled_readers, can_be_preempted_at_every_instruction) {
+Test(stalled_readers, can_be_preempted_at_every_instruction, TIER_CI) {
     preempt_at_every_instruction();
 }
 
-Test(stalled_readers, can_be_preempted_at_every_instruction_without_membarrier) {
+Test(stalled_readers, can_be_preempted_at_every_instruction_without_membarrier, TIER_CI) {
     henge_reader_destroy(worker);
     epoch_domain_fence(node->runtime->epochs);
     cr_assert_eq(henge_reader_create(node, "worker", &worker), HENGE_OK);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/random.h"
 #include "tests/support/cases.h"
+#include "tests/support/tier.h"
 #include "tests/unit/hosts/attacker.h"
 #include <criterion/criterion.h>
 
@@ -267,7 +268,7 @@ static void lie_at_random(struct random *random) {
     }
 }
 
-Test(thief, ends_nobody_with_any_mixture_of_lies) {
+Test(thief, ends_nobody_with_any_mixture_of_lies, TIER_CI_SANITIZED_LONG) {
     for (uint64_t seed = 1; seed <= CASES(10); seed++) {
         struct random random = random_of_seed(seed);
         attack_begin_guarded(MEMBERS);

@@ -6,6 +6,7 @@
  * record has caught up with gossip those are the same, and so must be the results. */
 #include "base/sanitizer.h"
 #include "services/topology/maintenance/stop_set.h"
+#include "tests/support/tier.h"
 #include "tests/unit/managed/bare_coordinator.h"
 #include "tests/unit/managed/brute_force.h"
 #include <criterion/criterion.h>
@@ -275,7 +276,7 @@ static void try_cluster(uint32_t seed, struct coverage *coverage) {
     random_cluster_destroy(trial.cluster);
 }
 
-Test(agreement, status_advice_stop_check_and_coordinator_agree) {
+Test(agreement, status_advice_stop_check_and_coordinator_agree, TIER_CI_SANITIZED_LONG) {
     const uint32_t often = CLUSTERS * STATES_PER_CLUSTER / 100;
     struct coverage coverage = {.available = 0};
     for (uint32_t seed = 1; seed <= CLUSTERS; seed++) {

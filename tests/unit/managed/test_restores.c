@@ -1,5 +1,6 @@
 /* tests/unit/managed/test_restores.c - a topology store that was wiped or restored, while members
  * lack their volumes. */
+#include "tests/support/tier.h"
 #include "tests/unit/managed/outage.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -212,7 +213,7 @@ static void check_outdated_disk(uint64_t seed) {
     fleet_destroy(fleet);
 }
 
-Test(managed_restores, one_outdated_disk_does_not_confirm_a_restored_store) {
+Test(managed_restores, one_outdated_disk_does_not_confirm_a_restored_store, TIER_CI) {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         check_outdated_disk(seed);
     }

@@ -27,7 +27,7 @@ static struct cluster *behind(uint64_t seed, uint32_t count) {
 
 /* Sometimes several peers find the difference at once, and each brings it. So the test checks the
  * mean. */
-Test(repair, brings_little_more_than_what_differs, TIER_LONG) {
+Test(repair, brings_little_more_than_what_differs, TIER_CI_SANITIZED_LONG) {
     enum { RUNS = 8 };
     for (uint32_t count = 1; count <= 64; count *= 8) {
         uint64_t brought_by_all = 0;

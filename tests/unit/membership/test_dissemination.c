@@ -5,6 +5,7 @@
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
+#include "tests/support/tier.h"
 #include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -75,7 +76,7 @@ Test(dissemination, in_a_backlog_news_shares_packets) {
 }
 
 /* Gossip alone, without any repair: 30 updates at 100 nodes. */
-Test(dissemination, at_ten_percent_loss_nobody_is_missed) {
+Test(dissemination, at_ten_percent_loss_nobody_is_missed, TIER_CI) {
     struct cluster *cluster = cluster_create(601);
     cluster_form(cluster, 100);
     uint64_t bound_ns = membership_dissemination_bound_ns(cluster->nodes[0].membership);
@@ -113,7 +114,7 @@ static void check_successors(const struct cluster *cluster, uint32_t number) {
     }
 }
 
-Test(dissemination, successors_are_kept_through_all_changes) {
+Test(dissemination, successors_are_kept_through_all_changes, TIER_CI) {
     struct cluster *cluster = cluster_create(602);
     cluster->probes = true;
     cluster_form(cluster, 60);

@@ -4,6 +4,7 @@
 #include "membership/membership_internal.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 enum { OLD = 24, ALL = 120, HELD = ALL - OLD - JOIN_BURST_MEMBERS };
@@ -103,7 +104,7 @@ Test(lazy_push, a_crowd_reaches_every_member_without_repairs_and_the_offers_end)
     }
 }
 
-Test(lazy_push, members_that_come_one_by_one_are_gossiped_also_after_a_crowd) {
+Test(lazy_push, members_that_come_one_by_one_are_gossiped_also_after_a_crowd, TIER_CI) {
     struct cluster *cluster = cluster_create(6);
     cluster_form(cluster, 2 * JOIN_BURST_MEMBERS);
     cr_assert_gt(sent(cluster, MESSAGE_OFFER), 0);

@@ -62,13 +62,14 @@ static uint64_t lie_in_all_ways(struct cluster *cluster) {
     return gone;
 }
 
-Test(liar, one_among_100_ends_members_for_moments_only, TIER_LONG) {
+Test(liar, one_among_100_ends_members_for_moments_only, TIER_CI_SANITIZED_LONG) {
     struct cluster *cluster = cluster_create(1);
     cr_expect_gt(lie_in_all_ways(cluster), 0);
     cluster_destroy(cluster);
 }
 
-Test(liar, one_among_100_ends_nobody_and_takes_no_keys_where_verdicts_are_verified, TIER_LONG) {
+Test(liar, one_among_100_ends_nobody_and_takes_no_keys_where_verdicts_are_verified,
+     TIER_CI_SANITIZED_LONG) {
     struct cluster *cluster = cluster_create(1);
     cluster->settings.verifies_deaths = true;
     cr_expect_eq(lie_in_all_ways(cluster), 0);

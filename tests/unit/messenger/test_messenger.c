@@ -1,6 +1,7 @@
 /* Messages between members, over real sockets. */
 #include "base/clock.h"
 #include "tests/support/nodes.h"
+#include "tests/support/tier.h"
 #include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>
@@ -86,7 +87,7 @@ ParameterizedTest(struct world_options *options, messenger, a_request_is_answere
 
 /* Of every size up to some records, so that messages end anywhere in them. */
 Test(messenger, messages_arrive_once_and_in_order, .init = begin_two, .fini = end,
-     .timeout = WORLD_CASE_S) {
+     .timeout = WORLD_CASE_S, TIER_CI) {
     uint32_t sent = 0;
     uint32_t received = 0;
     while (received < ONE_WAY_MESSAGES) {

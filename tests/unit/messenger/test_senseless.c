@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/support/cases.h"
+#include "tests/support/tier.h"
 #include "tests/unit/messenger/messenger_world.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -135,10 +136,10 @@ static void play(bool is_encrypted) {
     world_end(&world);
 }
 
-Test(messenger, records_without_sense_do_no_harm, .timeout = 2 * WORLD_CASE_S) {
+Test(messenger, records_without_sense_do_no_harm, .timeout = 2 * WORLD_CASE_S, TIER_CI) {
     play(false);
 }
 
-Test(messenger, encrypted_records_without_sense_do_no_harm, .timeout = 2 * WORLD_CASE_S) {
+Test(messenger, encrypted_records_without_sense_do_no_harm, .timeout = 2 * WORLD_CASE_S, TIER_CI) {
     play(true);
 }

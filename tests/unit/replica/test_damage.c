@@ -1,6 +1,7 @@
 /* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
 #include "henge/maintenance.h"
 #include "services/replica/background/background.h"
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -100,7 +101,7 @@ Test(damage, reads_succeed_while_every_member_has_damaged_keys) {
     expect_all_keys();
 }
 
-Test(damage, periodic_repair_restores_what_no_client_reads) {
+Test(damage, periodic_repair_restores_what_no_client_reads, TIER_CI) {
     replicas.options.repair_interval_s = 20;
     form(3, (uint32_t[]){1, 2, 3});
     for (uint32_t key = 0; key < KEYS; key++) {

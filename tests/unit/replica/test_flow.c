@@ -123,7 +123,7 @@ Test(flow, a_retry_storm_of_clients_that_cancel_ends) {
                                     (struct client){.patience_ms = 1000, .retries = 5});
 }
 
-Test(flow, a_retry_storm_with_mixed_timeouts_ends) {
+Test(flow, a_retry_storm_with_mixed_timeouts_ends, TIER_CI) {
     expect_recovery_from_a_slowdown(
         CAPACITY_PER_S * 7 / 10, (struct client){.timeouts_ms = {1000, 3000, 500}, .retries = 5});
 }
@@ -146,14 +146,14 @@ Test(flow, a_delay_limit_keeps_latency_and_throughput_at_five_times_the_capacity
               counts_text(&counts));
 }
 
-Test(flow, overload_without_a_delay_limit_is_held_back_before_it_starts) {
+Test(flow, overload_without_a_delay_limit_is_held_back_before_it_starts, TIER_CI) {
     const struct counts counts = measure_overload((struct client){.timeouts_ms = {2000}});
     cr_expect(counts.in_doubt <= counts.done / 20 && counts.full + counts.busy == 0, "%s",
               counts_text(&counts));
 }
 
 /* Its old held operations must neither block the newer ones, nor join them and expire in flight. */
-Test(flow, a_busy_key_gets_its_share_of_an_overloaded_flow) {
+Test(flow, a_busy_key_gets_its_share_of_an_overloaded_flow, TIER_CI) {
     traffic_form(3);
     traffic_set_disks(0, DISK_BYTES_PER_MS);
     add_writers(2 * CAPACITY_PER_S, (struct client){.timeouts_ms = {2000}});
@@ -179,7 +179,7 @@ static struct counts measure_overload_from_many_flows(struct client client) {
 
 /* The spare operations of the flows to 48 shards exceed what the disks take within the timeout.
  * That is only seven writes per disk, so even a random burst makes some of them time out. */
-Test(flow, overload_from_many_flows_does_not_collapse) {
+Test(flow, overload_from_many_flows_does_not_collapse, TIER_CI) {
     const struct counts counts =
         measure_overload_from_many_flows((struct client){.timeouts_ms = {400}});
     cr_expect(counts.done >= 5 * CAPACITY_PER_S / 4, "%s", counts_text(&counts));
@@ -289,7 +289,7 @@ Test(flow, impatient_callers_do_not_starve_patient_ones) {
 
 /* Their timeout alone would allow a queue in which every result comes too late. Some do anyway,
  * because a flow's limit rises again until they give up. */
-Test(flow, overload_by_clients_that_cancel_keeps_the_queue_within_their_patience) {
+Test(flow, overload_by_clients_that_cancel_keeps_the_queue_within_their_patience, TIER_CI) {
     traffic_form(3);
     traffic_set_disks(0, DISK_BYTES_PER_MS);
     add_writers(2 * CAPACITY_PER_S, (struct client){.patience_ms = 1000});

@@ -238,7 +238,7 @@ static bool expect_bounded_garbage(uint32_t clients, uint32_t seconds) {
     return was_limited;
 }
 
-Test(garbage, stays_bounded_under_writes_that_saturate_its_share) {
+Test(garbage, stays_bounded_under_writes_that_saturate_its_share, TIER_CI) {
     form_alone(500, 0);
     cr_expect_not(expect_bounded_garbage(1500, 15));
 }

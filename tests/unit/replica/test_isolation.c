@@ -1,4 +1,5 @@
 /* Flow control between members: one that is blocked or slow must not affect the others. */
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 
@@ -70,7 +71,7 @@ static void set_zone_hung(bool is_hung) {
 }
 
 /* The zone leaves more writes unanswered than a messenger can have requests. */
-Test(isolation, a_zone_of_hung_disks_does_not_use_up_the_requests) {
+Test(isolation, a_zone_of_hung_disks_does_not_use_up_the_requests, TIER_CI) {
     replicas.options.memory_bytes_max = 0;
     traffic_form_with_shards(6, (uint32_t[]){1, 1, 4, 1, 1, 4});
     set_zone_hung(true);

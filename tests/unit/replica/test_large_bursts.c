@@ -1,4 +1,5 @@
 /* Flow control for values that are large compared with a link's queue or a shard's memory. */
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 
@@ -53,7 +54,7 @@ Test(large_bursts, forwarded_reads_on_an_asynchronous_engine_succeed) {
 }
 
 /* One message cannot hold both results. */
-Test(large_bursts, two_gets_of_a_huge_value_do_not_fail_the_put_behind_them) {
+Test(large_bursts, two_gets_of_a_huge_value_do_not_fail_the_put_behind_them, TIER_CI) {
     enum { VALUE_BYTES = 50 * MIB };
     replicas.options.value_bytes_max = 64 * MIB;
     traffic_form(3);

@@ -1,5 +1,6 @@
 /* Operations at the limits: sizes, memory, disk space and the number of shards. */
 #include "tests/support/replicas.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -136,7 +137,7 @@ static void set_tables(bool is_full, bool holds_syncs) {
     }
 }
 
-Test(requests, a_flood_meets_backpressure) {
+Test(requests, a_flood_meets_backpressure, TIER_CI) {
     enum { MEMORY_BYTES = 16 << 20, VALUE_BYTES = 4000, FLOOD_KEYS = 12000 };
     replicas.options = (struct henge_replica_options){.value_bytes_max = VALUE_BYTES,
                                                       .memory_bytes_max = MEMORY_BYTES};
@@ -224,7 +225,7 @@ Test(requests, a_read_finds_a_record_that_the_primary_has_silently_lost) {
     }
 }
 
-Test(requests, the_most_shards_need_no_tuning) {
+Test(requests, the_most_shards_need_no_tuning, TIER_CI) {
     enum { MANY_KEYS = 1024 };
     replicas_form(3, (uint32_t[]){HENGE_SHARDS_MAX, 3, 1});
     for (uint32_t key = 0; key < MANY_KEYS; key++) {
@@ -250,7 +251,7 @@ static void expect_all_done(uint32_t count) {
 }
 
 /* In both cases, the results together are several times the memory of a shard. */
-Test(requests, large_results_of_one_key_and_of_many) {
+Test(requests, large_results_of_one_key_and_of_many, TIER_CI) {
     enum { COUNT = 800 };
     static const uint32_t size = sizeof(bytes);
     replicas.options.update = update;

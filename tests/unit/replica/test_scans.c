@@ -1,6 +1,7 @@
 /* Scans (henge/scan.h), and groups that are larger than a page. The data oracle adds faults. */
 #include "henge/scan.h"
 #include "bench/common/ordered.h"
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -376,7 +377,7 @@ static void fail_over_during_listing(char group, uint32_t entries) {
 }
 
 /* DIRECTORY_ENTRIES=1000000 is several times what a shard's memory could list. */
-Test(scans, a_large_directory_survives_a_join_and_a_failover) {
+Test(scans, a_large_directory_survives_a_join_and_a_failover, TIER_CI) {
     const char *option = getenv("DIRECTORY_ENTRIES");
     const uint32_t entries = option != NULL ? (uint32_t)strtoul(option, NULL, 10) : 10000;
     const char group = 'd';

@@ -1,6 +1,7 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
 #include "base/min_max.h"
 #include "services/replica/state/state.h"
+#include "tests/support/tier.h"
 #include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <inttypes.h>
@@ -66,7 +67,7 @@ static void expect_identical(uint32_t keys) {
     cr_expect_eq(different, 0);
 }
 
-Test(streaming, repair_sends_bytes_in_proportion_to_the_difference) {
+Test(streaming, repair_sends_bytes_in_proportion_to_the_difference, TIER_CI) {
     enum { KEYS = 100000, VALUE_BYTES = 100, DATA_BYTES = KEYS * (4 + VALUE_BYTES) };
     static const uint32_t losses[] = {0, KEYS / 10000, KEYS / 100};
     uint64_t sent[3];
@@ -131,7 +132,7 @@ Test(streaming, keys_with_one_hash_stay_together) {
     move_colliding_keys(KEYS_PER_HASH);
 }
 
-Test(streaming, more_keys_with_one_hash_than_fit_in_a_page) {
+Test(streaming, more_keys_with_one_hash_than_fit_in_a_page, TIER_CI_SANITIZED_LONG) {
     move_colliding_keys(1100);
 }
 
@@ -348,7 +349,7 @@ Test(streaming, a_source_finds_the_rate_that_requests_tolerate) {
                 PACED_BUDGET + PACED_BUDGET / 10);
 }
 
-Test(streaming, a_lasting_overload_holds_pages_at_the_floor_only_for_a_while) {
+Test(streaming, a_lasting_overload_holds_pages_at_the_floor_only_for_a_while, TIER_CI) {
     const struct disks overloaded = {200, 200, 0};
     form_for_pacing(2);
     (void)run_paced(2, false, &(struct disks){10, 10, 0});

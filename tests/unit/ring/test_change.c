@@ -5,6 +5,7 @@
  * place, as a node does with a retired ring. Both must equal what ring_build makes of the same
  * members. */
 #include "tests/support/cases.h"
+#include "tests/support/tier.h"
 #include "tests/unit/ring/world.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -245,7 +246,7 @@ static void run(struct history *history, size_t members, uint64_t token_mask, si
 /* Real tokens, or only a few bits of them, so that many are equal. */
 static const uint64_t masks[] = {0, 0, 0xff, 0xff00000000ff, 0xfff000000000};
 
-Test(change, equals_a_new_build) {
+Test(change, equals_a_new_build, TIER_CI) {
     size_t in_place = 0;
     enum { WORLDS = 100, STEPS = CASES(100) };
     for (size_t world = 0; world < WORLDS; world++) {

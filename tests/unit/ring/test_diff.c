@@ -262,7 +262,7 @@ Test(diff, works_for_rings_without_common_members) {
     }
 }
 
-Test(diff, works_for_three_thousand_members, TIER_LONG) {
+Test(diff, works_for_three_thousand_members, TIER_CI_SANITIZED_LONG) {
     struct random random = random_of_seed(43);
     static const size_t counts[] = {1, 3, COUNT_MAX};
     for (size_t i = 0; i < 3; i++) {

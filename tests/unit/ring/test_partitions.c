@@ -206,7 +206,7 @@ static struct quality change(uint32_t member, uint16_t weight) {
     return check_balance();
 }
 
-Test(partitions, random_changes_keep_the_balance_and_move_little, TIER_LONG) {
+Test(partitions, random_changes_keep_the_balance_and_move_little, TIER_CI_SANITIZED_LONG) {
     struct random random = random_of_seed(43);
     form(100, 3, 3);
     for (uint32_t i = 0; i < 120; i++) {
@@ -219,7 +219,7 @@ Test(partitions, random_changes_keep_the_balance_and_move_little, TIER_LONG) {
     }
 }
 
-Test(partitions, a_cluster_grows_and_shrinks_one_member_at_a_time) {
+Test(partitions, a_cluster_grows_and_shrinks_one_member_at_a_time, TIER_CI) {
     form(3, 3, 3);
     for (uint32_t i = 3; i < 64; i++) {
         change(i, 1);
@@ -348,7 +348,7 @@ static uint32_t moves_beside_joins(bool only_fill) {
     return others;
 }
 
-Test(partitions, a_join_can_spare_the_other_members) {
+Test(partitions, a_join_can_spare_the_other_members, TIER_CI) {
     cr_expect_gt(moves_beside_joins(false), 0);
     cr_expect_eq(moves_beside_joins(true), 0);
 }
@@ -361,7 +361,7 @@ static void check_replica_load(void) {
                   layout.members_count, layout.replicas, load);
 }
 
-Test(partitions, more_replicas_than_zones_stay_even_and_balanced) {
+Test(partitions, more_replicas_than_zones_stay_even_and_balanced, TIER_CI) {
     static const uint32_t layouts[][3] = {{9, 3, 5},  {30, 3, 5}, {300, 3, 5}, {20, 2, 4},
                                           {20, 2, 5}, {30, 3, 6}, {31, 3, 7},  {24, 5, 8}};
     struct random random = random_of_seed(5);

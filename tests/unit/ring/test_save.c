@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "tests/support/cases.h"
 #include "tests/support/hooked_allocator.h"
+#include "tests/support/tier.h"
 #include "tests/unit/ring/world.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -261,7 +262,7 @@ Test(load, detects_every_flipped_bit_and_every_missing_end) {
 }
 
 /* The checksum is valid, so the loader must check the rest. */
-Test(load, survives_changed_bytes_with_a_valid_checksum) {
+Test(load, survives_changed_bytes_with_a_valid_checksum, TIER_CI) {
     struct random random = random_of_seed(55);
     size_t taken = 0;
     size_t refused = 0;

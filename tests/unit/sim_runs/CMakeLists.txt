@@ -1,5 +1,5 @@
 # What is on top of the engine: scenarios, measures, reports, timelines.
-henge_unit_test(test_sim_runs TIER quick SANITIZED long
+henge_unit_test(test_sim_runs TIER quick
     SOURCES reading.c test_distinct.c test_measures.c test_pictures.c test_scenario.c test_swarm.c
     LINK sim_runs)
 # With a run_scenario of its own.
