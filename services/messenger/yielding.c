@@ -9,7 +9,7 @@ enum {
     YIELD_AFTER_BYTES = 2 * RECORD_FULL_BYTES
 };
 
-static void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
+SLOW_PATH static void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
     messenger->busy_bytes = 0;
     if (time_slice_check(&messenger->slice_checked_ns, now_ns) &&
         messenger_io_should_yield(messenger->node)) {
