@@ -162,5 +162,5 @@ void managed_node_destroy(struct managed_node *node) {
 }
 
 const struct henge_view *managed_node_view(const struct managed_node *node) {
-    return atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    return view_set_current(&node->gossip->views);
 }

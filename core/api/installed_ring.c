@@ -1,6 +1,6 @@
 /* core/api/installed_ring.c - the public functions of henge/installed_ring.h. The application's
  * thread validates and serializes the members. The gossip thread then installs the bytes, just as
- * it does with those from other nodes (core/node/gossip_installed.c). */
+ * it does with those from other nodes (core/node/gossip_placement.c). */
 #include "henge/installed_ring.h"
 #include "core/background/maintenance.h"
 #include "core/runtime/registry.h"

@@ -1,7 +1,7 @@
 /* core/api/members.c - the public functions that read the members of a view. */
 #include "core/api/members.h"
 #include "base/runtime_clock.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "core/runtime/versions.h"
 #include "henge/members.h"
 #include "membership/state/record_marks.h"
@@ -196,7 +196,7 @@ void henge_view_pin(const struct henge_view *view) {
     atomic_fetch_add_explicit(pins_of(view), 1, memory_order_relaxed);
 }
 
-/* Release: pairs with release_entry (core/node/gossip_view.c), so that this thread's reads complete
+/* Release: pairs with is_pinned (core/node/views/view_set.c), so that this thread's reads complete
  * before the view is freed. */
 void henge_view_unpin(const struct henge_view *view) {
     atomic_fetch_sub_explicit(pins_of(view), 1, memory_order_release);

@@ -6,7 +6,7 @@
 #include "base/min_max.h"
 #include "core/config/config.h"
 #include "core/node/gossip_node.h"
-#include "core/node/view_limits.h"
+#include "core/node/views/view_set.h"
 #include "core/admission/io_admission.h"
 #include "core/queues/role_queues.h"
 #include "henge/runtime.h"

@@ -2,7 +2,7 @@
 #include "henge/primary.h"
 #include "base/inlining.h"
 #include "base/mutant.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "core/record/quorum.h"
 
 /* Acquire: pairs with node_topology_set_ready_epoch. */

@@ -43,7 +43,8 @@ static void header_init(struct henge_reader *reader) {
     reader->header.layout = epoch->needs_fence ? 0 : HENGE_INLINE_READER_LAYOUT;
     reader->header.announced = (struct henge_inline_section *)(void *)epoch;
     reader->header.epoch = (const uint64_t *)epoch->epoch;
-    reader->header.view = (const struct henge_view *const *)(const void *)&reader->gossip->view;
+    reader->header.view =
+        (const struct henge_view *const *)(const void *)&reader->gossip->views.current;
 }
 
 /* Returns false if the node is being destroyed, in which case its gossip half must not be

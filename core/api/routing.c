@@ -8,7 +8,7 @@
  * A batch follows each link for a whole group of hashes before the next, so that their cache misses
  * overlap (base/prefetch.h). */
 #include "henge/routing.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "ring/route_prefetch.h"
 
 /* More than the misses that a processor keeps in flight, and few enough for the L1 cache. */

@@ -79,11 +79,11 @@ static void log_topology_problem(struct node_log *log, const struct gossip_node 
 }
 
 static void log_ring_refused(struct node_log *log, const struct gossip_node *node) {
-    if (log->is_ring_refused == node->is_ring_refused) {
+    if (log->is_ring_refused == ring_set_is_refused(&node->rings)) {
         return;
     }
-    log->is_ring_refused = node->is_ring_refused;
-    if (node->is_ring_refused) {
+    log->is_ring_refused = ring_set_is_refused(&node->rings);
+    if (ring_set_is_refused(&node->rings)) {
         log_write(log->log, HENGE_LOG_ERROR,
                   "%s: ring updates are suspended: the ring would have more than %u virtual nodes "
                   "(vnodes * weight); lower vnodes or the weights, or raise ring.points_max",

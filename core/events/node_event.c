@@ -9,13 +9,10 @@ void node_event_emit(struct henge_node *node, enum henge_event_type type, enum h
     (void)gossip_node_publish(gossip, now_ns);
     gossip_node_events_flush(gossip);
     struct henge_event event = {.type = type,
-                                .number = ++gossip->event_number,
                                 .address = node->address,
                                 .generation = member_generation(self),
                                 .version = self->version,
-                                .slot = gossip_node_shown_slot(gossip, 0),
-                                .result = (uint8_t)result,
-                                .by = HENGE_NO_SLOT};
+                                .result = (uint8_t)result};
     snprintf(event.name, sizeof(event.name), "%s", node->config.name);
-    gossip->hooks.on_event(gossip->hooks.context, &event);
+    gossip_node_event_emit_own(gossip, &event);
 }

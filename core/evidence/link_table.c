@@ -1,6 +1,6 @@
 /* core/evidence/link_table.c - see link_table.h. */
 #include "core/evidence/link_table.h"
-#include "core/node/ring_cache.h"
+#include "core/node/rings/ring_cache.h"
 
 enum { EXPIRY_MS = 10000 };
 

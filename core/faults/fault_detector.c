@@ -77,7 +77,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const bool is_enabled = node->env.evidence.stall_ns != 0 && node->gossip->topology != NULL;
     const bool is_watching = is_enabled && evidence_is_watched(&node->env.evidence);
-    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&node->gossip->views);
     if (is_enabled && view != NULL) {
         link_table_grow(&node->env.evidence.links, &node->runtime->memory, view->slots);
     }

@@ -53,7 +53,7 @@ struct link_scan {
 
 /* Returns false if the member is gone or hung, which explains any symptom. */
 static bool identify_peer(const struct henge_node *node, struct observed_link *link) {
-    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&node->gossip->views);
     const uint32_t slot = link->slot;
     if (slot >= view->slots || slot == view->self_slot || view->index_by_slot[slot] == 0) {
         return false;

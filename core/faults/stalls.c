@@ -63,9 +63,9 @@ static uint32_t topology_faults(struct henge_node *node, uint64_t now_ns) {
 static bool is_view_pinned(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const struct gossip_node *gossip = node->gossip;
-    const uint64_t epoch =
-        atomic_load_explicit(&gossip->view, memory_order_relaxed)->primaries.epoch;
-    const uint64_t oldest = gossip->retired_count > 0 ? gossip->retired[0]->primaries.epoch : epoch;
+    const uint64_t epoch = view_set_current(&gossip->views)->primaries.epoch;
+    const uint64_t oldest =
+        gossip->views.retired_count > 0 ? gossip->views.retired[0]->primaries.epoch : epoch;
     if (oldest == epoch || oldest != detector->oldest_epoch || detector->oldest_ns == 0) {
         detector->oldest_epoch = oldest;
         detector->oldest_ns = oldest < epoch ? now_ns : 0;

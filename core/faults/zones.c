@@ -80,7 +80,7 @@ void zone_check_step(struct henge_node *node, uint64_t now_ns) {
 
 void zone_partitions_sample(struct henge_node *node, const struct zone_links *zones) {
     struct fault_detector *detector = &node->faults;
-    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&node->gossip->views);
     if (zones->pairs_count == 0 && !detector->has_partitioned_links) {
         return;
     }

@@ -1,7 +1,7 @@
 /* core/health/condition_epochs.c - see condition_epochs.h. */
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_text.h"
-#include "core/node/view_topology.h"
+#include "core/node/rings/view_topology.h"
 #include "core/record/change_phase.h"
 #include "core/runtime/runtime_internal.h"
 #include <inttypes.h>

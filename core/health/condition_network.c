@@ -117,7 +117,7 @@ void rings_differ_describe(const struct henge_node *node, struct henge_condition
                     "), so they disagree about who owns some keys",
                     diagnosis.other_rings > 0 ? diagnosis.other_ring_member : "a member",
                     diagnosis.other_rings > 1 ? " and others have" : " has", node->config.name,
-                    diagnosis.other_ring, node->gossip->ring_fingerprint);
+                    diagnosis.other_ring, node->gossip->rings.fingerprint);
     CONDITION_REMEDY(
         out, "%s",
         settings_differ_holds(node, 0)

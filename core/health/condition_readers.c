@@ -11,14 +11,14 @@ static uint64_t overdue_ns(const struct henge_view *retired) {
 
 uint64_t reader_stalled_earliest_ns(const struct henge_node *node) {
     const struct gossip_node *gossip = node->gossip;
-    return gossip->retired_count > 0 ? overdue_ns(gossip->retired[0]) : TIME_NEVER;
+    return gossip->views.retired_count > 0 ? overdue_ns(gossip->views.retired[0]) : TIME_NEVER;
 }
 
 bool reader_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
     const struct gossip_node *gossip = node->gossip;
-    for (uint32_t i = 0; i < gossip->retired_count; i++) {
-        if (gossip->retired[i]->entry.is_held) {
-            return overdue_ns(gossip->retired[i]) <= now_ns;
+    for (uint32_t i = 0; i < gossip->views.retired_count; i++) {
+        if (gossip->views.retired[i]->entry.is_held) {
+            return overdue_ns(gossip->views.retired[i]) <= now_ns;
         }
     }
     return false;
@@ -37,9 +37,9 @@ void reader_stalled_describe(const struct henge_node *node, struct henge_conditi
     const struct gossip_node *gossip = node->gossip;
     const uint64_t now_ns = runtime_now_ns(node->runtime);
     struct name_list names = {0};
-    for (uint32_t i = 0; i < gossip->retired_count; i++) {
-        if (overdue_ns(gossip->retired[i]) <= now_ns) {
-            add_holders(node, gossip->retired[i], &names);
+    for (uint32_t i = 0; i < gossip->views.retired_count; i++) {
+        if (overdue_ns(gossip->views.retired[i]) <= now_ns) {
+            add_holders(node, gossip->views.retired[i], &names);
         }
     }
     CONDITION_CAUSE(out, "%u %s held an outdated view for more than %d s: %s", names.count,

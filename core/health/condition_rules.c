@@ -7,7 +7,7 @@
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
 #include "core/health/majority.h"
-#include "core/node/view_topology.h"
+#include "core/node/rings/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
 #include "core/health/zone_balance.h"
@@ -222,12 +222,13 @@ static void member_table_full_describe(const struct henge_node *node,
 }
 
 static bool ring_too_large_holds(const struct henge_node *node, uint64_t now_ns) {
-    return node->gossip->is_ring_refused || now_ns < inputs_of(node)->rings_rejected.until_ns;
+    return ring_set_is_refused(&node->gossip->rings) ||
+           now_ns < inputs_of(node)->rings_rejected.until_ns;
 }
 
 static void ring_too_large_describe(const struct henge_node *node,
                                     struct henge_condition_state *out) {
-    if (node->gossip->is_ring_refused) {
+    if (ring_set_is_refused(&node->gossip->rings)) {
         CONDITION_CAUSE(out, "the ring no longer follows the membership: it would exceed %u points",
                         node->gossip->settings.ring_points_max);
         CONDITION_REMEDY(out, "lower vnodes or the weights, or raise ring.points_max");

@@ -110,7 +110,7 @@ static bool evaluate(struct henge_node *node, uint64_t now_ns) {
 
 /* `is_thorough` also runs the passes over all members, which are too costly for every step. */
 static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
-    if (node->gossip->events_count > 0) {
+    if (node->gossip->events.count > 0) {
         return;
     }
     struct conditions *conditions = &node->conditions;
@@ -148,7 +148,7 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
 }
 
 void conditions_refresh(struct henge_node *node, uint64_t now_ns) {
-    if (!node->gossip->publication.members_dirty) {
+    if (!publication_has_members(&node->gossip->publication)) {
         gossip_node_events_flush(node->gossip);
     }
     gossip_node_count(node->gossip);

@@ -1,7 +1,7 @@
 /* core/health/majority.c - see majority.h. */
 #include "core/health/majority.h"
 #include "base/hash.h"
-#include "core/node/view_topology.h"
+#include "core/node/rings/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 
 bool majority_counts(const struct henge_node *node, const struct down_member *member) {

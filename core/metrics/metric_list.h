@@ -100,9 +100,9 @@
       "Updates rejected for exceeding a limit.") \
     X(COUNTER, events_lost, counter_get(&node->subscriptions->lost), \
       "Events dropped because a subscription was full.") \
-    X(COUNTER, views_published, counter_get(&gossip->views_published), "Views published.") \
-    X(COUNTER, views_reclaimed, counter_get(&gossip->views_reclaimed), "Views reclaimed.") \
-    X(COUNTER, views_delayed, counter_get(&gossip->views_delayed), \
+    X(COUNTER, views_published, counter_get(&gossip->views.published), "Views published.") \
+    X(COUNTER, views_reclaimed, counter_get(&gossip->views.reclaimed), "Views reclaimed.") \
+    X(COUNTER, views_delayed, counter_get(&gossip->views.delayed), \
       "Views delayed because of live_views_max.") \
     X(COUNTER, rings_put_off, counter_get(&gossip->rings_put_off), \
       "Ring builds deferred for other nodes in the process.") \

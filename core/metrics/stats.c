@@ -44,11 +44,11 @@ static uint64_t wakes_count(const struct henge_runtime *runtime) {
 
 /* Returns the age of the oldest replaced view that is still held, and stores its reader's name. */
 static uint64_t oldest_section_ms(const struct henge_node *node, struct henge_stats *to) {
-    const uintptr_t view = counter_get(&node->gossip->counters.oldest_view_address);
+    const uintptr_t view = counter_get(&node->gossip->counters.views.oldest_address);
     if (view == 0) {
         return 0;
     }
-    const uint64_t retired_ns = counter_get(&node->gossip->counters.oldest_view_retired_ns);
+    const uint64_t retired_ns = counter_get(&node->gossip->counters.views.oldest_retired_ns);
     const uint64_t now_ns = runtime_now_ns(node->runtime);
     uint32_t index = 0;
     const struct henge_reader *reader = node_next_holder(node, view, &index);

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "core/node/counters.h"
-#include "core/node/live_status.h"
+#include "core/node/views/live_status.h"
 #include "core/node/role_message.h"
 #include "membership/detector/detector.h"
 

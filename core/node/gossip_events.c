@@ -2,15 +2,19 @@
  * that shows the change is published.
  *
  * Per member: (joined (updated | suspected | recovered)* (left | failed | evicted))*. */
-#include "core/node/gossip_node.h"
 #include "base/mutant.h"
+#include "core/node/gossip_drivers.h"
+#include "core/node/gossip_node.h"
 #include "membership/state/record_marks.h"
 #include <string.h>
 
 _Static_assert(sizeof(struct henge_event) == 168,
                "programs that were built with 0.1.0 have room for so much");
 
-enum { RECORDS_AHEAD = 4 };
+enum {
+    EVENTS_KEPT = 1, /* the idle capacity */
+    RECORDS_AHEAD = 4,
+};
 
 const char *henge_event_cause_text(enum henge_event_cause cause) {
     static const char *const texts[] = {
@@ -37,22 +41,35 @@ static bool is_in(uint8_t status) {
     return status == HENGE_ALIVE || status == HENGE_SUSPECT;
 }
 
+bool gossip_events_init(struct gossip_node *node) {
+    node->events.capacity = EVENTS_KEPT;
+    node->events.pending = memory_alloc_array(node->memory, EVENTS_KEPT,
+                                              sizeof(struct pending_event), HENGE_MEMORY_EVENT);
+    return node->events.pending != NULL;
+}
+
+void gossip_events_deinit(struct gossip_node *node) {
+    gossip_events_drop(node);
+    memory_release(node->memory, node->events.pending,
+                   node->events.capacity * sizeof(struct pending_event), HENGE_MEMORY_EVENT);
+}
+
 static bool resize(struct gossip_node *node, uint32_t capacity) {
     struct pending_event *events =
-        memory_resize(node->memory, node->events, node->events_capacity * sizeof(*events),
+        memory_resize(node->memory, node->events.pending, node->events.capacity * sizeof(*events),
                       capacity * sizeof(*events), HENGE_MEMORY_EVENT);
     if (events != NULL) {
-        node->events = events;
-        node->events_capacity = capacity;
+        node->events.pending = events;
+        node->events.capacity = capacity;
     }
     return events != NULL;
 }
 
 /* Event bursts are rare, so the array grows for one and shrinks afterwards. */
 static bool reserve_event(struct gossip_node *node) {
-    uint32_t more = 4 * node->events_capacity;
-    return node->events_count < node->events_capacity ||
-           (node->events_capacity < GOSSIP_NODE_EVENTS_PENDING &&
+    uint32_t more = 4 * node->events.capacity;
+    return node->events.count < node->events.capacity ||
+           (node->events.capacity < GOSSIP_NODE_EVENTS_PENDING &&
             resize(node, more < GOSSIP_NODE_EVENTS_PENDING ? more : GOSSIP_NODE_EVENTS_PENDING));
 }
 
@@ -60,7 +77,7 @@ static struct pending_event *event_next(struct gossip_node *node, enum henge_eve
     if (!reserve_event(node)) {
         gossip_node_events_flush(node);
     }
-    struct pending_event *event = &node->events[node->events_count++];
+    struct pending_event *event = &node->events.pending[node->events.count++];
     *event = (struct pending_event){.type = (uint8_t)type, .by = HENGE_NO_SLOT};
     return event;
 }
@@ -133,7 +150,7 @@ static enum henge_event_cause update_cause(const struct gossip_node *node,
     return HENGE_CAUSE_UNKNOWN;
 }
 
-void gossip_node_event_change(struct gossip_node *node, const struct member_change *change) {
+void gossip_events_member_changed(struct gossip_node *node, const struct member_change *change) {
     uint32_t slot = change->slot;
     bool was_in = !change->is_new && is_in(change->before_status);
     if (!is_in(change->status)) {
@@ -159,26 +176,26 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
     }
 }
 
-void gossip_node_event_topology(struct gossip_node *node, uint64_t old_version) {
+void gossip_events_ring_changed(struct gossip_node *node, uint64_t old_version) {
     struct pending_event *event = event_next(node, HENGE_RING_CHANGED);
     event->ring.version_old = old_version;
-    event->ring.version_new = node->ring_version;
-    event->ring.fingerprint = node->ring_fingerprint;
+    event->ring.version_new = node->rings.version;
+    event->ring.fingerprint = node->rings.fingerprint;
 }
 
-void gossip_node_event_epoch(struct gossip_node *node, uint64_t old_epoch, uint64_t epoch) {
+void gossip_events_epoch_changed(struct gossip_node *node, uint64_t old_epoch, uint64_t epoch) {
     struct pending_event *event = event_next(node, HENGE_EPOCH_CHANGED);
     event->ring.version_old = old_epoch;
     event->ring.version_new = epoch;
-    event->ring.fingerprint = node->ring_fingerprint;
+    event->ring.fingerprint = node->rings.fingerprint;
 }
 
 bool gossip_node_is_isolated(const struct gossip_node *node) {
-    return node->is_isolated && !node->is_sole_member;
+    return node->partition.is_isolated && !node->partition.is_sole_member;
 }
 
 static void report_partition(struct gossip_node *node) {
-    const bool is_partitioned = gossip_node_is_isolated(node) || node->lacks_majority;
+    const bool is_partitioned = gossip_node_is_isolated(node) || node->partition.lacks_majority;
     if (is_partitioned != (counter_get(&node->counters.is_partitioned) != 0)) {
         event_next(node, HENGE_PARTITIONED)->is_partitioned = is_partitioned;
         counter_set(&node->counters.is_partitioned, is_partitioned);
@@ -186,24 +203,33 @@ static void report_partition(struct gossip_node *node) {
 }
 
 void gossip_node_event_partitioned(struct gossip_node *node, bool begins) {
-    node->is_isolated = begins;
+    node->partition.is_isolated = begins;
     report_partition(node);
 }
 
 void gossip_node_majority_set(struct gossip_node *node, bool has_majority) {
-    node->lacks_majority = !has_majority;
+    node->partition.lacks_majority = !has_majority;
     report_partition(node);
 }
 
 void gossip_node_sole_member_set(struct gossip_node *node, bool is_sole) {
-    node->is_sole_member = is_sole;
+    node->partition.is_sole_member = is_sole;
     report_partition(node);
 }
 
-void gossip_node_event_emit(struct gossip_node *node, struct henge_event *event) {
-    event->number = ++node->event_number;
-    event->slot = event->by = HENGE_NO_SLOT;
+static void emit(struct gossip_node *node, struct henge_event *event, uint32_t shown_slot) {
+    event->number = ++node->events.number;
+    event->slot = shown_slot;
+    event->by = HENGE_NO_SLOT;
     node->hooks.on_event(node->hooks.context, event);
+}
+
+void gossip_node_event_emit(struct gossip_node *node, struct henge_event *event) {
+    emit(node, event, HENGE_NO_SLOT);
+}
+
+void gossip_node_event_emit_own(struct gossip_node *node, struct henge_event *event) {
+    emit(node, event, slot_map_shown(&node->slots, 0));
 }
 
 void gossip_node_event_conflict(struct gossip_node *node, uint32_t slot,
@@ -224,13 +250,13 @@ static void deliver(struct gossip_node *node, const struct pending_event *pendin
                                 .is_partitioned = pending->is_partitioned,
                                 .cause = pending->cause,
                                 .accusers = pending->reporters,
-                                .by = gossip_node_shown_slot(node, pending->by)};
+                                .by = slot_map_shown(&node->slots, pending->by)};
     if (pending->record != NULL) {
         memcpy(event.name, pending->record->name, pending->record->name_bytes);
         event.address = pending->member.address;
         event.generation = pending->member.generation;
         event.version = pending->member.version;
-        event.slot = gossip_node_shown_slot(node, pending->slot);
+        event.slot = slot_map_shown(&node->slots, pending->slot);
     } else if (pending->type == HENGE_RING_CHANGED || pending->type == HENGE_EPOCH_CHANGED) {
         event.ring_version_old = pending->ring.version_old;
         event.ring_version_new = pending->ring.version_new;
@@ -240,22 +266,22 @@ static void deliver(struct gossip_node *node, const struct pending_event *pendin
 }
 
 void gossip_node_events_flush(struct gossip_node *node) {
-    for (uint32_t index = 0; index < node->events_count; index++) {
-        if (index + RECORDS_AHEAD < node->events_count) {
-            record_prefetch(node->events[index + RECORDS_AHEAD].record);
+    for (uint32_t index = 0; index < node->events.count; index++) {
+        if (index + RECORDS_AHEAD < node->events.count) {
+            record_prefetch(node->events.pending[index + RECORDS_AHEAD].record);
         }
-        deliver(node, &node->events[index], node->event_number + index + 1);
+        deliver(node, &node->events.pending[index], node->events.number + index + 1);
     }
-    gossip_node_events_drop(node);
+    gossip_events_drop(node);
 }
 
-void gossip_node_events_drop(struct gossip_node *node) {
-    for (uint32_t index = 0; index < node->events_count; index++) {
-        record_release(node->store, node->events[index].record);
+void gossip_events_drop(struct gossip_node *node) {
+    for (uint32_t index = 0; index < node->events.count; index++) {
+        record_release(node->store, node->events.pending[index].record);
     }
-    node->event_number += node->events_count;
-    node->events_count = 0;
-    if (node->events_capacity > GOSSIP_NODE_EVENTS_KEPT) {
-        (void)resize(node, GOSSIP_NODE_EVENTS_KEPT);
+    node->events.number += node->events.count;
+    node->events.count = 0;
+    if (node->events.capacity > EVENTS_KEPT) {
+        (void)resize(node, EVENTS_KEPT);
     }
 }

@@ -1,115 +1,46 @@
-/* core/node/gossip_node.c - creates the gossip half, reacts to member changes, and implements the
- * functions of gossip_node.h. */
+/* core/node/gossip_node.c - creates and steps the gossip half, and passes the membership's changes
+ * to its parts. */
 #include "core/node/gossip_node.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "core/node/ring_policy.h"
+#include "core/node/gossip_drivers.h"
 
 #define PAUSE_MAX_NS (500 * NS_PER_MS)
 
-/* Metadata, address and generation do not affect the ring. */
-static bool is_other_in_ring(const struct gossip_node *node, const struct member_change *change) {
-    const uint32_t slot = change->slot;
-    return change->before_record != NULL &&
-           gossip_node_ring_hash(change->before_record, slot) !=
-               gossip_node_ring_hash(membership_member(node->membership, slot)->record, slot);
-}
-
-static void removal_expect(struct gossip_node *node) {
-    uint64_t due_ns = node->now_ns + node->settings.ring_removal_delay_ns;
-    node->removal_ns = due_ns < node->removal_ns ? due_ns : node->removal_ns;
-}
-
-static void note_publication(struct gossip_node *node, const struct member_change *change) {
-    bool was_in = ring_policy_was_in(change, node->settings.ring_removal_delay_ns);
-    bool is_in = ring_policy_is_in(change);
-    bool content = change->payload_changed || change->generation_changed;
-    if (change->is_new || change->is_forgotten || content || was_in != is_in) {
-        if (!node->publication.members_dirty) {
-            node->members_changed_ns = node->now_ns;
-        }
-        publication_members_changed(&node->publication);
-    }
-    if (change->generation_changed) {
-        publication_generation_changed(&node->publication);
-    }
-    if (node->installed != NULL) {
-        return; /* the ring does not follow the membership */
-    }
-    if (change->is_redated || (change->is_new && change->status == HENGE_DEAD)) {
-        node->removal_ns = node->now_ns; /* rebuilds the ring, and finds the next removal */
-        return;
-    }
-    const bool is_other = is_other_in_ring(node, change);
-    /* A dead member is still in the ring, so its updates must show there. A later generation stays
-     * for the whole delay again, counted from its own death. */
-    bool is_shown_dead = node->settings.ring_removal_delay_ns > 0 && change->status == HENGE_DEAD &&
-                         (is_other || change->generation_changed);
-    if (is_shown_dead) {
-        publication_ring_changed(&node->publication, node->now_ns, false);
-        removal_expect(node);
-    }
-    if (was_in == is_in && !(is_in && is_other)) {
-        return;
-    }
-    bool is_death = was_in && change->status == HENGE_DEAD;
-    if (is_death && node->settings.ring_removal_delay_ns > 0) {
-        removal_expect(node);
-        return;
-    }
-    publication_ring_changed(&node->publication, node->now_ns, is_death);
-    if (change->origin == CHANGE_SELF) {
-        publication_ring_ordered(&node->publication);
-    }
-}
+/* The membership's callbacks. */
 
 static void on_change(void *context, const struct member_change *change) {
     struct gossip_node *node = context;
     const struct member *member = membership_member(node->membership, change->slot);
-    bool is_shown = gossip_node_is_shown(node, change->slot);
-    live_status_set(node->live_status, change->slot, change->status, member_generation(member),
-                    member->version);
-    live_status_up_set(node->live_status, gossip_node_shown_slot(node, change->slot),
-                       is_shown && change->status == HENGE_ALIVE);
-    node->has_unshown |= !is_shown;
+    gossip_slots_member_changed(node, change, member);
     if (change->slot == 0 && change->is_evicted) {
         node->is_silent = true;
         node->is_evicted = true;
         node->evicted_by = change->by;
-        node->generation_dirty = true;
+        detector_updates_generation_changed(&node->detector_updates);
     }
-    gossip_node_detector_updates_mark(node, change);
-    gossip_node_view_changed(node, change);
-    gossip_node_ring_note(node, change);
-    note_publication(node, change);
+    detector_updates_peer_changed(&node->detector_updates, change->slot,
+                                  change->is_new || change->generation_changed);
+    view_changes_add(&node->view_changes, change);
+    ring_set_member_changed(&node->rings, change, member->record);
+    publication_member_changed(&node->publication, change, node->now_ns);
+    if (node->installed == NULL) {
+        publication_ring_member_changed(&node->publication, change, member->record, node->now_ns);
+    }
     if (change->is_forgotten) {
-        gossip_node_slot_forgotten(node, change->slot);
+        gossip_slots_member_forgotten(node, change->slot);
     } else {
-        gossip_node_event_change(node, change);
+        gossip_events_member_changed(node, change);
     }
     if (node->hooks.on_change != NULL) {
         node->hooks.on_change(node->hooks.context, change);
     }
 }
 
-static bool on_suspected(void *context, uint64_t generation, uint32_t version) {
-    struct gossip_node *node = context;
-    struct role_message message = {.kind = ROLE_SUSPECTED, .node = node->settings.id};
-    message.as.incarnation.generation = generation;
-    message.as.incarnation.version = version;
-    return node->hooks.to_detector(node->hooks.context, &message);
-}
-
-static void on_contacted(void *context) {
-    struct gossip_node *node = context;
-    struct role_message message = {.kind = ROLE_CONTACTED, .node = node->settings.id};
-    (void)node->hooks.to_detector(node->hooks.context, &message);
-}
-
 static void on_generation(void *context, uint64_t generation) {
     struct gossip_node *node = context;
     (void)generation;
-    node->generation_dirty = true;
+    detector_updates_generation_changed(&node->detector_updates);
     node->is_silent = false;
     node->is_evicted = false;
 }
@@ -121,24 +52,8 @@ static void on_conflict(void *context, uint32_t slot, const struct henge_address
     if (slot == 0) {
         node->is_silent = true;
         node->name_taken_at = *other;
-        node->generation_dirty = true;
+        detector_updates_generation_changed(&node->detector_updates);
     }
-}
-
-/* The detector must first learn that the member is suspected, because its probe notifies the member
- * of the suspicion. */
-static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
-    struct gossip_node *node = context;
-    if (!gossip_node_detector_updates(node)) {
-        return false;
-    }
-    const struct member *member = membership_member(node->membership, slot);
-    struct role_message message = {
-        .kind = ROLE_VERIFY, .flag = reports_failure, .node = node->settings.id};
-    message.as.incarnation.slot = slot;
-    message.as.incarnation.generation = member_generation(member);
-    message.as.incarnation.version = member->version;
-    return node->hooks.to_detector(node->hooks.context, &message);
 }
 
 static void on_firm_suspicion(void *context, uint32_t slot) {
@@ -156,7 +71,7 @@ static void on_partitioned(void *context, bool begins) {
 static void on_broadcast(void *context, const struct broadcast_message *message) {
     const struct gossip_node *node = context;
     struct broadcast_message shown = *message;
-    shown.slot = gossip_node_shown_slot(node, message->slot);
+    shown.slot = slot_map_shown(&node->slots, message->slot);
     if (node->hooks.on_broadcast != NULL) {
         node->hooks.on_broadcast(node->hooks.context, &shown);
     }
@@ -169,46 +84,39 @@ static void on_convergence(void *context, uint64_t apart_ns) {
     }
 }
 
-/* Frees the state that only views need. */
-static void read_destroy(struct gossip_node *node) {
-    memory_release(node->memory, node->slots_waiting,
-                   node->slots_waiting_capacity * sizeof(*node->slots_waiting),
-                   HENGE_MEMORY_MEMBER);
-    memory_release(node->memory, node->retired,
-                   node->retired_capacity * sizeof(struct henge_view *), HENGE_MEMORY_MEMBER);
-    node->slots_waiting = NULL;
-    node->slots_waiting_capacity = 0;
-    node->retired = NULL;
+/* Creation and settings. */
+
+static struct publication_settings
+publication_settings_of(const struct gossip_node_settings *settings) {
+    const struct profile *profile = settings->membership.profile;
+    return (struct publication_settings){
+        .window_ns = settings->publish_window_ns,
+        .window_max_ns = settings->publish_window_max_ns,
+        .removal_delay_ns = settings->ring_removal_delay_ns,
+        .is_batched = profile == NULL || profile->is_ring_batched,
+    };
 }
 
-static bool read_create(struct gossip_node *node) {
-    node->retired_capacity = node->settings.live_views_max;
-    node->retired = memory_alloc_array(node->memory, node->retired_capacity,
-                                       sizeof(struct henge_view *), HENGE_MEMORY_MEMBER);
-    return node->retired != NULL && live_status_open(node->live_status, node->memory);
-}
-
-bool gossip_node_read(struct gossip_node *node, uint64_t now_ns) {
-    if (!node->settings.is_unread) {
-        return true;
-    }
-    node->settings.is_unread = false;
-    if (read_create(node) && gossip_node_first_view(node, now_ns)) {
-        return true;
-    }
-    gossip_node_last_view(node);
-    read_destroy(node);
-    node->settings.is_unread = true;
-    return false;
-}
-
-static bool arrays_create(struct gossip_node *node) {
-    node->events_capacity = GOSSIP_NODE_EVENTS_KEPT;
-    node->events = memory_alloc_array(node->memory, node->events_capacity, sizeof(*node->events),
-                                      HENGE_MEMORY_EVENT);
-    return gossip_node_detector_updates_create(node) && node->events != NULL &&
-           gossip_node_roles_create(node, node->settings.ring_roles) &&
-           (node->settings.is_unread || read_create(node));
+/* Returns false if out of memory. Every part is initialized even then, so that the node can be
+ * destroyed. */
+static bool parts_init(struct gossip_node *node, struct epoch_domain *epochs) {
+    const struct gossip_node_settings *settings = &node->settings;
+    const uint32_t members_max = settings->membership.members_max;
+    const struct publication_settings timing = publication_settings_of(settings);
+    const struct view_limits limits = {.live_views_max = settings->live_views_max,
+                                       .members_max = members_max,
+                                       .ring_points_max = settings->ring_points_max,
+                                       .has_compact_rings = settings->has_compact_rings};
+    const struct view_pools pools = {node->memory, node->store, node->ring_cache};
+    publication_init(&node->publication, &timing);
+    view_set_init(&node->views, &limits, &pools, epochs, &node->counters.views);
+    slot_map_init(&node->slots, node->memory, &node->ring_cache->slots, members_max);
+    slot_quarantine_init(&node->quarantine, node->memory, members_max);
+    gossip_tokens_init(node);
+    bool has_memory = gossip_events_init(node);
+    has_memory &= detector_updates_init(&node->detector_updates, node->memory, members_max);
+    has_memory &= ring_set_init(&node->rings, node->memory, node->ring_cache, settings->ring_roles);
+    return has_memory;
 }
 
 struct gossip_node *gossip_node_create(const struct gossip_node_settings *settings,
@@ -224,31 +132,24 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
     node->hooks = *hooks;
     node->memory = memory;
     node->store = commons->store;
-    node->epochs = commons->epochs;
-    node->rings = commons->rings;
+    node->ring_cache = commons->rings;
     node->live_status = live_status;
     node->now_ns = now_ns;
     node->deadline_ns = TIME_NEVER;
-    node->removal_ns = TIME_NEVER;
-    node->tokens_due_ns = TIME_NEVER;
-    node->tokens_until_ns = TIME_NEVER;
-    const struct profile *profile = settings->membership.profile;
-    publication_init(&node->publication, settings->publish_window_ns,
-                     settings->publish_window_max_ns, profile == NULL || profile->is_ring_batched);
     struct membership_observer observer = {.context = node,
                                            .on_change = on_change,
-                                           .on_suspected = on_suspected,
-                                           .on_contacted = on_contacted,
+                                           .on_suspected = gossip_detector_on_suspected,
+                                           .on_contacted = gossip_detector_on_contacted,
                                            .on_generation = on_generation,
                                            .on_conflict = on_conflict,
-                                           .on_verify = on_verify,
+                                           .on_verify = gossip_detector_on_verify,
                                            .on_firm_suspicion = on_firm_suspicion,
                                            .on_partitioned = on_partitioned,
                                            .on_broadcast = on_broadcast,
-                                           .on_ring = gossip_node_on_ring,
-                                           .on_topology = gossip_node_on_topology,
+                                           .on_ring = gossip_placement_on_ring,
+                                           .on_topology = gossip_placement_on_topology,
                                            .on_convergence = on_convergence};
-    if (arrays_create(node)) {
+    if (parts_init(node, commons->epochs)) {
         node->membership =
             membership_create(&settings->membership, &observer, node->store, memory, now_ns);
     }
@@ -260,37 +161,42 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
         gossip_node_destroy(node);
         return NULL;
     }
-    if (!gossip_node_first_view(node, now_ns)) {
+    if (settings->is_unread) {
+        gossip_view_advance(node, now_ns, true);
+    } else if (!gossip_node_read(node, now_ns)) {
         gossip_node_destroy(node);
         return NULL;
     }
-    gossip_node_events_drop(node);
+    gossip_events_drop(node);
     return node;
 }
 
-/* Acquire: pairs with henge_view_unpin, so that thread's reads have completed. */
-bool gossip_node_is_reclaimed(const struct gossip_node *node) {
-    const struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
-    return node->retired_count == 0 &&
-           (view == NULL || atomic_load_explicit(&view->pins, memory_order_acquire) == 0);
-}
-
 void gossip_node_destroy(struct gossip_node *node) {
-    struct memory *memory = node->memory;
-    gossip_node_last_view(node);
-    gossip_node_events_drop(node);
-    installed_members_release(node, node->installed);
-    view_topology_release(node, node->topology);
+    view_set_close(&node->views);
+    ring_set_deinit(&node->rings);
+    slot_map_clear(&node->slots);
+    slot_quarantine_deinit(&node->quarantine);
+    detector_updates_deinit(&node->detector_updates);
+    gossip_events_deinit(node);
+    gossip_placement_deinit(node);
     if (node->membership != NULL) {
         membership_destroy(node->membership);
     }
-    read_destroy(node);
-    gossip_node_detector_updates_destroy(node);
-    gossip_node_roles_destroy(node);
-    memory_release(memory, node->events, node->events_capacity * sizeof(*node->events),
-                   HENGE_MEMORY_EVENT);
-    memory_release(memory, node, sizeof(*node), HENGE_MEMORY_CORE);
+    memory_release(node->memory, node, sizeof(*node), HENGE_MEMORY_CORE);
 }
+
+void gossip_node_reconfigure(struct gossip_node *node, const struct gossip_node_settings *wanted,
+                             uint64_t now_ns) {
+    node->settings.ring_removal_delay_ns = wanted->ring_removal_delay_ns;
+    node->settings.publish_window_ns = wanted->publish_window_ns;
+    node->settings.publish_window_max_ns = wanted->publish_window_max_ns;
+    const struct publication_settings timing = publication_settings_of(&node->settings);
+    publication_reconfigure(&node->publication, &timing, now_ns);
+    detector_updates_checksums_changed(&node->detector_updates);
+    membership_reconfigure(node->membership, &wanted->membership, now_ns);
+}
+
+/* Input and steps. */
 
 void gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
                          const struct packet_source *source, uint64_t now_ns,
@@ -306,7 +212,7 @@ bool gossip_node_message(struct gossip_node *node, const struct role_message *me
     switch (message->kind) {
     case ROLE_REPORT:
         if (message->as.report.kind == REPORT_PEERS_WANTED) {
-            gossip_node_detector_updates_mark_all(node);
+            gossip_detector_resend_peers(node);
             return true;
         }
         return membership_report(membership, &message->as.report, now_ns);
@@ -338,13 +244,14 @@ void gossip_node_step(struct gossip_node *node, uint64_t now_ns, uint64_t waterm
         atomic_store_explicit(&node->live_status->conflict_epoch, conflict_epoch,
                               memory_order_relaxed);
     }
-    gossip_node_token_selection(node, now_ns);
-    node->is_detector_behind = !gossip_node_detector_updates(node);
-    gossip_node_publish_due(node, now_ns);
-    if (node->checksums_dirty && !node->is_detector_behind) {
-        node->is_detector_behind = !gossip_node_detector_updates(node);
+    gossip_tokens_step(node, now_ns);
+    node->is_detector_behind = !gossip_detector_flush(node);
+    slot_quarantine_release(&node->quarantine, &node->views, &node->slots, node->membership);
+    gossip_view_publish_due(node, now_ns);
+    if (node->detector_updates.has_checksums && !node->is_detector_behind) {
+        node->is_detector_behind = !gossip_detector_flush(node);
     }
-    if (!node->publication.members_dirty || now_ns < node->publish_not_before_ns) {
+    if (!publication_holds_events(&node->publication, now_ns)) {
         gossip_node_events_flush(node);
     }
     gossip_node_count(node);
@@ -354,7 +261,7 @@ uint64_t gossip_node_deadline(struct gossip_node *node) {
     uint64_t deadline_ns = membership_deadline(node->membership);
     uint64_t publish_ns = gossip_node_publish_deadline(node);
     deadline_ns = deadline_ns < publish_ns ? deadline_ns : publish_ns;
-    deadline_ns = deadline_ns < node->tokens_due_ns ? deadline_ns : node->tokens_due_ns;
+    deadline_ns = deadline_ns < node->tokens.due_ns ? deadline_ns : node->tokens.due_ns;
     if (node->is_detector_behind) {
         uint64_t retry_ns = node->now_ns + NS_PER_MS;
         deadline_ns = deadline_ns < retry_ns ? deadline_ns : retry_ns;
@@ -363,4 +270,33 @@ uint64_t gossip_node_deadline(struct gossip_node *node) {
      * the next step would conclude that the node had been paused for that long. */
     node->deadline_ns = deadline_ns > node->now_ns ? deadline_ns : node->now_ns;
     return node->deadline_ns;
+}
+
+void gossip_node_publish_ordered(struct gossip_node *node, uint64_t now_ns) {
+    gossip_view_publish_ordered(node, now_ns);
+    gossip_node_count(node);
+}
+
+void gossip_node_count(struct gossip_node *node) {
+    struct gossip_node_counters *out = &node->counters;
+    const struct member *self = membership_member(node->membership, 0);
+    struct membership_counters in;
+    membership_counters_get(node->membership, &in);
+    counter_set(&out->view_number, node->views.number);
+    counter_set(&out->ring_version, node->rings.version);
+    counter_set(&out->ring_fingerprint, node->rings.fingerprint);
+    counter_set(&out->ring_installed_version, node->rings.installed_version);
+    counter_set(&out->is_ring_pending, gossip_node_is_ring_pending(node));
+    counter_set(&out->view_fingerprint, membership_fingerprint(node->membership));
+    counter_set(&out->generation, member_generation(self));
+    counter_set(&out->version, self->version);
+    /* For a first join, knowing a seed is not enough; the member list must have arrived too. */
+    const bool has_list = node->has_joined || !membership_join_is_incomplete(node->membership);
+    const bool is_joined = self->status != HENGE_LEFT && !node->is_silent &&
+                           (membership_join_state(node->membership) == JOIN_DONE ||
+                            (in.alive + in.suspect > 1 && has_list));
+    node->has_joined |= is_joined;
+    counter_set(&out->is_joined, is_joined);
+    counter_set(&out->is_evicted, node->is_evicted);
+    counters_set(out->membership, &in, sizeof(in));
 }

@@ -1,366 +1,229 @@
-/* core/node/gossip_view.c - publishes and retires a node's views. view_build.c builds their member
- * lists.
+/* core/node/gossip_view.c - publishes a node's views. publish_to_readers has the steps in order.
  *
- * A view is complete before the release store that publishes it, which pairs with the readers'
- * acquire load. Otherwise a reader could see the pointer before the members. The old view is
- * retired as a root (base/epoch.h), and freed once no read-side critical section or pin holds it,
- * even if older views are still held. The writer never waits. */
+ * This file keeps no state. views/publication.h decides when to publish, views/view_set.h when the
+ * old view is freed, and views/slot_quarantine.h when its slots are reused. */
+#include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
-#include "core/node/ring_policy.h"
-#include "core/node/view_limits.h"
-#include "membership/state/table.h"
-#include "base/assert.h"
-#include "base/mutant.h"
 
-static void rings_take(struct henge_view *view, const struct gossip_node *node) {
-    view->ring = node->ring;
-    view->ring_next = node->ring_next;
-    view->ring->references++;
-    view->ring_next->references++;
-    view->topology = node->topology;
-    if (view->topology != NULL) {
-        view->topology->references++;
+/* Reports the current ring, if its version has advanced. */
+static void announce_ring(struct gossip_node *node, uint64_t old_version) {
+    if (node->rings.version == old_version) {
+        return;
     }
-    view->primaries = primary_lookup_of(view->topology != NULL ? &view->topology->primaries : NULL,
-                                        view->ring->ring, &node->live_status->ready_epoch);
-    for (size_t i = 0; node->roles != NULL && i < node->roles->count; i++) {
-        view->role_rings[i] = node->roles->rings[i];
-        view->role_rings[i].current->references++;
-        view->role_rings[i].next->references++;
+    detector_updates_checksums_changed(&node->detector_updates);
+    membership_ring_changed(node->membership, node->rings.fingerprint, node->now_ns);
+    if (old_version != 0) {
+        gossip_events_ring_changed(node, old_version);
     }
 }
 
-/* `before` is the last view, or NULL. Returns NULL if out of memory. */
-static struct henge_view *view_build(struct gossip_node *node, const struct henge_view *before) {
-    struct henge_view *view = gossip_node_view_build(node, before);
-    if (view == NULL) {
-        return NULL;
-    }
-    view->number = node->view_number + 1;
-    view->fingerprint = membership_fingerprint(node->membership);
-    view->absences = membership_absences(node->membership);
-    view->live_status = node->live_status;
-    view->self_slot = node->shown_slots[0] - 1U;
-    rings_take(view, node);
-    return view;
+static bool rebuild_rings(struct gossip_node *node, uint64_t now_ns) {
+    const struct ring_source source = gossip_node_ring_source(node, now_ns);
+    const uint64_t old_version = node->rings.version;
+    const bool is_rebuilt = ring_set_rebuild(&node->rings, &source);
+    announce_ring(node, old_version);
+    return is_rebuilt;
 }
 
-static void oldest_count(struct gossip_node *node) {
-    const struct henge_view *oldest = node->retired_count > 0 ? node->retired[0] : NULL;
-    counter_set(&node->counters.oldest_view_address, (uintptr_t)oldest);
-    counter_set(&node->counters.oldest_view_retired_ns, oldest != NULL ? oldest->retired_ns : 0);
+static struct henge_view *build_view(struct gossip_node *node, bool has_fresh_rings) {
+    const struct view_source source = {
+        .pools = &node->views.pools,
+        .membership = node->membership,
+        .slots = &node->slots,
+        .rings = &node->rings,
+        .topology = node->topology,
+        .live_status = node->live_status,
+        .number = node->views.number + 1,
+        .is_ring_pending = !has_fresh_rings && gossip_node_is_ring_pending(node),
+    };
+    return view_build(&source, view_set_current(&node->views), &node->view_changes);
 }
 
-static void retired_drop(struct gossip_node *node, const struct henge_view *view) {
-    uint32_t kept = 0;
-    for (uint32_t index = 0; index < node->retired_count; index++) {
-        if (node->retired[index] != view) {
-            node->retired[kept++] = node->retired[index];
-        }
+static void report_published(const struct gossip_node *node, bool has_fresh_rings) {
+    if (node->hooks.on_published == NULL) {
+        return;
     }
-    if (kept < node->retired_count) {
-        node->retired_count = kept;
-        counter_add(&node->counters.views_reclaimed, 1);
-        oldest_count(node);
-    }
-}
-
-/* Releases the view's members, rings and memory. */
-static void view_release(struct henge_view *view) {
-    struct gossip_node *node = view->node;
-    retired_drop(node, view);
-    shared_ring_release(node, view->ring);
-    shared_ring_release(node, view->ring_next);
-    view_topology_release(node, view->topology);
-    for (size_t i = 0; i < HENGE_RING_ROLES_MAX; i++) {
-        shared_ring_release(node, view->role_rings[i].current);
-        shared_ring_release(node, view->role_rings[i].next);
-    }
-    gossip_node_view_free(node, view);
-}
-
-/* No critical section holds the view any more, so only a thread that has already pinned it can add
- * a pin. The acquire load pairs with the release in henge_view_unpin, so that the view is not freed
- * before that thread's last reads. */
-static void release_entry(struct epoch_entry *entry) {
-    struct henge_view *view =
-        (struct henge_view *)(void *)((char *)entry - offsetof(struct henge_view, entry));
-    if (atomic_load_explicit(&view->pins, memory_order_acquire) > 0) {
-        epoch_retire_root(view->node->epochs, view, entry, release_entry); /* check again later */
-    } else {
-        view_release(view);
-    }
-}
-
-bool gossip_node_is_shown(const struct gossip_node *node, uint32_t slot) {
-    const struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
-    if (node->settings.is_unread) {
-        return true;
-    }
-    const uint32_t shown = gossip_node_shown_slot(node, slot);
-    if (view == NULL || shown >= view->slots || view->index_by_slot[shown] == 0) {
-        return false;
-    }
-    return view_member_at(view, view->index_by_slot[shown] - 1U)->record->held_generation ==
-           member_generation(membership_member(node->membership, slot));
-}
-
-static void mark_shown(struct gossip_node *node, const struct henge_view *view) {
-    for (uint32_t index = 0; node->has_unshown && index < view->count; index++) {
-        const struct member *member =
-            membership_member(node->membership, view_member_at(view, index)->slot);
-        live_status_up_set(node->live_status, view->view_slots->shown_slots[index],
-                           member->status == HENGE_ALIVE);
-    }
-    node->has_unshown = false;
-}
-
-static void refusal_count(struct gossip_node *node, bool with_ring) {
-    counter_add(&node->counters.rings_refused, with_ring && node->is_ring_refused);
-}
-
-static void report_published(const struct gossip_node *node, bool with_ring) {
     const struct publication *publication = &node->publication;
-    const bool is_ring_shown = with_ring && publication->ring_dirty && !node->is_ring_refused;
-    const uint64_t ring_ns = is_ring_shown ? publication->ring_first_ns : TIME_NEVER;
-    if (node->hooks.on_published != NULL) {
-        node->hooks.on_published(node->hooks.context,
-                                 publication->members_dirty ? node->members_changed_ns : TIME_NEVER,
-                                 ring_ns);
-    }
+    const bool has_members = publication_has_members(publication);
+    const bool has_ring = has_fresh_rings && publication_has_ring(publication);
+    node->hooks.on_published(node->hooks.context,
+                             has_members ? publication->members.first_ns : TIME_NEVER,
+                             has_ring ? publication->ring.first_ns : TIME_NEVER);
 }
 
-/* Raises the event for an epoch that has just been published. */
-static void announce_epoch(struct gossip_node *node) {
-    if (node->is_epoch_pending) {
-        const uint64_t old_epoch = counter_get(&node->counters.topology_epoch);
-        node->is_epoch_pending = false;
-        counter_set(&node->counters.topology_epoch, node->topology->record.epoch);
-        gossip_node_event_epoch(node, old_epoch, node->topology->record.epoch);
-    }
-}
-
-/* For a node without readers: advances the numbers and fingerprints as if a view were published. */
-static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
-    if (with_ring) {
-        gossip_node_ring_renew_unread(node, now_ns);
-    }
-    node->view_number++;
-    node->view_absences = membership_absences(node->membership);
-    refusal_count(node, with_ring);
+/* Ends the batch, and announces the topology epoch if the view is the first to have it. */
+static void finish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
+    const bool has_new_epoch = node->publication.is_epoch_pending;
     publication_done(&node->publication, now_ns, with_ring);
-    announce_epoch(node);
+    if (with_ring && ring_set_is_refused(&node->rings)) {
+        counter_add(&node->counters.rings_refused, 1);
+    }
+    if (has_new_epoch) {
+        const uint64_t old_epoch = counter_get(&node->counters.topology_epoch);
+        counter_set(&node->counters.topology_epoch, node->topology->record.epoch);
+        gossip_events_epoch_changed(node, old_epoch, node->topology->record.epoch);
+    }
 }
 
-/* Returns false if the node cannot keep one more view alive. */
-static bool prepare_retirement(struct gossip_node *node) {
-    if (node->retired_count + 1 >= node->settings.live_views_max) {
-        (void)epoch_poll(node->epochs); /* retired views may only be awaiting reclamation */
-    }
-    if (view_limit_is_reached(node)) {
-        counter_add(&node->counters.views_delayed, 1);
-        return false;
-    }
-    return memory_grow_array(node->memory, &node->retired, &node->retired_capacity,
-                             node->retired_count, UINT32_MAX, sizeof(struct henge_view *),
-                             HENGE_MEMORY_MEMBER);
-}
+/* Only steps 1 to 4 can fail. Readers then keep the old view, and the changes stay pending. */
+static bool publish_to_readers(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
+    struct view_set *views = &node->views;
 
-static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
-    /* A view must never combine one topology record with the rings of another. */
-    with_ring |= node->is_epoch_pending && node->publication.ring_dirty;
-    if (node->settings.is_unread) {
-        publish_unread(node, now_ns, with_ring);
-        return true;
-    }
-    struct henge_view *old = atomic_load_explicit(&node->view, memory_order_relaxed);
-    if (!prepare_retirement(node)) {
+    /* 1. Check that one more view may be alive. */
+    if (!view_set_reserve(views)) {
         return false;
     }
-    with_ring |= node->is_ring_torn;
-    const bool has_newcomers = old == NULL || node->view_changes_count > GOSSIP_NODE_VIEW_CHANGES;
-    if ((has_newcomers && !gossip_node_slots_take(node)) ||
-        (with_ring && !gossip_node_ring_renew(node, now_ns))) {
+
+    /* 2. Give new members the slots under which the rings and the view will show them. */
+    if (!view_is_incremental(view_set_current(views), &node->view_changes) &&
+        !gossip_slots_assign(node)) {
         return false;
     }
-    struct henge_view *view = view_build(node, old);
+
+    /* 3. Rebuild the rings. Otherwise the view shares the existing ones. */
+    if (with_ring && !rebuild_rings(node, now_ns)) {
+        return false;
+    }
+    const bool has_fresh_rings = with_ring && !ring_set_is_refused(&node->rings);
+
+    /* 4. Build the view. */
+    struct henge_view *view = build_view(node, has_fresh_rings);
     if (view == NULL) {
         return false;
     }
-    view->is_ring_pending = node->is_ring_refused || (!with_ring && node->publication.ring_dirty);
-    if (with_ring && !node->is_ring_refused) {
-        gossip_node_slots_ring_published(node);
+    if (has_fresh_rings) {
+        slot_quarantine_ring_published(&node->quarantine, views);
     }
-    node->view_number = view->number;
-    node->view_absences = view->absences;
-    /* A thread that sees the new view also sees these two counters. */
+
+    /* 5. The epoch swap, one release store. A thread that sees the view sees these counters. */
     counter_set(&node->counters.view_number, view->number);
     if (view->is_ring_pending) {
         counter_set(&node->counters.is_ring_pending, 1);
     }
-    /* Release: pairs with henge_reader_begin. */
-    atomic_store_explicit(&node->view, view, memory_order_release);
-    mark_shown(node, view);
-    report_published(node, with_ring);
+    struct henge_view *old = view_set_swap(views, view);
+
+    /* 6. Readers now have the addresses of the new members, so lookups may route to them. */
+    gossip_slots_mark_up(node, view);
+    report_published(node, has_fresh_rings);
+
+    /* 7. Retire the old view, which is freed once no reader holds it. */
     if (old != NULL) {
-        old->retired_ns = now_ns;
-        node->retired[node->retired_count++] = old;
-        epoch_retire_root(node->epochs, old, &old->entry, release_entry);
+        view_set_retire(views, old, now_ns);
     }
-    node->rings->shown_members += view->count;
-    node->rings->shown_members -= old != NULL ? old->count : 0;
-    node->rings->nodes += old == NULL;
-    if (node->rings->has_budget) {
-        publication_shown(&node->publication, node->rings->shown_members);
+
+    /* 8. Start the next batch, at a pace that the thread can afford. */
+    if (node->ring_cache->has_budget) {
+        publication_shown(&node->publication, node->ring_cache->shown_members);
     }
-    publication_done(&node->publication, now_ns, with_ring);
+    finish(node, now_ns, with_ring);
     if (membership_is_overloaded(node->membership)) {
         publication_slow_down(&node->publication);
     }
-    refusal_count(node, with_ring);
-    counter_add(&node->counters.views_published, 1);
-    oldest_count(node);
-    announce_epoch(node);
     return true;
 }
 
-bool gossip_node_first_view(struct gossip_node *node, uint64_t now_ns) {
-    return view_publish(node, now_ns, true);
-}
-
-void gossip_node_last_view(struct gossip_node *node) {
-    ASSERT(node->retired_count == 0);
-    struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
-    if (view != NULL) {
-        node->rings->shown_members -= view->count;
-        node->rings->nodes--;
-        view_release(view);
+void gossip_view_advance(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
+    if (with_ring) {
+        const struct ring_source source = gossip_node_ring_source(node, now_ns);
+        const uint64_t old_version = node->rings.version;
+        ring_set_advance(&node->rings, &source);
+        announce_ring(node, old_version);
     }
-    gossip_node_rings_release(node);
-    gossip_node_slots_release(node);
+    view_set_advance(&node->views, membership_absences(node->membership));
+    finish(node, now_ns, with_ring);
 }
 
-static uint64_t ring_due(const struct gossip_node *node) {
-    const bool is_suspecting = membership_is_suspecting(node->membership);
-    const uint64_t min_ns = is_suspecting ? membership_suspicion_min_ns(node->membership) : 0;
-    const uint64_t due_ns = publication_ring_due(&node->publication, is_suspecting, min_ns);
-    return due_ns > node->ring_not_before_ns ? due_ns : node->ring_not_before_ns;
+static bool publish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
+    with_ring |= publication_requires_ring(&node->publication, ring_set_is_torn(&node->rings));
+    if (gossip_node_has_readers(node)) {
+        return publish_to_readers(node, now_ns, with_ring);
+    }
+    gossip_view_advance(node, now_ns, with_ring);
+    return true;
 }
 
-/* A node that has to wait for the ring budget retries later. */
-static bool may_make_ring(struct gossip_node *node, uint64_t now_ns) {
-    if (node->settings.is_unread || gossip_node_ring_is_affordable(node, now_ns)) {
+/* The occasions for publishing. */
+
+bool gossip_node_read(struct gossip_node *node, uint64_t now_ns) {
+    if (gossip_node_has_readers(node)) {
         return true;
     }
-    const bool is_overloaded = membership_is_overloaded(node->membership);
-    node->ring_not_before_ns =
-        now_ns + (is_overloaded ? PUBLICATION_AFFORD_OVERLOADED_NS : PUBLICATION_AFFORD_NS);
+    if (view_set_open(&node->views) && live_status_open(node->live_status, node->memory) &&
+        publish_to_readers(node, now_ns, true)) {
+        return true;
+    }
+    view_set_close(&node->views);
+    ring_set_clear(&node->rings);
+    slot_map_clear(&node->slots);
+    return false;
+}
+
+/* Returns true if another node has already built the ring, or the thread's budget allows building
+ * it now. Otherwise postpones the ring. */
+static bool request_ring_budget(struct gossip_node *node, uint64_t now_ns) {
+    if (!gossip_node_has_readers(node) ||
+        ring_cache_allows(node->ring_cache, membership_fingerprint(node->membership), now_ns)) {
+        return true;
+    }
+    publication_ring_postponed(&node->publication, now_ns,
+                               membership_is_overloaded(node->membership));
     counter_add(&node->counters.rings_put_off, 1);
     return false;
 }
 
-static bool is_ring_due(struct gossip_node *node, uint64_t now_ns) {
-    return ring_due(node) <= now_ns && may_make_ring(node, now_ns);
-}
-
-static void members_publish(struct gossip_node *node, uint64_t now_ns) {
-    if (node->publication.members_dirty) {
-        view_publish(node, now_ns, false);
+static void publish_members(struct gossip_node *node, uint64_t now_ns) {
+    if (publication_has_members(&node->publication)) {
+        (void)publish(node, now_ns, false);
     }
 }
 
-/* An absence needs a new view even if no member has changed. */
-static void absences_check(struct gossip_node *node, uint64_t now_ns) {
-    if (node->view_absences != membership_absences(node->membership)) {
-        if (!node->publication.members_dirty) {
-            node->members_changed_ns = now_ns;
-        }
-        publication_generation_changed(&node->publication);
-    }
+static struct publication_facts facts_of(const struct membership *membership) {
+    const bool is_suspecting = membership_is_suspecting(membership);
+    return (struct publication_facts){
+        .is_catching_up = membership_is_catching_up(membership),
+        .is_suspecting = is_suspecting,
+        .suspicion_min_ns = is_suspecting ? membership_suspicion_min_ns(membership) : 0,
+    };
 }
 
-void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
-    gossip_node_slots_free(node);
-    absences_check(node, now_ns);
-    /* Failover waits for a new epoch, so it is never batched. */
-    if (node->is_epoch_pending && now_ns >= node->publish_not_before_ns &&
-        !view_publish(node, now_ns, false)) {
-        node->publish_not_before_ns = now_ns + PUBLICATION_RETRY_NS;
+void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns) {
+    struct publication *publication = &node->publication;
+    if (node->views.absences != membership_absences(node->membership)) {
+        publication_absence_found(publication, now_ns);
     }
-    /* While catching up, do not publish: a view with only some of the new members would soon be
-     * replaced. */
-    if (now_ns < node->publish_not_before_ns || membership_is_catching_up(node->membership)) {
-        return;
+    if (publication_is_epoch_due(publication, now_ns) && !publish(node, now_ns, false)) {
+        publication_failed(publication, now_ns);
     }
-    if (node->removal_ns <= now_ns) {
-        publication_ring_changed(&node->publication, now_ns, false);
-        node->removal_ns = ring_policy_next_removal_ns(
-            membership_table(node->membership), node->settings.ring_removal_delay_ns, now_ns);
-    }
-    bool ring_is_due = is_ring_due(node, now_ns);
-    if (ring_is_due || publication_members_due(&node->publication) <= now_ns) {
-        if (!view_publish(node, now_ns, ring_is_due)) {
-            node->publish_not_before_ns = now_ns + PUBLICATION_RETRY_NS;
-            if (ring_is_due) { /* there may be enough memory for a view without a ring */
-                members_publish(node, now_ns);
-            }
+    const struct publication_facts facts = facts_of(node->membership);
+    const struct publication_due due =
+        publication_poll(publication, &facts, membership_table(node->membership), now_ns);
+    const bool with_ring = due.ring && request_ring_budget(node, now_ns);
+    if ((with_ring || due.members) && !publish(node, now_ns, with_ring)) {
+        publication_failed(publication, now_ns);
+        if (with_ring) { /* there may be enough memory for a view without a ring */
+            publish_members(node, now_ns);
         }
     }
+}
+
+uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {
+    const struct publication_facts facts = facts_of(node->membership);
+    return publication_deadline(&node->publication, &facts);
 }
 
 bool gossip_node_publish(struct gossip_node *node, uint64_t now_ns) {
     const struct publication *publication = &node->publication;
-    const bool with_ring = publication->ring_dirty && may_make_ring(node, now_ns);
-    return (!publication->members_dirty && !with_ring) || view_publish(node, now_ns, with_ring);
-}
-
-void gossip_node_count(struct gossip_node *node) {
-    struct gossip_node_counters *out = &node->counters;
-    const struct member *self = membership_member(node->membership, 0);
-    struct membership_counters in;
-    membership_counters_get(node->membership, &in);
-    counter_set(&out->view_number, node->view_number);
-    counter_set(&out->ring_version, node->ring_version);
-    counter_set(&out->ring_fingerprint, node->ring_fingerprint);
-    counter_set(&out->ring_installed_version, node->ring_installed_version);
-    counter_set(&out->is_ring_pending, gossip_node_is_ring_pending(node));
-    counter_set(&out->view_fingerprint, membership_fingerprint(node->membership));
-    counter_set(&out->generation, member_generation(self));
-    counter_set(&out->version, self->version);
-    /* For a first join, knowing a seed is not enough; the member list must have arrived too. */
-    const bool has_list = node->has_joined || !membership_join_is_incomplete(node->membership);
-    const bool is_joined = self->status != HENGE_LEFT && !node->is_silent &&
-                           (membership_join_state(node->membership) == JOIN_DONE ||
-                            (in.alive + in.suspect > 1 && has_list));
-    node->has_joined |= is_joined;
-    counter_set(&out->is_joined, is_joined);
-    counter_set(&out->is_evicted, node->is_evicted);
-    counters_set(out->membership, &in, sizeof(in));
-}
-
-void gossip_node_publish_ordered(struct gossip_node *node, uint64_t now_ns) {
-    const struct publication *publication = &node->publication;
-    const bool with_ring = publication->ring_dirty && publication->is_ring_ordered;
-    if (!(with_ring || node->is_epoch_pending) || !view_publish(node, now_ns, with_ring)) {
-        members_publish(node, now_ns);
+    const bool with_ring = publication_has_ring(publication) && request_ring_budget(node, now_ns);
+    if (!with_ring && !publication_has_members(publication)) {
+        return true;
     }
-    gossip_node_count(node);
+    return publish(node, now_ns, with_ring);
 }
 
-bool gossip_node_is_ring_pending(const struct gossip_node *node) {
-    return node->publication.ring_dirty || node->is_ring_refused;
-}
-
-uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {
-    if (node->is_epoch_pending) {
-        return node->publish_not_before_ns;
+void gossip_view_publish_ordered(struct gossip_node *node, uint64_t now_ns) {
+    const bool with_ring = publication_is_ring_ordered(&node->publication);
+    const bool has_placement = with_ring || node->publication.is_epoch_pending;
+    if (!has_placement || !publish(node, now_ns, with_ring)) {
+        publish_members(node, now_ns);
     }
-    if (membership_is_catching_up(node->membership)) {
-        return TIME_NEVER; /* the membership sets its own deadline for the pull */
-    }
-    uint64_t members_ns = publication_members_due(&node->publication);
-    uint64_t ring_ns = ring_due(node);
-    uint64_t due_ns = members_ns < ring_ns ? members_ns : ring_ns;
-    due_ns = due_ns < node->removal_ns ? due_ns : node->removal_ns;
-    return due_ns > node->publish_not_before_ns ? due_ns : node->publish_not_before_ns;
 }

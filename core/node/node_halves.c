@@ -2,7 +2,7 @@
 #include "core/node/node_halves.h"
 #include "base/hash.h"
 #include "core/record/zone_links.h"
-#include "core/node/ring_policy.h"
+#include "core/node/rings/ring_policy.h"
 #include "ring/ring.h"
 #include <string.h>
 
@@ -98,16 +98,7 @@ void node_settings_change(struct gossip_node *gossip, const struct henge_config 
                           uint64_t now_ns) {
     struct gossip_node_settings wanted;
     node_settings_gossip(config, 0, &wanted); /* the packet size is not reloadable */
-    if (gossip->settings.ring_removal_delay_ns != wanted.ring_removal_delay_ns) {
-        gossip->settings.ring_removal_delay_ns = wanted.ring_removal_delay_ns;
-        gossip->removal_ns = now_ns; /* immediately re-evaluates who leaves the ring, and when */
-    }
-    gossip->settings.publish_window_ns = wanted.publish_window_ns;
-    gossip->settings.publish_window_max_ns = wanted.publish_window_max_ns;
-    gossip->publication.window_ns = wanted.publish_window_ns;
-    gossip->publication.window_max_ns = wanted.publish_window_max_ns;
-    gossip->checksums_dirty = true;
-    membership_reconfigure(gossip->membership, &wanted.membership, now_ns);
+    gossip_node_reconfigure(gossip, &wanted, now_ns);
 }
 
 bool node_halves_create(const struct node_start *start, uint64_t now_ns,

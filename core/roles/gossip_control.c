@@ -92,7 +92,7 @@ static bool detach(struct gossip_role *role, struct control *control, uint64_t n
     if (!node->is_detached) {
         return false;
     }
-    if (!gossip_node_is_reclaimed(node->gossip) || node_is_held(node)) {
+    if (!view_set_is_reclaimed(&node->gossip->views) || node_is_held(node)) {
         control->result = HENGE_TIMEOUT;
         recheck_at(role, now_ns + HELD_RETRY_NS);
         return now_ns >= control->deadline_ns;
@@ -107,12 +107,12 @@ static bool detach(struct gossip_role *role, struct control *control, uint64_t n
 /* A view is reclaimed once no reader or pin holds it. */
 static bool await_readers(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     const struct gossip_node *gossip = control->node->gossip;
-    if (control->view_number > gossip->view_number) {
+    if (control->view_number > gossip->views.number) {
         control->result = HENGE_INVALID;
         return true;
     }
-    const bool is_over =
-        gossip->retired_count == 0 || gossip->retired[0]->number >= control->view_number;
+    const bool is_over = gossip->views.retired_count == 0 ||
+                         gossip->views.retired[0]->number >= control->view_number;
     control->result = is_over ? HENGE_OK : HENGE_TIMEOUT;
     recheck_at(role, time_earlier(control->deadline_ns, now_ns + HELD_RETRY_NS));
     return is_over || now_ns >= control->deadline_ns;

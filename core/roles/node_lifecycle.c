@@ -124,7 +124,7 @@ static void env_init(struct henge_node *node) {
     env->memory = &runtime->memory;
     env->controls = &runtime->controls;
     env->gossip = (struct gossip_gauges){.view_number = &gossip->view_number,
-                                         .views_delayed = &gossip->views_delayed,
+                                         .views_delayed = &gossip->views.delayed,
                                          .topology_epoch = &gossip->topology_epoch,
                                          .conflict_epoch = &node->live_status.conflict_epoch,
                                          .has_name_conflict = &gossip->has_name_conflict};

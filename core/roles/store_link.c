@@ -60,11 +60,10 @@ static void wake(struct store_link *link) {
     subscription_signal(link->events);
 }
 
-static void release_rings(struct henge_node *node, struct store_link *link, uint32_t first,
-                          uint32_t count) {
+static void release_rings(struct store_link *link, uint32_t first, uint32_t count) {
     for (uint32_t i = first; i < first + count; i++) {
-        shared_ring_release(node->gossip, link->rings[i].ring[HENGE_RING_CURRENT]);
-        shared_ring_release(node->gossip, link->rings[i].ring[HENGE_RING_NEXT]);
+        shared_ring_release(link->rings[i].ring[HENGE_RING_CURRENT]);
+        shared_ring_release(link->rings[i].ring[HENGE_RING_NEXT]);
     }
     link->rings_count -= count;
     memmove(&link->rings[first], &link->rings[first + count],
@@ -90,7 +89,7 @@ static void report_zone_risk(struct henge_node *node) {
 }
 
 static void record_rings(struct henge_node *node, struct store_link *link) {
-    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&node->gossip->views);
     struct shared_ring *rings[2] = {view->ring, view->ring_next};
     for (size_t i = 0; i < HENGE_RING_ROLES_MAX; i++) {
         const struct role_rings *of_role = &view->role_rings[i];
@@ -103,10 +102,9 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
         link->rings[link->rings_count - 1].ring[1] != rings[1]) {
         /* STORE_TAKE never lends the last entry of a full queue, so it can be replaced. */
         const bool is_full = link->rings_count == STORE_RINGS_MAX;
-        release_rings(node, link, link->rings_count - is_full, is_full);
+        release_rings(link, link->rings_count - is_full, is_full);
         for (size_t i = 0; i < 2; i++) {
-            link->rings[link->rings_count].ring[i] = rings[i];
-            rings[i]->references++;
+            link->rings[link->rings_count].ring[i] = shared_ring_retain(rings[i]);
         }
         link->rings[link->rings_count].number = ++link->rings_recorded;
         link->rings[link->rings_count++].follows_gap = is_full;
@@ -380,7 +378,7 @@ static void detach(struct henge_node *node, struct store_link *link) {
         place = &(*place)->next;
     }
     *place = link->next;
-    release_rings(node, link, 0, link->rings_count);
+    release_rings(link, 0, link->rings_count);
     store_notes_clear(&link->changes, memory);
     store_notes_clear(&link->datagrams, memory);
     set_absent(node, link, NULL, 0);
@@ -441,7 +439,7 @@ static bool send_datagram(const struct role_loop *loop, const struct henge_node 
 
 static void give(const struct role_loop *loop, struct henge_node *node, struct store_call *call) {
     enum { DATAGRAMS_PER_CALL = 32 }; /* leaves send buffers for gossip */
-    release_rings(node, call->link, 0, call->rings_released);
+    release_rings(call->link, 0, call->rings_released);
     for (uint32_t i = 0; i < DATAGRAMS_PER_CALL && call->outgoing->first != NULL &&
                          send_datagram(loop, node, call->outgoing->first);
          i++) {

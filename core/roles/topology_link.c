@@ -4,15 +4,13 @@
 #include "core/runtime/runtime_internal.h"
 
 static uint64_t oldest_epoch(const struct gossip_node *gossip) {
-    const struct henge_view *oldest =
-        gossip->retired_count > 0 ? gossip->retired[0]
-                                  : atomic_load_explicit(&gossip->view, memory_order_relaxed);
+    const struct henge_view *oldest = view_set_oldest(&gossip->views);
     return oldest->primaries.epoch;
 }
 
 enum henge_status topology_link_serve(struct henge_node *node, struct topology_link_call *call) {
     const struct gossip_node *gossip = node->gossip;
-    const struct henge_view *view = atomic_load_explicit(&gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&gossip->views);
     /* A failover waits for this grace period, so do not leave it to the reclamation timer. */
     if (oldest_epoch(gossip) < view->primaries.epoch) {
         (void)epoch_poll(node->runtime->epochs);

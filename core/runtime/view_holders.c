@@ -51,10 +51,9 @@ bool node_is_held(const struct henge_node *node) {
     if (node_reader_inside(node) != NULL) {
         return true;
     }
-    bool is_held =
-        gossip != NULL && is_pinned(atomic_load_explicit(&gossip->view, memory_order_relaxed));
-    for (uint32_t i = 0; gossip != NULL && i < gossip->retired_count; i++) {
-        is_held |= is_pinned(gossip->retired[i]);
+    bool is_held = gossip != NULL && is_pinned(view_set_current(&gossip->views));
+    for (uint32_t i = 0; gossip != NULL && i < gossip->views.retired_count; i++) {
+        is_held |= is_pinned(gossip->views.retired[i]);
     }
     return is_held;
 }

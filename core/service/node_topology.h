@@ -4,7 +4,7 @@
 #ifndef CORE_SERVICE_NODE_TOPOLOGY_H
 #define CORE_SERVICE_NODE_TOPOLOGY_H
 
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "henge/node.h"
 
 /* A node has at most one topology at a time. Returns false if it already has one. */

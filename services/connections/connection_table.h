@@ -9,7 +9,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "henge/connections.h"
 
 struct connection_table {

@@ -7,7 +7,7 @@
  *
  * A key cannot contain '!' outside of quotes. */
 #include "services/connections/selection.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "core/api/members.h"
 #include <stdarg.h>
 #include <stdio.h>

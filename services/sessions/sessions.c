@@ -2,7 +2,7 @@
  * views of a node as an application does. */
 #include "base/caller_struct.h"
 #include "core/api/members.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "core/service/service.h"
 #include "services/sessions/session_table.h"
 #include "henge/events.h"

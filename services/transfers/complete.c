@@ -4,7 +4,7 @@
  * The store's thread replaces an immutable copy of the set. Readers use it inside a read-side
  * critical section, so the gossip thread frees the old copy after a grace period (base/epoch.h). */
 #include "base/epoch.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "services/transfers/transfers_internal.h"
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* services/transfers/roster.c - keeps the peer table in sync with the membership: which members are
  * up, have restarted, have their data, or no longer count as holders. */
 #include "base/hash.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/versions.h"
 #include <stdlib.h>

@@ -101,7 +101,8 @@ static void *read_without_section(void *argument) {
         abort();
     }
     while (!atomic_load(&is_over)) {
-        struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_acquire);
+        struct henge_view *view =
+            atomic_load_explicit(&node->gossip->views.current, memory_order_acquire);
         nodes_sleep_ms(15);
         if (view_is_torn(view)) {
             atomic_fetch_add(&torn, 1);

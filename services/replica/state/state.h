@@ -90,7 +90,7 @@
 #include "base/map.h"
 #include "base/mutant.h"
 #include "core/node/counters.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "core/service/service.h"
 #include "henge/health.h"
 #include "henge/members.h"

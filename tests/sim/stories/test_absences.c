@@ -25,7 +25,7 @@ static const struct gossip_node *node_of(uint32_t host) {
 }
 
 static uint32_t absences_of(uint32_t host) {
-    const struct henge_view *view = atomic_load(&node_of(host)->view);
+    const struct henge_view *view = atomic_load(&node_of(host)->views.current);
     return view->absences - watched[host].absences_before;
 }
 
@@ -35,8 +35,8 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
         return;
     }
     struct watched *its = &watched[host];
-    const uint64_t current = henge_ring_fingerprint(node_of(host)->ring->ring);
-    const uint64_t next = henge_ring_fingerprint(node_of(host)->ring_next->ring);
+    const uint64_t current = henge_ring_fingerprint(node_of(host)->rings.current->ring);
+    const uint64_t next = henge_ring_fingerprint(node_of(host)->rings.next->ring);
     its->was_joining |= sim_look(sim, host, host)->record->ring_state == HENGE_RING_JOINING;
     if (current != its->current || next != its->next) {
         its->ring_changes++;

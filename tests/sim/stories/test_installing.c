@@ -8,7 +8,7 @@ static struct stage stage;
 
 static bool has_version(const struct stage *play, uint32_t host, uint64_t version) {
     return !sim_is_up(play->sim, host) ||
-           sim_gossip(play->sim, host)->ring_installed_version == version;
+           sim_gossip(play->sim, host)->rings.installed_version == version;
 }
 
 static uint64_t wanted;
@@ -54,15 +54,15 @@ Test(installing, versions_reach_all_over_faults) {
 Test(installing, a_released_ring_is_released_everywhere) {
     stage_init(&stage, 8, 1);
     cr_assert(stage_form(&stage));
-    const uint64_t before = sim_gossip(stage.sim, 0)->ring_fingerprint;
+    const uint64_t before = sim_gossip(stage.sim, 0)->rings.fingerprint;
     stage_act(&stage, SIM_INSTALL, 3, 1, 0, 9);
     wanted = 9;
     cr_assert(stage_run_until(&stage, 10 * STAGE_SECOND, have_all));
-    cr_expect_neq(sim_gossip(stage.sim, 0)->ring_fingerprint, before);
+    cr_expect_neq(sim_gossip(stage.sim, 0)->rings.fingerprint, before);
     stage_act(&stage, SIM_INSTALL, 5, 1, 0, 10);
     wanted = 0;
     cr_assert(stage_run_until(&stage, 10 * STAGE_SECOND, have_all));
-    cr_expect_eq(sim_gossip(stage.sim, 0)->ring_fingerprint, before);
+    cr_expect_eq(sim_gossip(stage.sim, 0)->rings.fingerprint, before);
     cr_assert_eq(stage_end(&stage), 0);
 }
 

@@ -43,7 +43,7 @@ static uint32_t count_chosen(void) {
 }
 
 static const struct henge_ring *ring_of(uint32_t host) {
-    return sim_gossip(stage.sim, host)->ring->ring;
+    return sim_gossip(stage.sim, host)->rings.current->ring;
 }
 
 static double peak_of(const struct henge_ring *ring, uint32_t hosts) {
@@ -78,10 +78,10 @@ static uint32_t number_from(const char *variable, uint32_t fallback) {
 static double peak_of_records(void) {
     const uint32_t hosts = stage.settings.hosts;
     const struct gossip_node *node = sim_gossip(stage.sim, 0);
-    const struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
+    const struct ring_parameters parameters = gossip_node_ring_source(node, 0).parameters;
     struct ring_member *members = calloc(hosts, sizeof(*members));
     for (uint32_t host = 0; host < hosts; host++) {
-        members[host] = gossip_node_ring_member(record_at(&stage, 0, host), host);
+        members[host] = ring_member_of_record(record_at(&stage, 0, host), host);
     }
     struct henge_ring *ring;
     cr_assert(ring_build(node->memory, &parameters, members, hosts, &ring) == HENGE_OK);

@@ -85,14 +85,14 @@ Test(publishing, a_dead_member_is_known_as_long_as_it_owns_keys) {
     stage.settings.config.dead_shown_s = 2;
     stage.settings.config.ring_removal_delay_ms = 60000;
     cr_assert(stage_form(&stage));
-    uint64_t version = sim_gossip(stage.sim, 0)->ring_version;
+    uint64_t version = sim_gossip(stage.sim, 0)->rings.version;
     stage_act(&stage, SIM_CRASH, 1, 4, 0, 0);
     stage_run(&stage, 40 * STAGE_SECOND);
     cr_assert_eq(stage_status(&stage, 0, 2), HENGE_DEAD);
-    cr_assert_eq(sim_gossip(stage.sim, 0)->ring_version, version);
+    cr_assert_eq(sim_gossip(stage.sim, 0)->rings.version, version);
     stage_restart(&stage, 5, STAGE_SECOND, 0, SIM_RESTART_OTHER_ADDRESS);
     stage_run(&stage, 30 * STAGE_SECOND);
-    cr_assert_gt(sim_gossip(stage.sim, 0)->ring_version, version);
+    cr_assert_gt(sim_gossip(stage.sim, 0)->rings.version, version);
     stage_run(&stage, 60 * STAGE_SECOND);
     cr_assert_eq(stage_status(&stage, 0, 2), -1);
     cr_assert_eq(stage_end(&stage), 0);
@@ -103,12 +103,12 @@ Test(publishing, an_evicted_dead_member_owns_no_keys) {
     stage_init(&stage, 8, 6);
     stage.settings.config.ring_removal_delay_ms = 60000;
     cr_assert(stage_form(&stage));
-    uint64_t version = sim_gossip(stage.sim, 0)->ring_version;
+    uint64_t version = sim_gossip(stage.sim, 0)->rings.version;
     stage_act(&stage, SIM_CRASH, 3, 1, 0, 0);
     stage_run(&stage, 20 * STAGE_SECOND);
-    cr_assert_eq(sim_gossip(stage.sim, 0)->ring_version, version);
+    cr_assert_eq(sim_gossip(stage.sim, 0)->rings.version, version);
     stage_act(&stage, SIM_EVICT, 5, 1, 0, 3);
     stage_run(&stage, 3 * STAGE_SECOND);
-    cr_assert_eq(sim_gossip(stage.sim, 0)->ring_version, version + 1);
+    cr_assert_eq(sim_gossip(stage.sim, 0)->rings.version, version + 1);
     cr_assert_eq(stage_end(&stage), 0);
 }

@@ -1,7 +1,7 @@
 /* Stories of networks as they are, in virtual time: members that advertise an address that nothing
  * reaches, hosts that send from another address than their own, round trips longer than the preset
  * expects. The host in question is the last one. */
-#include "core/node/live_status.h"
+#include "core/node/views/live_status.h"
 #include "membership/detector/detector_internal.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"

@@ -242,7 +242,7 @@ Test(memory_bound, rings_beyond_their_limits_are_refused) {
     }
     cr_assert_eq(henge_node_set_weight(hosts[0].node, 100), HENGE_OK);
     hosts_run(100);
-    cr_assert(hosts[0].node->gossip->is_ring_refused);
+    cr_assert(ring_set_is_refused(&hosts[0].node->gossip->rings));
 }
 
 /* Here the pools of the runtime are nearly all of the bound. */

@@ -37,11 +37,11 @@ static void end(void) {
 /* Publishes views with a new ring each, and returns the number of outdated views that remain. */
 static uint32_t publish(unsigned views) {
     static unsigned changes;
-    const uint64_t before = node->gossip->view_number;
+    const uint64_t before = node->gossip->views.number;
     for (unsigned i = 0; i < views; i++) {
         cr_assert_eq(henge_node_set_weight(node, 2 + changes++ % 2), HENGE_OK);
     }
-    cr_assert_eq(node->gossip->view_number, before + views);
+    cr_assert_eq(node->gossip->views.number, before + views);
     return epoch_poll(node->runtime->epochs);
 }
 
@@ -136,7 +136,7 @@ __attribute__((noinline)) static void toggle_single_stepping(void) {
 
 static void run_preempted_section(void) {
     const struct henge_view *view;
-    const uint64_t latest = node->gossip->view_number;
+    const uint64_t latest = node->gossip->views.number;
     instructions = 0;
     toggle_single_stepping();
     henge_inline_begin(worker, &view);
@@ -144,7 +144,7 @@ static void run_preempted_section(void) {
     const uint64_t number = henge_view_number(view);
     cr_assert_geq(number, latest);
     cr_assert_eq(publish(1), 1);
-    cr_assert(node->gossip->retired[0] == view && henge_view_number(view) == number);
+    cr_assert(node->gossip->views.retired[0] == view && henge_view_number(view) == number);
     henge_inline_end(worker);
 }
 

@@ -124,14 +124,16 @@ void step(uint64_t ns) {
     world.now_ns += ns;
     epoch_poll(world.epochs);
     gossip_node_step(world.node, world.now_ns, world.now_ns, &world.outbox);
+    gossip_node_verify(world.node);
+    gossip_node_verify_members(world.node);
 }
 
 const struct henge_view *view(void) {
-    return atomic_load_explicit(&world.node->view, memory_order_acquire);
+    return atomic_load_explicit(&world.node->views.current, memory_order_acquire);
 }
 
 void section_begin(void) {
-    (void)epoch_begin_root(world.reader, (const epoch_source *)&world.node->view);
+    (void)epoch_begin_root(world.reader, (const epoch_source *)&world.node->views.current);
 }
 
 struct henge_member member_b(const struct henge_view *of) {

@@ -1,10 +1,9 @@
-/* The calculations around a node: when to publish, its own record, timers, affinity. */
+/* The calculations around a node: its own record, timers, affinity. */
 #include "base/clock.h"
 #include "core/threads/affinity.h"
 #include "core/diagnostics/durations.h"
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
-#include "core/node/publication.h"
 #include "core/roles/role_loop.h"
 #include "henge/events.h"
 #include <criterion/criterion.h>
@@ -50,117 +49,6 @@ Test(coalesced_deadline, is_late_by_an_eighth_at_most_and_far_timers_meet) {
         last_ns = due_ns;
     }
     cr_assert_leq(moments, 17, "a thousand timers of a second");
-}
-
-Test(publication, the_first_change_after_a_quiet_time_is_published_at_once) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    cr_assert_eq(publication_ring_due(&publication, false, 0), TIME_NEVER);
-    publication_ring_changed(&publication, 10000 * MS, false);
-    cr_assert_eq(publication_ring_due(&publication, false, 0), 10000 * MS);
-}
-
-Test(publication, while_members_keep_changing_views_become_rarer) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    uint64_t now_ns = 10000 * MS;
-    uint64_t views = 0;
-    for (; now_ns < 11000 * MS; now_ns += MS) {
-        publication_members_changed(&publication);
-        if (publication_members_due(&publication) <= now_ns) {
-            publication_done(&publication, now_ns, false);
-            views++;
-        }
-    }
-    cr_assert(views >= 9 && views <= 12, "%lu", (unsigned long)views);
-    publication_generation_changed(&publication);
-    cr_assert_leq(publication_members_due(&publication), now_ns + 1 * MS, "but for an address");
-    publication_done(&publication, now_ns, false);
-    now_ns += 400 * MS;
-    publication_members_changed(&publication);
-    cr_assert_leq(publication_members_due(&publication), now_ns, "after quiet: at once");
-    publication_done(&publication, now_ns, false);
-    publication_members_changed(&publication);
-    cr_assert_eq(publication_members_due(&publication), now_ns + 10 * MS);
-}
-
-Test(publication, a_trickle_of_changes_is_batched_if_views_are_expensive) {
-    for (uint64_t nodes = 1; nodes <= 5000; nodes *= 5000) {
-        struct publication publication;
-        publication_init(&publication, 250 * MS, 2000 * MS, true);
-        publication_shown(&publication, nodes * 5000);
-        uint64_t views = 0;
-        for (uint64_t second = 10; second < 110; second++) {
-            publication_members_changed(&publication);
-            if (publication_members_due(&publication) <= second * 1000 * MS) {
-                publication_done(&publication, second * 1000 * MS, false);
-                views++;
-            }
-        }
-        cr_assert(nodes == 1 ? views == 100 : views <= 30, "%lu", (unsigned long)views);
-    }
-}
-
-Test(publication, where_thousands_of_views_are_shown_they_become_rarer_still) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    publication_shown(&publication, 5000 * 5000);
-    uint64_t now_ns = 10000 * MS;
-    uint64_t views = 0;
-    for (; now_ns < 30000 * MS; now_ns += MS) {
-        publication_members_changed(&publication);
-        if (publication_members_due(&publication) <= now_ns) {
-            publication_done(&publication, now_ns, false);
-            views++;
-        }
-    }
-    cr_assert(views >= 10 && views <= 14, "%lu", (unsigned long)views);
-    now_ns += 11000 * MS;
-    publication_members_changed(&publication);
-    cr_assert_leq(publication_members_due(&publication), now_ns, "after quiet: at once");
-    publication_done(&publication, now_ns, false);
-    publication_members_changed(&publication);
-    cr_assert_eq(publication_members_due(&publication), now_ns + 10 * MS);
-}
-
-Test(publication, further_changes_are_gathered_at_most_two_seconds) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    publication_ring_changed(&publication, 10000 * MS, false);
-    publication_done(&publication, 10000 * MS, true);
-    publication_ring_changed(&publication, 10100 * MS, false);
-    cr_assert_eq(publication_ring_due(&publication, false, 0), 10350 * MS);
-    publication_ring_changed(&publication, 10300 * MS, false);
-    cr_assert_eq(publication_ring_due(&publication, false, 0), 10550 * MS);
-    publication_ring_changed(&publication, 12050 * MS, false);
-    cr_assert_eq(publication_ring_due(&publication, false, 0), 12100 * MS);
-}
-
-Test(publication, a_death_waits_for_other_suspects_within_a_limit) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    publication_ring_changed(&publication, 10000 * MS, true);
-    cr_assert_eq(publication_ring_due(&publication, true, 3000 * MS), 16000 * MS);
-    cr_assert_eq(publication_ring_due(&publication, false, 3000 * MS), 10000 * MS);
-}
-
-Test(publication, a_profile_without_batching_publishes_each_change) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, false);
-    publication_ring_changed(&publication, 10000 * MS, false);
-    publication_done(&publication, 10000 * MS, true);
-    cr_assert_eq(publication_ring_due(&publication, true, 3000 * MS), TIME_NEVER);
-    publication_ring_changed(&publication, 10100 * MS, true);
-    cr_assert_eq(publication_ring_due(&publication, true, 3000 * MS), 10100 * MS);
-}
-
-Test(publication, members_are_not_published_faster_than_the_interval) {
-    struct publication publication;
-    publication_init(&publication, 250 * MS, 2000 * MS, true);
-    publication_done(&publication, 10000 * MS, false);
-    cr_assert_eq(publication_members_due(&publication), TIME_NEVER);
-    publication_members_changed(&publication);
-    cr_assert_eq(publication_members_due(&publication), 10000 * MS + PUBLICATION_MEMBERS_NS);
 }
 
 Test(events, each_event_type_has_its_own_text) {

@@ -188,9 +188,9 @@ Test(gossip_installed_apart, a_node_without_readers_counts_the_same) {
         cr_assert_eq(install(3, members, 1), HENGE_OK);
         cr_assert_eq(install(4, members, 2), HENGE_OK);
         cr_assert_eq(install(5, members, 2), HENGE_OK);
-        versions[is_unread] = world.node->ring_version;
-        fingerprints[is_unread] = world.node->ring_fingerprint;
-        cr_expect_eq(world.node->ring_installed_version, 5);
+        versions[is_unread] = world.node->rings.version;
+        fingerprints[is_unread] = world.node->rings.fingerprint;
+        cr_expect_eq(world.node->rings.installed_version, 5);
         cr_assert(gossip_node_read(world.node, world.now_ns));
         cr_expect_eq(henge_view_installed_version(view()), 5);
         cr_expect_eq(henge_ring_version(current()), versions[is_unread]);

@@ -164,5 +164,5 @@ Test(gossip_node, forgetting_a_member_does_not_delay_later_views) {
     }
     cr_assert_eq(henge_members_count(view()), 1);
     cr_expect_eq(world.rings->shown_members, 1);
-    cr_expect_eq(world.node->publication.members_interval_max_ns, PUBLICATION_STORM_NS);
+    cr_expect_eq(world.node->publication.members.interval_max_ns, PUBLICATION_STORM_NS);
 }

@@ -11,7 +11,7 @@ TestSuite(gossip_ring, .init = world_begin, .fini = world_end, .timeout = 60);
 TestSuite(gossip_ring_apart, .timeout = 60); /* each begins and ends a world of its own */
 
 static const struct henge_ring *ring_now(void) {
-    return world.node->ring->ring;
+    return world.node->rings.current->ring;
 }
 
 static void b_comes(uint64_t generation) {
@@ -29,7 +29,7 @@ static void b_leaves(uint64_t generation) {
 }
 
 static const struct ring_table *table_now(void) {
-    return world.node->ring->table;
+    return world.node->rings.current->table;
 }
 
 /* Two tables take turns, as long as nobody holds on to one. */
@@ -142,7 +142,7 @@ Test(gossip_ring_apart, a_first_reader_without_memory_changes_nothing) {
         purse.left = (int64_t)(tries / 3) - (int64_t)(tries % 3);
         is_read = gossip_node_read(world.node, world.now_ns);
         purse.left = INT64_MAX;
-        cr_assert(is_read || (world.node->ring == NULL && world.rings->tables == NULL),
+        cr_assert(is_read || (world.node->rings.current == NULL && world.rings->tables == NULL),
                   "as if nobody had asked");
     }
     cr_assert_geq(tries / 3, 8, "a first view has more allocations than that");
@@ -157,7 +157,7 @@ Test(gossip_ring_apart, without_memory_a_forgotten_slot_is_still_freed) {
     b_comes(GENERATION);
     b_leaves(GENERATION);
     purse.left = 0;
-    while (!world.node->has_forgotten) {
+    while (!world.node->quarantine.has_unlisted) {
         step(1000 * MS);
         cr_assert_lt(world.now_ns, 1000000 * MS, "b is never forgotten");
     }
@@ -165,7 +165,7 @@ Test(gossip_ring_apart, without_memory_a_forgotten_slot_is_still_freed) {
     for (int i = 0; i < 10; i++) {
         step(1000 * MS);
     }
-    cr_assert(!world.node->has_forgotten);
+    cr_assert(!world.node->quarantine.has_unlisted);
     world_end();
     cr_assert_eq(purse.blocks, 0);
 }
@@ -427,7 +427,7 @@ Test(gossip_ring_apart, a_node_that_nobody_reads_has_the_fingerprint_of_the_real
             step(100 * MS);
         }
         step(3000 * MS);
-        const uint64_t summed = world.node->ring_fingerprint;
+        const uint64_t summed = world.node->rings.fingerprint;
         cr_assert(gossip_node_read(world.node, world.now_ns));
         cr_assert_eq(henge_ring_fingerprint(ring_now()), summed, "seed %d", (int)seed);
         world_end();
@@ -439,10 +439,10 @@ Test(gossip_ring_apart, a_first_ring_with_too_many_points_is_empty) {
     struct gossip_node_settings settings = world_settings(&self);
     settings.is_unread = true;
     world_begin_as(&settings);
-    const uint64_t alone = world.node->ring_fingerprint;
+    const uint64_t alone = world.node->rings.fingerprint;
     hear_giants(1, HENGE_ALIVE);
     step(3000 * MS);
-    cr_assert_eq(world.node->ring_fingerprint, alone);
+    cr_assert_eq(world.node->rings.fingerprint, alone);
     cr_assert_eq(refusals(), 1);
     cr_assert(gossip_node_read(world.node, world.now_ns));
     cr_assert_eq(henge_members_count(view()), 1 + GIANTS);

@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 14,
-    BYTES_ALONE = 6816
+    BYTES_ALONE = 6960
 };
 
 static struct scale {
@@ -190,7 +190,7 @@ Test(gossip_scale, a_detector_with_a_short_queue_gets_all_peers) {
     scale.taken_most = 90;
     hear_of_all(1);
     uint32_t steps = 0;
-    for (; scale.node->dirty_count > 0; steps++) {
+    for (; detector_updates_peers_count(&scale.node->detector_updates) > 0; steps++) {
         cr_assert_lt(steps, 20);
         step();
         cr_assert_leq(scale.offers, 91, "one refusal is enough");
@@ -213,12 +213,13 @@ Test(gossip_scale, a_waiting_change_is_sent_once_and_a_sent_one_again) {
     cr_assert_eq(told, 300);
     scale.taken_most = 0;
     hear_of_all(2);
-    cr_assert_eq(scale.node->dirty_count, OTHERS, "all wait now");
+    cr_assert_eq(detector_updates_peers_count(&scale.node->detector_updates), OTHERS,
+                 "all wait now");
     step();
-    cr_assert_eq(scale.node->dirty_count, OTHERS);
+    cr_assert_eq(detector_updates_peers_count(&scale.node->detector_updates), OTHERS);
     scale.taken_most = UINT32_MAX;
     step();
-    cr_assert_eq(scale.node->dirty_count, 0);
+    cr_assert_eq(detector_updates_peers_count(&scale.node->detector_updates), 0);
     told = 0;
     for (uint32_t slot = 1; slot <= OTHERS; slot++) {
         cr_assert_geq(scale.told[slot], 1);

@@ -109,10 +109,10 @@ Test(gossip_topology, a_pinned_view_keeps_its_epoch_and_extends_the_grace_period
     follow_record(&record);
     step(MS);
     cr_expect(henge_view_epoch(old) == 1 && henge_view_primary(old, 0, NULL) == primary);
-    cr_expect(world.node->retired_count == 1 && world.node->retired[0] == old);
+    cr_expect(world.node->views.retired_count == 1 && world.node->views.retired[0] == old);
     henge_view_unpin(old);
     step(MS);
-    cr_expect(world.node->retired_count == 0);
+    cr_expect(world.node->views.retired_count == 0);
 }
 
 Test(gossip_topology, the_nodes_of_a_thread_share_the_decoded_record) {

@@ -1,6 +1,6 @@
 /* What the nodes of one thread share of their rings: numbers of names, and tables. */
 #include "base/hash.h"
-#include "core/node/ring_cache.h"
+#include "core/node/rings/ring_cache.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>

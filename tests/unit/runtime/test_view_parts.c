@@ -1,7 +1,7 @@
 /* A view shares with the last one the parts in which no member has changed. It always shows what
  * the table holds, and an older view stays as it was. */
 #include "base/random.h"
-#include "core/node/view.h"
+#include "core/node/views/view.h"
 #include "tests/unit/runtime/gossip_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -75,7 +75,7 @@ Test(view_parts, after_any_changes_a_view_shows_the_table) {
     uint32_t joined = MEMBERS;
     hear_all();
     for (uint32_t round = 0; round < 300; round++) {
-        const uint64_t changes = random_below(&random, 2 * GOSSIP_NODE_VIEW_CHANGES);
+        const uint64_t changes = random_below(&random, 2 * VIEW_CHANGES_LISTED);
         for (uint64_t i = 0; i < changes; i++) {
             const uint32_t number = (uint32_t)random_below(&random, MEMBERS);
             hear(number, GENERATION + 1 + round, (uint32_t)i, (uint16_t)(2000 + round));

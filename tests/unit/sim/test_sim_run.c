@@ -65,7 +65,7 @@ static uint64_t hash_of_reading(uint64_t seed, bool builds_views, uint64_t *ring
     for (uint32_t host = 0; host < 20; host++) {
         if (sim_is_up(world.sim, host)) {
             const struct gossip_node *node = sim_gossip(world.sim, host);
-            *rings_out += node->ring_fingerprint * 31 + node->ring_version;
+            *rings_out += node->rings.fingerprint * 31 + node->rings.version;
         }
     }
     uint64_t hash = sim_trace_hash(world.sim);
@@ -176,9 +176,9 @@ Test(sim_run, settings_that_break_a_limit_make_none) {
 /* However many nodes there are in one process, and in whatever order each learnt of the others. */
 Test(sim_run, nodes_that_agree_hold_one_table_of_the_ring) {
     world_form(20, 1);
-    const struct shared_ring *first = sim_gossip(world.sim, 0)->ring;
+    const struct shared_ring *first = sim_gossip(world.sim, 0)->rings.current;
     for (uint32_t host = 1; host < 20; host++) {
-        const struct shared_ring *ring = sim_gossip(world.sim, host)->ring;
+        const struct shared_ring *ring = sim_gossip(world.sim, host)->rings.current;
         cr_assert_eq(ring->table, first->table, "host %u", host);
         cr_assert_neq(ring->ring, first->ring, "its head is its own");
     }

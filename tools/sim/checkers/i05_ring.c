@@ -36,7 +36,7 @@ static uint64_t ring_of(const struct watch *watch, uint32_t host) {
 /* What the ring follows from: the table, or what was installed. */
 static uint64_t source_of(const struct watch *watch, uint32_t host) {
     const struct gossip_node *node = sim_gossip(watch->sim, host);
-    return membership_fingerprint(node->membership) + node->ring_installed_version;
+    return membership_fingerprint(node->membership) + node->rings.installed_version;
 }
 
 static bool is_settled(const struct watch *watch, uint32_t host) {

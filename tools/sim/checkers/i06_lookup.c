@@ -76,12 +76,14 @@ static void on_step(struct watch *watch, void *state, uint32_t host) {
         return;
     }
     const struct gossip_node *node = sim_gossip(watch->sim, host);
-    const struct henge_view *view = atomic_load_explicit(&node->view, memory_order_acquire);
+    const struct henge_view *view =
+        atomic_load_explicit(&node->views.current, memory_order_acquire);
     if (view == NULL || view->number == own->view_numbers[host]) {
         return;
     }
     own->view_numbers[host] = view->number;
-    bool has_new_ring = !node->publication.ring_dirty && view->ring->installed_version == 0;
+    bool has_new_ring =
+        !publication_has_ring(&node->publication) && view->ring->installed_version == 0;
     for (uint64_t key = 0; key < KEYS && has_new_ring; key++) {
         check_key(watch, host, node, view, hash64_pair(view->number, key));
     }

@@ -177,7 +177,7 @@ static void on_step(struct watch *watch, void *state, uint32_t host) {
     struct events *own = state;
     struct teller *teller = &own->tellers[host];
     if (teller->told == teller->seen ||
-        (watch->sim != NULL && sim_gossip(watch->sim, host)->events_count > 0)) {
+        (watch->sim != NULL && sim_gossip(watch->sim, host)->events.count > 0)) {
         return;
     }
     watch_report(watch, 7, host, SIM_NOBODY, "%llu joins and departures, but %llu were reported",
@@ -190,7 +190,7 @@ static void on_finish(struct watch *watch, void *state) {
     struct events *own = state;
     for (uint32_t host = 0; host < watch->hosts_count; host++) {
         if (!watch->hosts[host].is_up ||
-            (watch->sim != NULL && sim_gossip(watch->sim, host)->events_count > 0)) {
+            (watch->sim != NULL && sim_gossip(watch->sim, host)->events.count > 0)) {
             continue;
         }
         for (uint32_t column = 0; column < watch->columns_count; column++) {

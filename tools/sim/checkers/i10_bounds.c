@@ -120,11 +120,12 @@ static void check_queues(struct watch *watch, uint32_t host) {
     const struct gossip_node *node = sim_gossip(watch->sim, host);
     uint32_t members_max = node->settings.membership.members_max;
     uint32_t slots = membership_slots(node->membership);
-    if (node->events_count > GOSSIP_NODE_EVENTS_PENDING || node->slots_waiting_count > slots ||
-        node->dirty_count > slots || slots > members_max) {
+    if (node->events.count > GOSSIP_NODE_EVENTS_PENDING || node->quarantine.count > slots ||
+        detector_updates_peers_count(&node->detector_updates) > slots || slots > members_max) {
         watch_report(watch, 10, host, SIM_NOBODY,
-                     "events %u, slots %u (of %u), waiting %u, dirty %u", node->events_count, slots,
-                     members_max, node->slots_waiting_count, node->dirty_count);
+                     "events %u, slots %u (of %u), waiting %u, dirty %u", node->events.count, slots,
+                     members_max, node->quarantine.count,
+                     detector_updates_peers_count(&node->detector_updates));
     }
     /* A name has one slot, and while views name its old one maybe another. */
     uint32_t needed = 2 * watch->hosts_count + 16;

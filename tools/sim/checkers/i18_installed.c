@@ -70,8 +70,8 @@ static void on_step(struct watch *watch, void *state, uint32_t host) {
     const struct gossip_node *node = sim_gossip(watch->sim, host);
     const struct installed_ring *ring = membership_installed_ring(node->membership);
     const struct used now = {.newest = ring != NULL ? ring->id.version : 0,
-                             .version = node->ring_installed_version,
-                             .fingerprint = node->ring_fingerprint};
+                             .version = node->rings.installed_version,
+                             .fingerprint = node->rings.fingerprint};
     if (now.newest < before->newest || (now.version != 0 && now.version < before->version)) {
         watch_report(watch, 18, host, SIM_NOBODY, "moved backwards from version %llu to %llu",
                      (unsigned long long)before->newest, (unsigned long long)now.newest);

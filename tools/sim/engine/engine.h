@@ -163,7 +163,8 @@ struct sim {
     struct map names;  /* name hash -> host */
     uint32_t *touched; /* hosts that step at the end of this instant: a ring buffer */
     uint32_t touched_first, touched_count;
-    uint32_t *residents; /* host by address, SIM_NOBODY = none */
+    uint32_t verify_credit; /* in members; see node_scheduler.c */
+    uint32_t *residents;    /* host by address, SIM_NOBODY = none */
     size_t addresses_count, addresses_capacity;
     uint32_t *free_addresses; /* given up by hosts that moved */
     size_t free_addresses_count, free_addresses_capacity;

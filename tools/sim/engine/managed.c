@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "core/node/own_record.h"
-#include "core/node/view_topology.h"
+#include "core/node/rings/view_topology.h"
 #include "membership/rules/limits.h"
 #include "services/topology/coordinator/interface.h"
 #include "tools/sim/engine/engine.h"
@@ -118,7 +118,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
 static struct coordinator_cluster cluster_of(struct host *host) {
     struct managed *managed = host->managed;
     const struct gossip_node *gossip = host->gossip;
-    const struct henge_view *view = atomic_load_explicit(&gossip->view, memory_order_relaxed);
+    const struct henge_view *view = view_set_current(&gossip->views);
     if (managed->has_peer_changes) {
         const struct list_link *head = record_store_in_order(host->sim->store);
         managed->peers_count = 0;
@@ -302,8 +302,8 @@ bool managed_step(struct host *host) {
         }
         return host->roles[HOST_GOSSIP].is_dirty;
     }
-    if (managed->view_number != host->gossip->view_number) {
-        managed->view_number = host->gossip->view_number;
+    if (managed->view_number != host->gossip->views.number) {
+        managed->view_number = host->gossip->views.number;
         managed_peers_changed(host);
     }
     if (has_new_epoch || sim->now_ns >= time_earlier(managed->coordinator_ns, managed->result_ns)) {

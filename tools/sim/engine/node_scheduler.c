@@ -9,7 +9,8 @@
 #include <string.h>
 
 enum {
-    ROUNDS_MAX = 8, /* per instant; further messages between the halves wait a moment */
+    ROUNDS_MAX = 8,        /* per instant; further messages between the halves wait a moment */
+    VERIFIED_PER_STEP = 2, /* members, on average */
     UNKNOWN_TYPE = 199
 };
 
@@ -178,6 +179,18 @@ static void strain_report(struct host *host) {
     host->inbox_drops = 0;
 }
 
+/* A pass over the members is made less often as the cluster grows, so that the average cost of a
+ * step does not depend on its size. */
+static void verify(struct host *host) {
+    struct sim *sim = host->sim;
+    gossip_node_verify(host->gossip);
+    sim->verify_credit += VERIFIED_PER_STEP;
+    if (sim->verify_credit >= sim->settings.hosts) {
+        sim->verify_credit = 0;
+        gossip_node_verify_members(host->gossip);
+    }
+}
+
 static void step(struct host *host, enum host_role which) {
     struct sim *sim = host->sim;
     struct outbox outbox = network_outbox(host);
@@ -187,9 +200,10 @@ static void step(struct host *host, enum host_role which) {
     if (which == HOST_GOSSIP) {
         struct gossip_node *gossip = host->gossip;
         gossip_node_step(gossip, now_ns, watermark_ns, &outbox);
-        if (gossip->retired_count > 0) {
+        if (gossip->views.retired_count > 0) {
             epoch_poll(sim->epochs);
         }
+        verify(host);
         arm_after_step(host, which, gossip_node_timer(gossip), now_ns);
     } else {
         strain_report(host);

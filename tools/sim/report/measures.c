@@ -96,10 +96,10 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
     }
     const struct gossip_node *node = sim_gossip(sim, host);
     struct host_watch *watch = &measures->hosts[host];
-    if (node->ring_fingerprint != watch->ring_fingerprint) {
-        watch->ring_fingerprint = node->ring_fingerprint;
+    if (node->rings.fingerprint != watch->ring_fingerprint) {
+        watch->ring_fingerprint = node->rings.fingerprint;
         if (measures->is_marked) {
-            distinct_note(&measures->views, node->ring_fingerprint);
+            distinct_note(&measures->views, node->rings.fingerprint);
         }
     }
 }
@@ -278,7 +278,7 @@ void measures_mark(struct measures *measures) {
         watch->marked = *traffic;
         watch->bytes_second = traffic->bytes + traffic->stream_bytes;
         if (sim_is_up(measures->sim, i)) {
-            watch->ring_version_marked = sim_gossip(measures->sim, i)->ring_version;
+            watch->ring_version_marked = sim_gossip(measures->sim, i)->rings.version;
         }
     }
 }
@@ -409,7 +409,7 @@ static void close_all(struct measures *measures, struct figures *out) {
         close_update(measures, watch);
         if (measures->is_marked && sim_is_up(measures->sim, i)) {
             uint64_t versions =
-                sim_gossip(measures->sim, i)->ring_version - watch->ring_version_marked;
+                sim_gossip(measures->sim, i)->rings.version - watch->ring_version_marked;
             uint64_t *max = checkers_was_faulty(measures->checkers, i)
                                 ? &out->ring_versions_max_faulty
                                 : &out->ring_versions_max;

@@ -1,10 +1,10 @@
-/* core/node/ring_policy.h - decides which members are in the ring.
+/* core/node/rings/ring_policy.h - decides which members are in the ring.
  *
  * A live member (ALIVE or SUSPECT) is in the ring. A DEAD member stays until the removal delay has
  * passed, and one that has LEFT is removed immediately. Which of the two rings has such a member
  * then depends on its ring state (ring_has_state). Pure functions. */
-#ifndef CORE_NODE_RING_POLICY_H
-#define CORE_NODE_RING_POLICY_H
+#ifndef CORE_NODE_RINGS_RING_POLICY_H
+#define CORE_NODE_RINGS_RING_POLICY_H
 
 #include "membership/state/change.h"
 #include "membership/state/table.h"

@@ -1,37 +1,18 @@
-/* core/node/view.h - the published view: an immutable snapshot of the members and rings.
+/* core/node/views/view.h - the published view: an immutable snapshot of the members and rings.
  *
- * The gossip thread builds and retires views (gossip_view.c), and readers use them inside read-side
- * critical sections. Consecutive views share a ring until it changes, and the gossip thread counts
- * its references. */
-#ifndef CORE_NODE_VIEW_H
-#define CORE_NODE_VIEW_H
+ * The gossip thread builds views (view_build.h) and retires them (view_set.h). Readers use them
+ * inside read-side critical sections. */
+#ifndef CORE_NODE_VIEWS_VIEW_H
+#define CORE_NODE_VIEWS_VIEW_H
 
 #include "base/epoch.h"
-#include "core/node/live_status.h"
-#include "core/node/ring_cache.h"
-#include "core/node/view_topology.h"
+#include "core/node/views/live_status.h"
+#include "core/node/rings/shared_ring.h"
+#include "core/node/rings/view_topology.h"
 #include "henge/reader.h"
 #include "membership/membership.h"
 
-struct gossip_node;
-
-/* A ring, shared by a node and its views. Gossip thread only, except for the ring and the installed
- * version, which are immutable. */
-struct shared_ring {
-    struct henge_ring *ring; /* the per-node header: version and live status */
-    struct ring_table *table;
-    uint32_t references;
-    uint64_t installed_version;          /* 0: the ring follows the membership */
-    struct installed_members *installed; /* NULL if that is 0; reserves its members' slots */
-};
-
-/* The rings built from the members that have one role. Both are NULL in an unused entry. */
-struct role_rings {
-    const char *role; /* owned by the node */
-    struct shared_ring *current;
-    struct shared_ring *next;
-    uint64_t version; /* of the current ring; node-local */
-};
+struct view_set;
 
 /* A member's state at the time the view was built. Readers fall back on these values if the live
  * status describes a later generation than record->held_generation. */
@@ -68,7 +49,7 @@ struct henge_view {
     struct view_topology *topology; /* one reference; NULL in gossip mode */
     struct primary_lookup primaries;
     struct role_rings role_rings[HENGE_RING_ROLES_MAX];
-    struct gossip_node *node;
+    struct view_set *set; /* which has published it, and will free it */
     bool is_ring_pending; /* the members imply a newer ring, which has not been built yet */
     uint32_t absences;    /* membership_absences; a change always publishes a new view */
     uint32_t count;
@@ -82,6 +63,15 @@ struct henge_view {
 static inline const struct view_member *view_member_at(const struct henge_view *view,
                                                        size_t index) {
     return &view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS];
+}
+
+/* Returns the member in a shown slot, or NULL. The slot may be HENGE_NO_SLOT. */
+static inline const struct view_member *view_member_in_slot(const struct henge_view *view,
+                                                            uint32_t shown_slot) {
+    if (shown_slot >= view->slots || view->index_by_slot[shown_slot] == 0) {
+        return NULL;
+    }
+    return view_member_at(view, view->index_by_slot[shown_slot] - 1U);
 }
 
 #endif

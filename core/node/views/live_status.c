@@ -1,7 +1,7 @@
-/* core/node/live_status.c - see live_status.h. */
-#include "core/node/live_status.h"
+/* core/node/views/live_status.c - see live_status.h. */
+#include "core/node/views/live_status.h"
 #include "base/prefetch.h"
-#include "core/node/ring_cache.h"
+#include "core/node/rings/ring_cache.h"
 #include "ring/ring.h"
 
 enum { UP_BYTES = (SHARED_SLOTS_MAX + 7) / 8 };

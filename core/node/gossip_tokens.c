@@ -1,4 +1,4 @@
-/* core/node/token_selection.c - chooses a joining node's tokens before it becomes ACTIVE.
+/* core/node/gossip_tokens.c - chooses a joining node's tokens before it becomes ACTIVE.
  *
  * A choice is only good for the ring that it was made for (ring/token_choice.c), and members that
  * choose concurrently aim at the same gaps. Members that join together therefore queue in the order
@@ -19,8 +19,9 @@
  * dead_shown_s. They balance primaries, but balance replicas only when the number of zones equals
  * the number of replicas. */
 #include "base/clock.h"
+#include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
-#include "core/node/ring_policy.h"
+#include "core/node/rings/ring_policy.h"
 
 enum {
     WINDOW_DIVISOR = 8,     /* "few" is at most one in this many */
@@ -87,12 +88,11 @@ static enum henge_status make_active(struct gossip_node *node, const uint8_t *ch
 }
 
 /* Lists the members of the next ring, except those that have yet to choose. */
-static size_t gather_owners(const struct gossip_node *node, uint64_t now_ns,
-                            struct ring_member *members) {
-    const size_t all = gossip_node_ring_gather(node, HENGE_RING_NEXT, now_ns, members);
+static size_t gather_owners(const struct ring_source *source, struct ring_member *members) {
+    const size_t all = ring_source_gather_table(source, HENGE_RING_NEXT, members);
     size_t count = 0;
     for (size_t i = 0; i < all; i++) {
-        if (has_tokens(membership_member(node->membership, members[i].slot)->record)) {
+        if (has_tokens(table_member(source->table, members[i].slot)->record)) {
             members[count++] = members[i];
         }
     }
@@ -104,9 +104,10 @@ static size_t gather_owners(const struct gossip_node *node, uint64_t now_ns,
 static enum henge_status choose_among(const struct gossip_node *node, struct ring_member *members,
                                       const struct ring_member *self, uint32_t kept,
                                       uint64_t now_ns, uint8_t *choices_out) {
-    struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
+    const struct ring_source source = gossip_node_ring_source(node, now_ns);
+    struct ring_parameters parameters = source.parameters;
     parameters.is_compact = true; /* only the points are read */
-    const size_t count = gather_owners(node, now_ns, members);
+    const size_t count = gather_owners(&source, members);
     uint64_t points = 0;
     for (size_t i = 0; i < count; i++) {
         points += (uint64_t)members[i].vnodes * members[i].weight;
@@ -152,7 +153,7 @@ static enum henge_status choose(const struct gossip_node *node, const struct rin
 
 static enum henge_status choose_and_be_active(struct gossip_node *node, uint64_t now_ns) {
     const struct ring_member self =
-        gossip_node_ring_member(membership_member(node->membership, 0)->record, 0);
+        ring_member_of_record(membership_member(node->membership, 0)->record, 0);
     uint8_t choices[RING_CHOICES_BYTES];
     uint8_t bytes = 0;
     const enum henge_status status = choose(node, &self, 0, now_ns, choices, &bytes);
@@ -166,7 +167,7 @@ static enum henge_status choose_and_be_active(struct gossip_node *node, uint64_t
 enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weight,
                                          uint64_t now_ns) {
     const struct record *own = membership_member(node->membership, 0)->record;
-    struct ring_member self = gossip_node_ring_member(own, 0);
+    struct ring_member self = ring_member_of_record(own, 0);
     const uint32_t before = (uint32_t)self.vnodes * self.weight;
     const uint32_t chosen = 2U * own->choices_bytes;
     const uint32_t kept = before > chosen ? before : chosen;
@@ -192,14 +193,14 @@ bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_
            node->has_joined;
 }
 
-/* Chooses if that is due, and otherwise sets tokens_due_ns. */
+/* Chooses if that is due, and otherwise sets tokens.due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
     if (state == JOIN_REFUSED) {
         return make_active(node, NULL, 0, now_ns);
     }
-    if (now_ns < node->tokens_from_ns) {
-        node->tokens_due_ns = node->tokens_from_ns;
+    if (now_ns < node->tokens.from_ns) {
+        node->tokens.due_ns = node->tokens.from_ns;
         return HENGE_OK;
     }
     const struct joiners joiners = count_joiners(node);
@@ -210,11 +211,11 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
     /* The deadline never recedes, so members that keep arriving cannot starve this one. */
     const uint64_t until_ns = now_ns + (WAIT_BOUNDS + joiners.ahead / AHEAD_PER_BOUND) *
                                            membership_dissemination_bound_ns(node->membership);
-    node->tokens_until_ns = until_ns < node->tokens_until_ns ? until_ns : node->tokens_until_ns;
-    if (now_ns < node->tokens_until_ns) {
-        node->tokens_from_ns =
+    node->tokens.until_ns = until_ns < node->tokens.until_ns ? until_ns : node->tokens.until_ns;
+    if (now_ns < node->tokens.until_ns) {
+        node->tokens.from_ns =
             now_ns + (uint64_t)(joiners.owners + joiners.others) * RECOUNT_NS_PER_MEMBER;
-        node->tokens_due_ns = node->tokens_until_ns;
+        node->tokens.due_ns = node->tokens.until_ns;
         return HENGE_OK;
     }
     const bool is_join_burst = joiners.others > joiners.owners / CONCURRENT_DIVISOR;
@@ -222,22 +223,27 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
                                                : choose_and_be_active(node, now_ns);
 }
 
-void gossip_node_token_selection(struct gossip_node *node, uint64_t now_ns) {
+void gossip_tokens_init(struct gossip_node *node) {
+    node->tokens.due_ns = TIME_NEVER;
+    node->tokens.until_ns = TIME_NEVER;
+}
+
+void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns) {
     const struct membership *membership = node->membership;
     const enum membership_join_state state = membership_join_state(membership);
-    node->tokens_due_ns = TIME_NEVER;
+    node->tokens.due_ns = TIME_NEVER;
     if (!membership_is_choosing_tokens(membership) ||
         membership_member(membership, 0)->status == HENGE_LEFT) {
         return;
     }
     bool is_alone = gossip_node_membership(node).alive <= 1;
-    if (node->tokens_from_ns == 0) {
+    if (node->tokens.from_ns == 0) {
         if (state == JOIN_IN_PROGRESS && is_alone) {
             return; /* JOINING or not, it owns everything */
         }
-        node->tokens_from_ns = now_ns + membership_dissemination_bound_ns(membership);
+        node->tokens.from_ns = now_ns + membership_dissemination_bound_ns(membership);
     }
     if (select_tokens(node, state, now_ns) != HENGE_OK) {
-        node->tokens_due_ns = now_ns + RETRY_MS * NS_PER_MS;
+        node->tokens.due_ns = now_ns + RETRY_MS * NS_PER_MS;
     }
 }

@@ -1,17 +1,17 @@
-/* core/node/live_status.h - member state that changes too often to be in a view: liveness, last
- * contact and round-trip time.
+/* core/node/views/live_status.h - member state that changes too often to be in a view: liveness,
+ * last contact and round-trip time.
  *
  * `state` includes the generation that it describes. The reader of an older view can therefore
  * check whether it describes that view's member or a later one in the same slot
  * (live_status_is_of).
  *
- * `up` is indexed by shown slot (ring_cache.h). Everything else is indexed by node-local slot, in
+ * `up` is indexed by shown slot (slot_map.h). Everything else is indexed by node-local slot, in
  * chunks that are allocated once the node has readers. All fields are relaxed atomics with a single
  * writer: the gossip thread for `up` and `state`, and the detector thread for `last_seen` and
  * `rtt`. Any thread may read them. The memory lasts as long as the node, so rings and views can
  * point into it. */
-#ifndef CORE_NODE_LIVE_STATUS_H
-#define CORE_NODE_LIVE_STATUS_H
+#ifndef CORE_NODE_VIEWS_LIVE_STATUS_H
+#define CORE_NODE_VIEWS_LIVE_STATUS_H
 
 #include "base/memory.h"
 #include <stdatomic.h>

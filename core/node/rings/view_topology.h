@@ -1,17 +1,18 @@
-/* core/node/view_topology.h - one epoch of a managed topology, as views hold it.
+/* core/node/rings/view_topology.h - one epoch of a managed topology, as views hold it.
  *
  * The record is decoded and indexed once per gossip thread, and shared by all of the thread's nodes
  * and their views. The gossip thread creates it and counts its references. Everything else in it is
  * immutable, so any thread that holds a view may read it.
  *
  * Invariant: a view's rings are those of its record. */
-#ifndef CORE_NODE_VIEW_TOPOLOGY_H
-#define CORE_NODE_VIEW_TOPOLOGY_H
+#ifndef CORE_NODE_RINGS_VIEW_TOPOLOGY_H
+#define CORE_NODE_RINGS_VIEW_TOPOLOGY_H
 
 #include "membership/state/topology_blob.h"
 #include "core/record/primary_table.h"
 
 struct installed_members;
+struct ring_cache;
 
 struct view_topology {
     struct primary_table primaries;
@@ -25,6 +26,20 @@ struct view_topology {
     uint64_t points_max;             /* of the larger ring */
     uint32_t references;
 };
+
+/* Gossip thread. Returns one reference in *topology_out, which the caller releases even after a
+ * failure. */
+enum henge_status view_topology_get(struct ring_cache *cache, struct topology_blob *blob,
+                                    struct view_topology **topology_out);
+
+/* Gossip thread. NULL is ignored by these two. */
+static inline struct view_topology *view_topology_retain(struct view_topology *topology) {
+    if (topology != NULL) {
+        topology->references++;
+    }
+    return topology;
+}
+void view_topology_release(struct ring_cache *cache, struct view_topology *topology);
 
 /* Returns the slot of a roster member. Every member has one, even if it is in neither ring. */
 static inline uint32_t view_topology_slot(const struct view_topology *topology, uint32_t index) {

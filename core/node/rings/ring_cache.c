@@ -1,5 +1,5 @@
-/* core/node/ring_cache.c - see ring_cache.h. */
-#include "core/node/ring_cache.h"
+/* core/node/rings/ring_cache.c - see ring_cache.h. */
+#include "core/node/rings/ring_cache.h"
 #include "base/assert.h"
 #include <string.h>
 

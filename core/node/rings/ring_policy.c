@@ -1,5 +1,5 @@
-/* core/node/ring_policy.c - see ring_policy.h. */
-#include "core/node/ring_policy.h"
+/* core/node/rings/ring_policy.c - see ring_policy.h. */
+#include "core/node/rings/ring_policy.h"
 #include "base/clock.h"
 #include "base/mutant.h"
 

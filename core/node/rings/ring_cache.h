@@ -1,18 +1,17 @@
-/* core/node/ring_cache.h - the ring tables that the nodes of one gossip thread share. Gossip thread
- * only.
+/* core/node/rings/ring_cache.h - the ring tables that the nodes of one gossip thread share. Gossip
+ * thread only.
  *
  * Nodes that agree on the members hold the same table, so a thousand nodes in one process build and
  * store a single ring. The per-node state, its version and live status, is in a separate header
- * (struct shared_ring). Tables are looked up by fingerprint and by the members' slots. Each node
- * numbers its members in the order in which it learned of them, so views and rings use a second set
- * of slots: one per name, and the same for all nodes for as long as any of them holds it.
+ * (struct shared_ring). Tables are looked up by fingerprint and by the members' shown slots
+ * (slot_map.h).
  *
  * While a thousand nodes discover each other, hardly two of them have the same members at any
  * moment, and building a ring for each step would dominate the thread's work. A ring that does not
  * exist yet therefore waits for a process-wide budget, and meanwhile accumulates more changes. A
  * single node with ten thousand members never hits the budget. */
-#ifndef CORE_NODE_RING_CACHE_H
-#define CORE_NODE_RING_CACHE_H
+#ifndef CORE_NODE_RINGS_RING_CACHE_H
+#define CORE_NODE_RINGS_RING_CACHE_H
 
 #include "base/clock.h"
 #include "base/names.h"
@@ -84,6 +83,13 @@ struct ring_request {
 struct ring_cache *ring_cache_create(struct memory *memory);
 /* All nodes must have been destroyed. NULL is ignored. */
 void ring_cache_destroy(struct ring_cache *cache);
+
+/* A node's current view had `before` members, and now has `after`. 0 means that it has no view. */
+static inline void ring_cache_view_replaced(struct ring_cache *cache, uint32_t before,
+                                            uint32_t after) {
+    cache->shown_members = cache->shown_members + after - before;
+    cache->nodes = cache->nodes + (after > 0) - (before > 0);
+}
 
 /* Returns whether a node may have a ring of these members now: if there is budget, or if a node
  * with the same members has taken one of the newest tables. Each waiting node asks several times a

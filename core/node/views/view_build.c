@@ -1,0 +1,291 @@
+/* core/node/views/view_build.c - see view_build.h. */
+#include "core/node/views/view_build.h"
+#include "base/assert.h"
+#include "membership/rules/limits.h"
+#include "membership/state/table.h"
+#include <string.h>
+
+void view_changes_add(struct view_changes *changes, const struct member_change *change) {
+    if (change->is_new || change->is_forgotten) {
+        changes->extent = VIEW_CHANGES_MEMBER_SET;
+    } else if (changes->count < VIEW_CHANGES_LISTED) {
+        changes->slots[changes->count++] = (uint16_t)change->slot;
+    } else if (changes->extent == VIEW_CHANGES_FEW) {
+        changes->extent = VIEW_CHANGES_MANY;
+    }
+}
+
+static uint32_t parts_of(uint32_t members) {
+    return (members + VIEW_PART_MEMBERS - 1) / VIEW_PART_MEMBERS;
+}
+
+static uint32_t part_members(const struct henge_view *view, uint32_t part) {
+    const uint32_t left = view->count - part * VIEW_PART_MEMBERS;
+    return left < VIEW_PART_MEMBERS ? left : VIEW_PART_MEMBERS;
+}
+
+static size_t part_bytes(const struct henge_view *view, uint32_t part) {
+    return part_members(view, part) * sizeof(struct view_member);
+}
+
+static size_t view_bytes(uint32_t members) {
+    return sizeof(struct henge_view) + parts_of(members) * sizeof(struct view_member *);
+}
+
+static size_t slots_bytes(uint32_t slots, uint32_t members) {
+    return sizeof(struct view_slots) + ((size_t)slots + members) * sizeof(uint16_t);
+}
+
+static bool has_part(const struct henge_view *other, const struct henge_view *view, uint32_t part) {
+    return other != NULL && other != view && other->count == view->count &&
+           other->parts[part] == view->parts[part];
+}
+
+/* A node has few views, so they are simply compared. A reference count in each chunk would cost a
+ * cache miss per chunk and change. */
+static bool is_shared(const struct view_siblings *siblings, const struct henge_view *view,
+                      uint32_t part) {
+    bool is_found = has_part(siblings->current, view, part);
+    for (uint32_t i = 0; i < siblings->retired_count && !is_found; i++) {
+        is_found = has_part(siblings->retired[i], view, part);
+    }
+    return is_found;
+}
+
+static void part_release(const struct view_pools *pools, const struct henge_view *view,
+                         uint32_t part, const struct view_siblings *siblings) {
+    struct view_member *members = view->parts[part];
+    if (members == NULL || is_shared(siblings, view, part)) {
+        return;
+    }
+    const uint32_t count = part_members(view, part);
+    for (uint32_t i = 0; i < count; i++) {
+        record_release(pools->store, members[i].record);
+    }
+    memory_release(pools->memory, members, part_bytes(view, part), HENGE_MEMORY_MEMBER);
+}
+
+/* Frees a view that holds no rings. It may be only partly built. */
+static void view_free(const struct view_pools *pools, struct henge_view *view,
+                      const struct view_siblings *siblings) {
+    struct view_slots *slots = view->view_slots;
+    for (uint32_t i = 0; i < parts_of(view->count); i++) {
+        part_release(pools, view, i, siblings);
+    }
+    if (slots != NULL && --slots->references == 0) {
+        memory_release(pools->memory, slots, slots_bytes(slots->slots, slots->count),
+                       HENGE_MEMORY_MEMBER);
+    }
+    memory_release(pools->memory, view, view_bytes(view->count), HENGE_MEMORY_MEMBER);
+}
+
+/* Takes a reference to the member's record. */
+static struct view_member shown(const struct view_source *source, uint32_t slot) {
+    const struct member *member = membership_member(source->membership, slot);
+    const bool is_evicted =
+        member->status == HENGE_LEFT && membership_is_evicted(source->membership, slot);
+    record_retain(member->record);
+    return (struct view_member){.record = member->record,
+                                .version = member->version,
+                                .slot = (uint16_t)slot,
+                                .status = member->status,
+                                .is_evicted = is_evicted};
+}
+
+/* Incremental builds, which apply when every changed slot still holds the same member. */
+
+/* Gives the view a private copy of a shared chunk. Returns false if out of memory. */
+static bool part_copy(const struct view_source *source, struct henge_view *view, uint32_t part) {
+    struct view_member *own =
+        memory_alloc(source->pools->memory, part_bytes(view, part), HENGE_MEMORY_MEMBER);
+    if (own == NULL) {
+        return false;
+    }
+    view->parts[part] = memcpy(own, view->parts[part], part_bytes(view, part));
+    for (uint32_t i = 0; i < part_members(view, part); i++) {
+        record_retain(own[i].record);
+    }
+    return true;
+}
+
+static bool member_renew(const struct view_source *source, struct henge_view *view,
+                         const struct henge_view *before, uint32_t slot) {
+    const uint32_t index = view->index_by_slot[slot_map_shown(source->slots, slot)] - 1U;
+    const uint32_t part = index / VIEW_PART_MEMBERS;
+    if (has_part(before, view, part) && !part_copy(source, view, part)) {
+        return false;
+    }
+    struct view_member *member = &view->parts[part][index % VIEW_PART_MEMBERS];
+    ASSERT(member->slot == slot);
+    record_release(source->pools->store, member->record);
+    *member = shown(source, slot);
+    return true;
+}
+
+/* A member that has left may since have turned out to be evicted. */
+static bool is_outdated(const struct view_source *source, const struct view_member *entry) {
+    const struct member *member = membership_member(source->membership, entry->slot);
+    return member->record != entry->record || member->version != entry->version ||
+           member->status != entry->status || member->status == HENGE_LEFT;
+}
+
+static bool members_renew(const struct view_source *source, struct henge_view *view,
+                          const struct henge_view *before, const struct view_changes *changes) {
+    bool has_memory = true;
+    if (changes->extent == VIEW_CHANGES_MANY) {
+        for (uint32_t index = 0; has_memory && index < before->count; index++) {
+            const struct view_member *entry = view_member_at(before, index);
+            has_memory =
+                !is_outdated(source, entry) || member_renew(source, view, before, entry->slot);
+        }
+        return has_memory;
+    }
+    for (uint32_t i = 0; has_memory && i < changes->count; i++) {
+        has_memory = member_renew(source, view, before, changes->slots[i]);
+    }
+    return has_memory;
+}
+
+static struct henge_view *view_renewed(const struct view_source *source,
+                                       const struct henge_view *before,
+                                       const struct view_changes *changes) {
+    struct henge_view *view =
+        memory_alloc_zeroed(source->pools->memory, view_bytes(before->count), HENGE_MEMORY_MEMBER);
+    if (view == NULL) {
+        return NULL;
+    }
+    view->count = before->count;
+    view->view_slots = before->view_slots;
+    view->view_slots->references++;
+    view->slots = before->slots;
+    view->index_by_slot = before->index_by_slot;
+    memcpy(view->parts, before->parts, parts_of(view->count) * sizeof(*view->parts));
+    if (!members_renew(source, view, before, changes)) {
+        view_free(source->pools, view, &(struct view_siblings){.current = before});
+        return NULL;
+    }
+    return view;
+}
+
+/* Full builds. */
+
+/* Counts the members, and finds the highest shown slot plus one. */
+static void measure(const struct view_source *source, uint32_t *count_out, uint32_t *slots_out) {
+    const struct table *table = membership_table(source->membership);
+    *count_out = 0;
+    *slots_out = 0;
+    for (uint32_t slot = 0; slot < table->count; slot++) {
+        if (table_member(table, slot)->record != NULL) {
+            const uint32_t end = slot_map_shown(source->slots, slot) + 1;
+            *slots_out = end > *slots_out ? end : *slots_out;
+            (*count_out)++;
+        }
+    }
+}
+
+/* Allocates a view and all its chunks, which are left empty. */
+static struct henge_view *view_allocate(const struct view_source *source) {
+    uint32_t count, slots;
+    measure(source, &count, &slots);
+    struct henge_view *view =
+        memory_alloc_zeroed(source->pools->memory, view_bytes(count), HENGE_MEMORY_MEMBER);
+    if (view == NULL) {
+        return NULL;
+    }
+    view->count = count;
+    view->slots = slots;
+    view->view_slots =
+        memory_alloc_zeroed(source->pools->memory, slots_bytes(slots, count), HENGE_MEMORY_MEMBER);
+    bool is_good = view->view_slots != NULL;
+    for (uint32_t i = 0; is_good && i < parts_of(count); i++) {
+        view->parts[i] =
+            memory_alloc_zeroed(source->pools->memory, part_bytes(view, i), HENGE_MEMORY_MEMBER);
+        is_good = view->parts[i] != NULL;
+    }
+    if (view->view_slots != NULL) {
+        *view->view_slots = (struct view_slots){.references = 1, .slots = slots, .count = count};
+        view->view_slots->shown_slots = view->view_slots->index_by_slot + slots;
+        view->index_by_slot = view->view_slots->index_by_slot;
+    }
+    if (!is_good) {
+        view_free(source->pools, view, &(struct view_siblings){0});
+        return NULL;
+    }
+    return view;
+}
+
+static void member_put(const struct view_source *source, struct henge_view *view, uint32_t index,
+                       uint32_t slot) {
+    const uint16_t shown_slot = (uint16_t)slot_map_shown(source->slots, slot);
+    view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS] = shown(source, slot);
+    view->view_slots->shown_slots[index] = shown_slot;
+    view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
+}
+
+/* The record store sorts the records once for all nodes. Each node picks out those that it
+ * holds. */
+static struct henge_view *view_from_scratch(const struct view_source *source) {
+    struct henge_view *view = view_allocate(source);
+    if (view == NULL) {
+        return NULL;
+    }
+    const struct list_link *head = record_store_in_order(source->pools->store);
+    uint32_t index = 0;
+    for (const struct list_link *link = head->next; index < view->count; link = link->next) {
+        ASSERT(link != head);
+        const uint32_t slot =
+            membership_find_record(source->membership, LIST_ITEM(link, struct record, order));
+        if (slot != NO_SLOT) {
+            member_put(source, view, index++, slot);
+        }
+    }
+    return view;
+}
+
+/* The whole view. */
+
+static void rings_retain(struct henge_view *view, const struct view_source *source) {
+    const struct ring_set *rings = source->rings;
+    ASSERT(!ring_set_is_torn(rings));
+    view->ring = shared_ring_retain(rings->current);
+    view->ring_next = shared_ring_retain(rings->next);
+    view->topology = view_topology_retain(source->topology);
+    view->primaries = primary_lookup_of(view->topology != NULL ? &view->topology->primaries : NULL,
+                                        view->ring->ring, &source->live_status->ready_epoch);
+    for (size_t i = 0; i < ring_set_roles_count(rings); i++) {
+        view->role_rings[i] = rings->roles->rings[i];
+        shared_ring_retain(view->role_rings[i].current);
+        shared_ring_retain(view->role_rings[i].next);
+    }
+}
+
+struct henge_view *view_build(const struct view_source *source, const struct henge_view *before,
+                              struct view_changes *changes) {
+    struct henge_view *view = view_is_incremental(before, changes)
+                                  ? view_renewed(source, before, changes)
+                                  : view_from_scratch(source);
+    if (view == NULL) {
+        return NULL;
+    }
+    view->number = source->number;
+    view->fingerprint = membership_fingerprint(source->membership);
+    view->absences = membership_absences(source->membership);
+    view->live_status = source->live_status;
+    view->self_slot = slot_map_shown(source->slots, 0);
+    view->is_ring_pending = source->is_ring_pending;
+    rings_retain(view, source);
+    *changes = (struct view_changes){0};
+    return view;
+}
+
+void view_destroy(const struct view_pools *pools, struct henge_view *view,
+                  const struct view_siblings *siblings) {
+    shared_ring_release(view->ring);
+    shared_ring_release(view->ring_next);
+    view_topology_release(pools->ring_cache, view->topology);
+    for (size_t i = 0; i < HENGE_RING_ROLES_MAX && view->role_rings[i].current != NULL; i++) {
+        shared_ring_release(view->role_rings[i].current);
+        shared_ring_release(view->role_rings[i].next);
+    }
+    view_free(pools, view, siblings);
+}
