@@ -60,6 +60,12 @@ expect 0 "library lua5.1" with_apt
 [ -e "$scratch/libraries/liburing.pc" ] || fail "an available optional library was not installed"
 expect 1 "apt-get failed" with_apt --tests
 
+# The build accepts what the demo's first stage accepts, even if Criterion happens to be installed.
+rm -f "$scratch"/libraries/{libcurl,libmicrohttpd,lmdb,openssl,rocksdb}.pc
+expect 0 "setup: nothing to install" without_apt --runtime
+expect 0 "building without the tests" env PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR="$scratch/libraries" \
+    cmake -S "$top" -B "$scratch/build" -G Ninja
+
 rm "$scratch/bin/cmake"
 printf '#!/bin/sh\necho cmake version 3.9.6\n' >"$scratch/bin/cmake"
 chmod +x "$scratch/bin/cmake"
