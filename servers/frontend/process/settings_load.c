@@ -263,7 +263,8 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     lint_environment(&program);
     lint_values(&options);
     const bool runs_alone = is_standalone();
-    if (runs_alone && options.config.data_dir[0] == '\0') {
+    const char *client_bind = loader.values[program_setting_find(&program, "client_bind")].text;
+    if (runs_alone && options.config.data_dir[0] == '\0' && client_bind[0] == '\0') {
         snprintf(options.config.data_dir, sizeof(options.config.data_dir), "%s-data", program.name);
     }
     *settings_out = (struct server_settings){.shards = 1,

@@ -24,7 +24,8 @@ const struct setting_row setting_rows[] = {
     {TEXT(client_bind, "IP address or host name"),
      .description = "Address of the client ports, if it is not that of bind. Set it to serve "
                     "clients on another network than the cluster's, or to 0.0.0.0 for all. "
-                    "Upgrade all members first if clients use SCAN on the cluster port."},
+                    "Upgrade all members first if clients use SCAN on the cluster port. A single "
+                    "member accepts it only as a flag, together with password_file and data_dir."},
     {TEXT(announce_host, "IP address or host name"),
      .description = "Host at which cluster clients are told to reach this member, in MOVED and "
                     "CLUSTER replies. Set it behind NAT, or to the name in the TLS certificate. "

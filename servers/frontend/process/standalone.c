@@ -46,9 +46,11 @@ static bool is_harmless(const char *key, size_t size) {
     return false;
 }
 
-/* A service's unit often has HENGE_DATA_DIR, and the cluster's settings in a separate file. */
+/* These two are not allowed as variables, because a service's unit often has them, and the
+ * cluster's settings in a separate file. */
 bool standalone_allows_flag(const char *key) {
-    return is_harmless(key, strlen(key)) || strcmp(key, "data_dir") == 0;
+    return is_harmless(key, strlen(key)) || strcmp(key, "data_dir") == 0 ||
+           strcmp(key, "client_bind") == 0;
 }
 
 bool standalone_allows_environment(void) {
@@ -65,6 +67,19 @@ bool standalone_allows_environment(void) {
 }
 
 /* --- Starting --- */
+/* A cluster member that has lost its other settings must not serve its clients from a new default
+ * directory. If the command line names the directory, holds_other_data recognizes the member. */
+static bool check_client_bind(const struct server_settings *settings, char *reason) {
+    if (settings->client_bind[0] != '\0' &&
+        (settings->password_file[0] == '\0' || settings->config.data_dir[0] == '\0')) {
+        snprintf(reason, HENGE_REASON_BYTES,
+                 "with --client-bind, a single member needs both --password-file and --data-dir. "
+                 "If this is a member of a cluster, give its settings with --config FILE");
+        return false;
+    }
+    return true;
+}
+
 static bool holds_other_data(const char *path, enum server_kind kind) {
     DIR *directory = opendir(path);
     bool has_files = false, has_marker = false;
@@ -121,6 +136,9 @@ static bool prepare_directory(struct henge_config *config, enum server_kind kind
 
 bool standalone_prepare(struct server_settings *settings, enum server_kind kind, char *reason) {
     struct henge_config *config = &settings->config;
+    if (!check_client_bind(settings, reason)) {
+        return false;
+    }
     /* Nobody else gets the cluster key, so no other process can join. */
     if (getrandom(config->key, sizeof(config->key), 0) != (ssize_t)sizeof(config->key)) {
         snprintf(reason, HENGE_REASON_BYTES, "cannot generate a cluster key: %s", strerror(errno));
@@ -134,9 +152,12 @@ bool standalone_prepare(struct server_settings *settings, enum server_kind kind,
 }
 
 void standalone_announce(const struct server_settings *settings, uint16_t port) {
+    const char *host = settings->client_bind[0] != '\0' ? settings->client_bind : "127.0.0.1";
+    const bool needs_brackets = strchr(host, ':') != NULL && host[0] != '[';
     printf(
-        "Serving on 127.0.0.1:%u as a single member, without replicas. The data is in %s.\n"
+        "Serving on %s%s%s:%u as a single member, without replicas. The data is in %s.\n"
         "To try a cluster, run henge-kv-run --managed. To deploy one, see man henge-kv, and start each member with --config FILE.\n",
-        port, settings->config.data_dir);
+        needs_brackets ? "[" : "", host, needs_brackets ? "]" : "", port,
+        settings->config.data_dir);
     fflush(stdout);
 }

@@ -1,6 +1,7 @@
-/* standalone.h - a server that has no cluster settings runs as one durable member on loopback.
+/* standalone.h - a server that has no cluster settings runs as one durable member. It listens on
+ * loopback, unless it has --client-bind and a password.
  *
- * A member of a cluster must never do that, or its clients would write to an empty database. So a
+ * A member of a cluster must never run alone, or its clients would write to an empty database. So a
  * config file rules it out, as does any setting that is not known to be harmless, and a data
  * directory that such a server has not created. Only for the main thread, before any other
  * starts. */

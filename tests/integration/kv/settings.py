@@ -108,6 +108,28 @@ def standalone(directory):
     assert os.listdir("member") == ["kv-1.storage"]
 
 
+def standalone_on_another_address():
+    """It needs a password and a named directory, and creates nothing without them."""
+    bind, password, data = "--client-bind=127.0.0.2", "--password-file=etc/password", "--data-dir=d"
+    files = set(os.listdir())
+    for others in ([], [password], [data], [data, "--password-file="], [password, "--data-dir="]):
+        fails(1, "needs both --password-file and --data-dir", "0", bind, *others)
+    fails(1, "did not create as a standalone server", "0", bind, password, "--data-dir=member")
+    assert set(os.listdir()) == files
+    fails(1, "contains no password", "0", bind, data, "--password-file=/dev/null")
+    fails(2, "the client port is missing", password, data, KV_CLIENT_BIND="127.0.0.2")
+    fails(2, "the client port is missing", bind, password, data, "--insecure")
+    with subprocess.Popen([PROGRAM, "0", bind, password, data], env=BASE, stdout=subprocess.PIPE,
+                          text=True) as server:
+        try:
+            line = next(line for line in server.stdout if line.startswith("Serving on"))
+            with Client(int(line.split()[2].removeprefix("127.0.0.2:")), "127.0.0.2") as client:
+                assert client("incr", "n").startswith("-NOAUTH")
+                assert client.pipeline([("auth", "secret"), ("incr", "n")]) == ["OK", 1]
+        finally:
+            server.kill()
+
+
 def warnings(directory):
     """What released versions ignored does not prevent a start, and the file's settings apply."""
     ignored = {"HENGE_DATADIR": "did you mean HENGE_DATA_DIR",
@@ -159,5 +181,6 @@ with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True)
     mistakes()
     syntax()
     standalone(scratch)
+    standalone_on_another_address()
     warnings(scratch)
     service(scratch)
