@@ -71,7 +71,7 @@ henge_integration_test(kv_settings TIER ci SANITIZED long
 henge_integration_test(kv_volumes TIER ci SANITIZED long
     SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
-henge_integration_test(kv_deployment TIER long
+henge_integration_test(kv_deployment TIER ci SANITIZED long
     SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
 # A random flip can make LMDB fault, which a sanitizer reports before kv can handle it.

@@ -1,5 +1,4 @@
 #!/usr/bin/env python3
-# Tier: long.
 """deployment.py PROGRAM restart|alerts: runs examples/kv/deploy, with this test as systemd.
 
 Five kv members and three etcd members with TLS and authentication share a private network. Each

@@ -1,0 +1,172 @@
+#!/usr/bin/python3
+"""Runs each image's default command, the compose files and the Kubernetes manifests.
+
+    containers.py BUILD      replays the Dockerfiles with the programs in BUILD
+    containers.py --buildah  uses the real images; see tests/shipping/images"""
+import os
+import re
+import sys
+from pathlib import Path
+
+import yaml
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import ROOT  # noqa: E402
+from harness.namespaces import enter_bridged_network  # noqa: E402
+from harness.resp import Client  # noqa: E402
+from harness.skipping import require_programs  # noqa: E402
+from harness.waiting import until  # noqa: E402
+from harness.web import get  # noqa: E402
+from engines import Buildah, Replay, output  # noqa: E402
+from manifests import compose_up, kubernetes_apply  # noqa: E402
+from project import Container, Project  # noqa: E402
+
+DAEMON, DEPLOY = ROOT / "packaging/container", ROOT / "examples/kv/deploy"
+DATA = {"/var/lib/kv": "data"}
+
+
+def replay(build):
+    engine = Replay(build)
+    engine.build("henge", (DAEMON / "Dockerfile").read_text())
+    engine.build("kv", (DEPLOY / "Dockerfile").read_text())
+    engine.build("rocks", (DEPLOY / "Dockerfile").read_text(), ENGINE="rocks")
+    compose = yaml.safe_load((DAEMON / "compose-etcd.yaml").read_text())
+    engine.build("etcd", compose["x-etcd"]["build"]["dockerfile_inline"])
+    return engine
+
+
+def fails(container, code, message):
+    assert container.start().wait() == code and message in container.log(), container.hostname
+
+
+def exposed_ports(container):
+    lines = output(*container.wrap(["ss", "-Hlntu"])).splitlines()
+    return {line.split()[4] for line in lines if not line.split()[4].startswith("127.0.0.1:")}
+
+
+def create_key(project, volume):
+    Container(project, "henge", "keygen", volumes={"/etc/henge": volume},
+              entrypoint=["henge", "keygen", "/etc/henge/cluster.key"]).start().await_exit()
+
+
+def daemon(project):
+    fails(Container(project, "henge", "keyless"), 2, "/etc/henge/cluster.key")
+    create_key(project, "key")
+    node = Container(project, "henge", "node", volumes={"/etc/henge": "key"}).start()
+    node.await_success(*node.config["Healthcheck"]["Test"][1:])
+    assert f"{node.host}:7946" in node.execute("henge", "members").stdout
+    node.terminate()
+
+
+def single_member(project, image):
+    """The guide's command, and then a new container with the same volume and another password."""
+    port, path, variable, documented = re.search(
+        r"docker run -d -p \d+:(\d+) -v kv:(\S+) -e (\w+)=(\S+) kv\n",
+        (DEPLOY / "README.md").read_text()).groups()
+    for count, password in enumerate((documented, "#a:b c%s\\n$d"), 1):
+        server = Container(project, image, f"single{count}", environment={variable: password},
+                           volumes={path: "data"}).start()
+        server.await_log("as a single member")
+        assert exposed_ports(server) == {f"0.0.0.0:{port}"}
+        with Client(int(port), server.host) as client:
+            assert client("incr", "visits").startswith("-NOAUTH")
+            assert client("auth", "wrong").startswith("-WRONGPASS")
+            assert client("auth", password) == "OK"
+            assert client("eval", "return redis.call('incr', KEYS[1])", 1, "visits") == count
+        server.terminate()
+        assert password not in server.log()
+    assert (project.directory / f"data/standalone-{image}").is_dir()
+
+
+def no_password(project, image):
+    for environment in ({}, {"SINGLE_MEMBER_PASSWORD": ""}):
+        server = Container(project, image, "closed", environment=environment).start()
+        server.await_log("as a single member")
+        assert not exposed_ports(server) and "set SINGLE_MEMBER_PASSWORD" in server.log()
+        assert output(*server.wrap(["redis-cli", "incr", "visits"])) == "1"
+        server.terminate()
+    for password in (" ", "one\ntwo"):
+        fails(Container(project, image, "bad", environment={"SINGLE_MEMBER_PASSWORD": password}),
+              2, "must not contain")
+
+
+def cluster_member(project, image):
+    """The default command also runs a member of a cluster, which never starts as a single one."""
+    def member(environment):
+        return Container(project, image, "member", environment=environment,
+                         volumes=DATA | {"/etc/kv": "key"})
+
+    create_key(project, "key")
+    settings = {"HENGE_KEY_FILE": "/etc/kv/cluster.key", "HENGE_BIND": "eth0:7946",
+                "HENGE_DATA_DIR": "/var/lib/kv", "HENGE_TOPOLOGY_STORE": "file:///etc/kv/topology",
+                "HENGE_TOPOLOGY_REPLICAS": "1", "HENGE_TOPOLOGY_INIT_MEMBERS": "1",
+                "KV_MODE": "managed"}
+    password = {"SINGLE_MEMBER_PASSWORD": "secret"}
+    fails(member(settings | password), 2, "cannot be combined")
+    fails(member({"HENGE_DATA_DIR": "/var/lib/kv"} | password), 1, "cannot start")
+    server = member(settings).start()
+    check_store([server])
+    server.terminate()
+    assert "single member" not in server.log()
+    for environment in ({}, password):
+        fails(member(environment), 1, "did not create as a standalone server")
+
+
+def check_store(members):
+    for count, member in enumerate(members, 1):
+        member.await_log("port 6379")
+        with Client(6379, member.host) as client:
+            assert (reply := client("incr", "visits")) == count, reply
+
+
+def check_cluster(path, containers, prefix, size):
+    members = [each for name, each in containers.items() if re.fullmatch(prefix + r"\d", name)]
+    first = members[0]
+    first.await_success("henge", "wait", "--alive", str(size), "--timeout", "10")
+    if "HENGE_TOPOLOGY_STORE" in first.environment:
+        first.await_success("henge", "wait", "--settled", "--timeout", "10")
+    until(lambda: get(first.host, 7980, "/")[0] != 200 and "no status page")
+    for name, command in re.findall(r"(?m)^# .* exec (\S+) (?:-- )?(.*)", path.read_text()):
+        containers[name].await_success(*command.split())
+    if path.parent == DEPLOY:
+        check_store(members)
+    for container in containers.values():
+        container.check()
+    members[-1].terminate()
+
+
+def compose(project, path, prefix, size):
+    check_cluster(path, compose_up(project, path), prefix, size)
+
+
+def kubernetes(project, path, name, size):
+    create_key(project, name)
+    check_cluster(path, kubernetes_apply(project, path), f"{name}-", size)
+
+
+SCENARIOS = [
+    (daemon,),
+    *((scenario, image) for image in ("kv", "rocks")
+      for scenario in (single_member, no_password, cluster_member)),
+    (compose, DAEMON / "compose.yaml", "n", 5),
+    (compose, DAEMON / "compose-etcd.yaml", "n", 5),
+    (compose, DEPLOY / "compose.yaml", "kv", 3),
+    (kubernetes, DAEMON / "kubernetes.yaml", "henge", 5),
+    (kubernetes, DAEMON / "kubernetes-managed.yaml", "henge", 5),
+    (kubernetes, DEPLOY / "kubernetes.yaml", "kv", 6),
+]
+
+
+def main():
+    build = None if sys.argv[1] == "--buildah" else os.path.realpath(sys.argv[1])
+    require_programs("redis-cli", *(["dpkg", "etcd"] if build else ["buildah"]))
+    os.umask(0o022)
+    enter_bridged_network()
+    engine = replay(build) if build else Buildah()
+    for scenario, *arguments in SCENARIOS:
+        print(scenario.__name__, *arguments[:1], flush=True)
+        with Project(engine) as project:
+            scenario(project, *arguments)
+
+
+main()

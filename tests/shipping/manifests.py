@@ -1,0 +1,93 @@
+"""Starts the containers of a compose file or a Kubernetes manifest, with their commands, variables,
+volumes and probes. Published ports, security options and restart policies are not applied."""
+import yaml
+
+from harness.waiting import until
+from harness.web import get
+from project import Container
+
+COMPOSE_KEYS = {"image", "build", "hostname", "entrypoint", "command", "environment", "volumes",
+                "depends_on", "pull_policy", "ports", "read_only", "cap_drop", "restart",
+                "stop_grace_period"}
+
+
+def compose_up(project, path):
+    """Returns the containers that keep running, by the names of their services."""
+    document = yaml.safe_load(path.read_text())
+    containers, jobs = {}, set()
+    for name, service in document["services"].items():
+        if parent := service.pop("extends", None):
+            inherited = yaml.safe_load((path.parent / parent["file"]).read_text())["services"]
+            service = inherited[parent["service"]] | service
+        assert set(service) <= COMPOSE_KEYS, f"not implemented: {set(service) - COMPOSE_KEYS}"
+        volumes = {each.split(":")[1]: each.split(":")[0] for each in service["volumes"]}
+        assert set(volumes.values()) <= set(document["volumes"]), volumes
+        containers[name] = Container(
+            project, "etcd" if "build" in service else service["image"],
+            service.get("hostname", name), entrypoint=service.get("entrypoint"),
+            arguments=[word.replace("$$", "$") for word in service.get("command", [])],
+            environment=service.get("environment", {}), volumes=volumes)
+        jobs |= set(service.get("depends_on", ()))
+    for job in jobs:
+        containers.pop(job).start().await_exit()
+    return {name: container.start() for name, container in containers.items()}
+
+
+class Pod(Container):
+    def __init__(self, project, workload, index, services):
+        name, template = f"{workload['metadata']['name']}-{index}", workload["spec"]["template"]
+        self.spec, = template["spec"]["containers"]
+        declared = {each["name"]: each["secret"]["secretName"] if "secret" in each else None
+                    for each in template["spec"].get("volumes", [])}
+        declared |= {each["metadata"]["name"]: None
+                     for each in workload["spec"].get("volumeClaimTemplates", [])}
+        volumes = {each["mountPath"]:
+                   declared[each["name"]] or project.writable_volume(f"{name}-{each['name']}")
+                   for each in self.spec.get("volumeMounts", [])}
+        super().__init__(
+            project, self.spec["image"], name, entrypoint=self.spec.get("command"),
+            arguments=self.spec.get("args"),
+            volumes=volumes | {"/mnt": project.writable_volume("store")},
+            aliases=[each["metadata"]["name"] for each in services
+                     if each["spec"]["selector"].items() <= template["metadata"]["labels"].items()])
+        fields = {"metadata.name": name, "status.podIP": self.host, "spec.nodeName": f"node{index}",
+                  "metadata.labels['topology.kubernetes.io/zone']": "abc"[index % 3]}
+        for each in self.spec.get("env", []):
+            value = each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
+            # tests/stores/test_kubernetes.py covers the ConfigMap, with a real API server.
+            self.environment[each["name"]] = value.replace("kubernetes:///", "file:///mnt/")
+
+    def await_handler(self, handler):
+        """Runs a probe or a lifecycle hook until it succeeds."""
+        if "exec" in handler:
+            self.await_success(*handler["exec"]["command"])
+            return
+        ports = {each["name"]: each["containerPort"] for each in self.spec.get("ports", [])}
+        port, path = handler["httpGet"]["port"], handler["httpGet"]["path"]
+        until(lambda: self.check() or
+              (reply := get(self.host, ports.get(port, port), path))[0] != 200 and (path, reply))
+
+    def run_hook(self, name):
+        if hook := self.spec.get("lifecycle", {}).get(name):
+            self.await_handler(hook)
+
+    def terminate(self):
+        self.run_hook("preStop")
+        super().terminate()
+
+
+def kubernetes_apply(project, path):
+    """Returns the pods by name, once they pass their probes. A Secret is the volume of its name."""
+    items = list(yaml.safe_load_all(path.read_text()))
+    services = [item for item in items if item["kind"] == "Service"]
+    pods = [Pod(project, item, index, services) for item in items
+            if item["kind"] in ("StatefulSet", "Deployment")
+            for index in range(item["spec"]["replicas"])]
+    for pod in pods:
+        pod.start()
+    for pod in reversed(pods):  # kv-guard comes first, and probes the others
+        pod.run_hook("postStart")
+        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+            if probe in pod.spec:
+                pod.await_handler(pod.spec[probe])
+    return {pod.hostname: pod for pod in pods}
