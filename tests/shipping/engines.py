@@ -38,7 +38,8 @@ class Buildah:
         return container, Path(output("buildah", "mount", container))
 
     def command(self, container, hostname, environment, mounts, words):
-        return ["buildah", "run", "--isolation=chroot", "--cap-drop=all", f"--hostname={hostname}",
+        return ["buildah", "run", "--isolation=chroot", "--cap-drop=all", "--no-hosts",
+                f"--hostname={hostname}",
                 *(f"--env={name}={value}" for name, value in environment.items()),
                 *(f"--volume={source}:{target}" for target, source in mounts.items()),
                 container, "--", *words]
@@ -148,7 +149,8 @@ class Replay:
         needed = {name for path in files if path.read_bytes().startswith(b"\x7fELF") for name in
                   re.findall(r"NEEDED.*\[(.*)]", output("readelf", "--dynamic", path))}
         for library in needed - {path.name for path in files}:
-            owners = re.findall(r"(?m)^(\S+?)(?:t64)?:", output("dpkg", "-S", f"*/{library}"))
+            found = subprocess.run(["dpkg", "-S", f"*/{library}"], capture_output=True, text=True)
+            owners = re.findall(r"(?m)^(\S+?)(?:t64)?:", found.stdout)
             assert any(re.fullmatch(request, owner) for request in requests for owner in owners), \
                 f"the image {image} lacks {library}, from {owners}"
 

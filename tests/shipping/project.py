@@ -86,11 +86,11 @@ class Container(Process):
         until(lambda: text not in self.log() and (self.check() or f"'{text}' is not in the log"))
 
     def terminate(self):
-        """Like `docker stop`. The main process is the oldest that does not run as root."""
+        """Like `docker stop`. The main process is the oldest that is not one of the wrappers."""
         pids = sorted(map(int, output("ip", "netns", "pids", self.name).split()))
         main = next(pid for pid in pids
                     if "\nUid:\t0\t" not in Path(f"/proc/{pid}/status").read_text()
-                    and "buildah" not in os.readlink(f"/proc/{pid}/exe"))
+                    and not Path(f"/proc/{pid}/cmdline").read_text().startswith("buildah"))
         os.kill(main, signal.SIGTERM)
         self.await_exit()
 
