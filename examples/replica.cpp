@@ -183,8 +183,7 @@ class log_storage : public henge::storage {
         apply(kind, record);
     }
 
-    /* The map must not fall behind the log, so a failed allocation terminates the process. */
-    void apply(entry_kind kind, const henge::record &record) noexcept {
+    void apply(entry_kind kind, const henge::record &record) {
         if (kind == STATE) {
             record.value.copy(reinterpret_cast<char *>(&saved_state), sizeof(saved_state));
         } else if (kind == REMOVAL) {

@@ -18,7 +18,9 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <system_error>
+#include <thread>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -39,11 +41,46 @@ inline const char *bytes(std::string_view text) {
     return text.data() != nullptr ? text.data() : "";
 }
 
-/* Whether this errno means that a file may have been written only in part. */
-inline bool is_io_error(int number) noexcept {
-    return number == EIO || number == ENOSPC || number == EDQUOT || number == EFBIG ||
-           number == EROFS;
-}
+/* Finds out from the kernel's accounting whether a thread has tried to write to any descriptor.
+ * Unlike errno, that also reveals a short write. */
+class write_watch {
+  public:
+    void begin() noexcept {
+        if (std::exchange(thread, std::this_thread::get_id()) != std::this_thread::get_id()) {
+            file.reset(std::fopen("/proc/thread-self/io", "re"));
+            if (file != nullptr) {
+                std::setvbuf(file.get(), nullptr, _IONBF, 0);
+            }
+        }
+        writes_before = count_writes();
+    }
+    /* Since `begin`, which this thread must have called. Returns true if it is unknown. */
+    bool may_have_written() noexcept {
+        return writes_before == unknown || count_writes() != writes_before;
+    }
+
+  private:
+    static constexpr long long unknown = -1;
+
+    struct closer {
+        void operator()(std::FILE *open) const noexcept { std::fclose(open); }
+    };
+
+    long long count_writes() noexcept {
+        constexpr std::string_view label = "syscw:";
+        char text[256] = {};
+        if (file == nullptr || std::fseek(file.get(), 0, SEEK_SET) != 0) {
+            return unknown;
+        }
+        const size_t at = view(text, std::fread(text, 1, sizeof(text) - 1, file.get())).find(label);
+        return at != std::string_view::npos ? std::strtoll(text + at + label.size(), nullptr, 10)
+                                            : unknown;
+    }
+
+    std::thread::id thread;
+    std::unique_ptr<std::FILE, closer> file;
+    long long writes_before = unknown;
+};
 
 /* Whether a storage may still be written. Any thread. */
 class write_guard {
@@ -87,10 +124,10 @@ class call {
         return *this;
     }
     ~call() {
-        if (self != nullptr && guard != nullptr && detail::is_io_error(errno)) {
-            guard->stop("a write or a sync was abandoned after an I/O error");
+        if (self != nullptr && guard != nullptr) {
+            guard->stop("a write or a sync was destroyed before it had completed");
         }
-        done(HENGE_SYSTEM);
+        complete(HENGE_SYSTEM);
     }
 
     /* Returns false if a scan should stop. */
@@ -148,18 +185,15 @@ class call {
  * call, as HENGE_FULL if it is a henge::error with that status, and is printed on stderr. The
  * destructor must complete or destroy any calls that were moved away.
  *
- * The storage normally stays in use after a failed write, such as one that found the database busy,
- * so a write that throws must leave each record either old or new. But a failed fsync may have lost
- * data that the next one does not report, and an I/O error may have left a torn entry. So all later
- * writes and syncs fail, until the storage is opened again, after any of these:
+ * A failed fsync may have lost data that the next one does not report, and an interrupted write may
+ * have left a torn entry. So all later writes and syncs fail, until the storage is opened again,
+ * after a sync has failed, or a write has thrown or has been destroyed without `done`. Reads
+ * continue. HENGE_FULL stops nothing, so report it only if the files are still consistent.
  *
- * - A sync fails.
- * - A write throws std::system_error, which includes the errors of streams and std::filesystem,
- *   with a code other than EAGAIN, EBUSY, EDEADLK, EMFILE, ENFILE, ENOMEM or ETIMEDOUT.
- * - A write throws, or its call is destroyed, while errno is EIO, ENOSPC, EDQUOT, EFBIG or EROFS.
- * - The storage calls call::stop_writes. Do that after a short write, which does not set errno.
- *
- * Reads continue. HENGE_FULL stops nothing, so report it only if the files are still consistent. */
+ * A write that gives up before it starts, as for a busy database, fails by itself. That is one that
+ * throws while it still has its call, without having written to any descriptor, and with no sign of
+ * an I/O error or a failed allocation. The wrapper cannot see writes by other threads, by io_uring
+ * or to memory, so call call::stop_writes if one of those has left the storage inconsistent. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -243,24 +277,19 @@ inline henge_status storage_failure() noexcept {
     }
 }
 
-/* Whether the code reports contention, or a shortage of something other than disk space. */
-inline bool is_transient(const std::error_code &code) noexcept {
-    using std::errc;
-    return code == errc::resource_unavailable_try_again || code == errc::device_or_resource_busy ||
-           code == errc::resource_deadlock_would_occur || code == errc::too_many_files_open ||
-           code == errc::too_many_files_open_in_system || code == errc::not_enough_memory ||
-           code == errc::timed_out;
-}
-
-/* Call it while handling an exception, before anything else can change errno. */
-inline bool is_io_failure() noexcept {
-    if (is_io_error(errno)) {
+/* Whether the exception that is being handled may have interrupted a change. Call it before
+ * anything else can set errno. */
+inline bool is_interruption() noexcept {
+    if (errno == EIO || errno == ENOSPC || errno == EDQUOT || errno == EFBIG || errno == EROFS) {
         return true;
     }
     try {
         throw;
+    } catch (const std::bad_alloc &) {
+        return true; /* it can occur between any two assignments */
     } catch (const std::system_error &failure) {
-        return !is_transient(failure.code());
+        return failure.code() != std::errc::device_or_resource_busy &&
+               failure.code() != std::errc::resource_unavailable_try_again;
     } catch (...) {
         return false;
     }
@@ -315,17 +344,20 @@ class storage_adapter {
         }
         result.guard = kind != access::read ? &self.guard : nullptr;
         result.is_sync = kind == access::sync;
+        if (kind == access::write) {
+            self.watch.begin();
+        }
         errno = 0; /* an earlier error of this thread says nothing about this call */
         try {
             body(self, result);
             result.done();
         } catch (...) {
-            const bool is_fatal =
-                kind == access::sync || (kind == access::write && is_io_failure());
+            const bool is_harmless =
+                kind == access::read || (kind == access::write && result.self != nullptr &&
+                                         !is_interruption() && !self.watch.may_have_written());
             const henge_status status = storage_failure();
-            if (is_fatal && status != HENGE_FULL) {
-                self.guard.stop(kind == access::sync ? "a sync has failed"
-                                                     : "a write has failed with an I/O error");
+            if (!is_harmless && status != HENGE_FULL) {
+                self.guard.stop("a write or a sync has thrown an exception");
             }
             result.done(status);
         }
@@ -373,7 +405,8 @@ class storage_adapter {
     }
 
     std::vector<record> batch; /* of the one write that is in flight */
-    write_guard guard;         /* outlives the calls that the storage's destructor ends */
+    write_watch watch;
+    write_guard guard; /* outlives the calls that the storage's destructor ends */
     std::unique_ptr<storage> opened;
 };
 

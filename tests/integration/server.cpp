@@ -145,41 +145,36 @@ static void abandon(henge::call &call) {
     std::thread([&call] { (void)henge::call{std::move(call)}; }).join();
 }
 
-static void write_to_full_disk() {
-    const int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
-    REQUIRE(fd >= 0 && write(fd, "x", 1) < 0);
-    close(fd);
-}
-
 static void check_transient_failures(const char *directory, call_kind kind) {
+    const bool is_observable = access("/proc/thread-self/io", R_OK) == 0;
     for (const auto &failure : {throwing(std::runtime_error("the database is busy")),
                                 throwing(std::system_error(EBUSY, std::system_category())),
-                                throwing(henge::error(HENGE_BUSY, "")), throwing(std::bad_alloc()),
-                                throwing(1), decltype(behavior)(abandon)}) {
-        REQUIRE(stops(directory, kind, failure) == (kind == SYNC));
+                                throwing(henge::error(HENGE_BUSY, "")), throwing(1)}) {
+        REQUIRE(stops(directory, kind, failure) == (kind == SYNC || !is_observable));
     }
 }
 
-static void check_io_errors(const char *directory, call_kind kind) {
+static void check_interruptions(const char *directory, call_kind kind) {
     REQUIRE(stops(directory, kind, throwing(std::system_error(EIO, std::generic_category()))));
     REQUIRE(stops(directory, kind, throwing(std::ios_base::failure("short write"))));
     REQUIRE(stops(directory, kind, [](henge::call &call) { call.stop_writes(); }));
+    REQUIRE(stops(directory, kind, throwing(std::bad_alloc())));
+    REQUIRE(stops(directory, kind, abandon));
     REQUIRE(stops(directory, kind, [](henge::call &) {
-        write_to_full_disk();
-        throw std::runtime_error("cannot append");
+        errno = ENOSPC;
+        throw std::runtime_error("cannot extend the log");
     }));
-    REQUIRE(stops(directory, kind, [](henge::call &call) {
-        std::thread([&call] {
-            const henge::call abandoned = std::move(call);
-            write_to_full_disk();
-        }).join();
+    REQUIRE(stops(directory, kind, [](henge::call &) {
+        const int fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
+        REQUIRE(write(fd, "half of an entry", 4) == 4 && close(fd) == 0 && errno == 0);
+        throw std::runtime_error("short write");
     }));
 }
 
 static void check_failures(const char *directory) {
     for (const call_kind kind : {MERGE, REMOVE, SAVE, DISCARD, SYNC}) {
         check_transient_failures(directory, kind);
-        check_io_errors(directory, kind);
+        check_interruptions(directory, kind);
         REQUIRE(!stops(directory, kind, [](henge::call &) { throw henge::error(HENGE_FULL, ""); }));
         REQUIRE(!stops(directory, kind, [](henge::call &call) { call.recovered(); }));
         REQUIRE(stops(directory, kind, [](henge::call &call) {
