@@ -262,9 +262,12 @@ void settings_load(enum server_kind kind, int argc, char **argv,
     server_log_open(HENGE_LOG_WARN, options.log_as_json);
     lint_environment(&program);
     lint_values(&options);
-    const bool runs_alone = is_standalone();
-    const char *client_bind = loader.values[program_setting_find(&program, "client_bind")].text;
-    if (runs_alone && options.config.data_dir[0] == '\0' && client_bind[0] == '\0') {
+    const struct program_value *client_bind =
+        &loader.values[program_setting_find(&program, "client_bind")];
+    /* An empty --client-bind is what a unit passes if it has lost its environment file. */
+    const bool has_client_bind = client_bind->text[0] != '\0';
+    const bool runs_alone = is_standalone() && (has_client_bind || client_bind->origin[0] != '-');
+    if (runs_alone && options.config.data_dir[0] == '\0' && !has_client_bind) {
         snprintf(options.config.data_dir, sizeof(options.config.data_dir), "%s-data", program.name);
     }
     *settings_out = (struct server_settings){.shards = 1,

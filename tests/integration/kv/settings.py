@@ -118,6 +118,7 @@ def standalone_on_another_address():
     assert set(os.listdir()) == files
     fails(1, "contains no password", "0", bind, data, "--password-file=/dev/null")
     fails(2, "the client port is missing", password, data, KV_CLIENT_BIND="127.0.0.2")
+    fails(2, "the client port is missing", "--client-bind=", password, data)
     fails(2, "the client port is missing", bind, password, data, "--insecure")
     with subprocess.Popen([PROGRAM, "0", bind, password, data], env=BASE, stdout=subprocess.PIPE,
                           text=True) as server:
