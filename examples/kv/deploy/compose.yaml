@@ -38,10 +38,10 @@ services:
   kv1:
     <<: *member
     hostname: kv1
-    command: [henge-kv, --zone, a]
+    command: [kv, --zone, a]
     ports: ["127.0.0.1:6379:6379", "127.0.0.1:7980:7980"]
     volumes: ["shared:/etc/kv", "kv1:/var/lib/kv"]
-  kv2: {<<: *member, hostname: kv2, command: [henge-kv, --zone, b], volumes: ["shared:/etc/kv", "kv2:/var/lib/kv"]}
-  kv3: {<<: *member, hostname: kv3, command: [henge-kv, --zone, c], volumes: ["shared:/etc/kv", "kv3:/var/lib/kv"]}
+  kv2: {<<: *member, hostname: kv2, command: [kv, --zone, b], volumes: ["shared:/etc/kv", "kv2:/var/lib/kv"]}
+  kv3: {<<: *member, hostname: kv3, command: [kv, --zone, c], volumes: ["shared:/etc/kv", "kv3:/var/lib/kv"]}
 
 volumes: {shared: {}, kv1: {}, kv2: {}, kv3: {}}
