@@ -51,12 +51,13 @@ expect 0 "setup: installing etcd-server libcriterion-dev prometheus" with_apt --
 grep -q "disable prometheus.service" "$scratch/services" || fail "the Prometheus server stays enabled"
 grep -q "disable etcd.service" "$scratch/services" || fail "the etcd server stays enabled"
 
-# An optional library that apt does not have stops only CI's tests.
+# An optional library that apt does not have does not stop the demo.
 rm "$scratch"/libraries/lua*
 remove liburing-dev libraries/liburing.pc
 expect 0 "library liburing" without_apt --demo --quick-tests
 remove libck-dev libraries/ck.pc
-expect 0 "library lua5.1" with_apt
+expect 0 "library lua5.1" with_apt --demo
+expect 1 "could not install: liblua5.1-0-dev" with_apt
 [ -e "$scratch/libraries/liburing.pc" ] || fail "an available optional library was not installed"
 expect 1 "apt-get failed" with_apt --tests
 
