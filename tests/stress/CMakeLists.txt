@@ -19,6 +19,9 @@ henge_stress_test(stress_view TIER quick
 henge_stress_test(stress_view_planted TIER quick PROGRAM stress_view ARGUMENTS --plant-early-free)
 set_tests_properties(stress_view_planted PROPERTIES
     PASS_REGULAR_EXPRESSION "FAILED: [0-9]+ lookups, [0-9]+ torn views")
+# They must get past ThreadSanitizer's report to say it.
+set_property(TEST stress_queue_planted stress_epoch_planted stress_view_planted
+    APPEND PROPERTY ENVIRONMENT TSAN_OPTIONS=halt_on_error=0)
 
 henge_stress_test(stress_lives TIER quick
     SOURCES stress_lives.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c

@@ -3,7 +3,6 @@
 
 #include "servers/frontend/connections/client.h"
 
-#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <linux/sockios.h>
 #include <string.h>
@@ -86,7 +85,7 @@ Test(frontend, results_that_do_not_fit_are_read_again) {
 }
 
 /* Their results cannot be dropped, so those that do not fit fail, and leave memory for others. */
-Test(frontend, unread_arrays_stay_within_the_budget, TIER_CI) {
+Test(frontend, unread_arrays_stay_within_the_budget) {
     struct peer *peer = warm_peer();
     mock.values[1] = largest;
     for (int i = 0; i < 50; i++) {
