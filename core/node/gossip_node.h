@@ -52,7 +52,7 @@ struct gossip_node_settings {
     uint32_t token_choices; /* candidates per virtual node; 1: always use the first */
     bool has_compact_rings;
     /* The node has no readers until gossip_node_read. Views and rings are not built, but their
-     * numbers and fingerprints advance as if they were. */
+     * numbers and fingerprints advance as if they were. Read only by gossip_node_create. */
     bool is_unread;
     /* The comma-separated roles that get separate rings. Read only by gossip_node_create; may be
      * NULL. */

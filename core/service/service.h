@@ -17,7 +17,7 @@
  *   Several        background/offload.h, events/subscriptions.h, health/condition_posts.h,
  *                  service/node_hints.h
  *
- * tools/dev/checks/layers has the complete list, which adds node/view.h and a few utilities.
+ * tools/dev/checks/layers has the complete list, which adds node/views/view.h and a few utilities.
  * It also fails if a service reaches runtime_internal.h through any chain of includes. */
 #ifndef CORE_SERVICE_SERVICE_H
 #define CORE_SERVICE_SERVICE_H

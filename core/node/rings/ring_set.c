@@ -1,6 +1,7 @@
 /* core/node/rings/ring_set.c - see ring_set.h. */
 #include "core/node/rings/ring_set.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "membership/state/table.h"
 #include <string.h>
 
@@ -199,7 +200,7 @@ static bool rebuild_role(struct ring_set *set, const struct ring_source *source,
 static bool reserve_scratch(struct ring_cache *cache, const struct ring_source *source) {
     const uint32_t slots = source->table->count;
     const uint32_t installed = source->installed != NULL ? source->installed->count : 0;
-    return ring_cache_scratch(cache, slots > installed ? slots : installed) != NULL;
+    return ring_cache_scratch(cache, max_of(slots, installed)) != NULL;
 }
 
 bool ring_set_rebuild(struct ring_set *set, const struct ring_source *source) {

@@ -228,8 +228,7 @@ void publication_ring_postponed(struct publication *publication, uint64_t now_ns
 
 void publication_shown(struct publication *publication, uint64_t members) {
     const uint64_t affordable_ns = VIEWS_SHARE * members * PUBLICATION_VIEW_NS;
-    publication->members.interval_max_ns =
-        affordable_ns > PUBLICATION_STORM_NS ? affordable_ns : PUBLICATION_STORM_NS;
+    publication->members.interval_max_ns = max_of(affordable_ns, PUBLICATION_STORM_NS);
 }
 
 void publication_slow_down(struct publication *publication) {

@@ -1,6 +1,7 @@
 /* core/node/views/slot_quarantine.c - see slot_quarantine.h. */
 #include "core/node/views/slot_quarantine.h"
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutant.h"
 #include "membership/state/table.h"
 
@@ -31,9 +32,8 @@ void slot_quarantine_add(struct slot_quarantine *quarantine, const struct view_s
         quarantine->has_unlisted = true;
     }
     quarantine->longest.view_number = wait.view_number;
-    if (quarantine->longest.ring_publication < wait.ring_publication) {
-        quarantine->longest.ring_publication = wait.ring_publication;
-    }
+    quarantine->longest.ring_publication =
+        max_of(quarantine->longest.ring_publication, wait.ring_publication);
 }
 
 /* Every view up to the current one has the old ring, so a slot in that ring waits for them too. */

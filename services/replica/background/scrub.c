@@ -138,8 +138,8 @@ void scrub_repair_soon(struct henge_shard *shard, uint64_t first, uint64_t last)
     if (is_empty(retry->next)) { /* wait, so that one retry covers the whole outage */
         retry->due_ns = time_later(retry->due_ns, shard->now_ns + POSTPONE_NS);
     }
-    retry->next = (struct hash_range){time_earlier(retry->next.first, first),
-                                      time_later(retry->next.last, last)};
+    retry->next =
+        (struct hash_range){min_of(retry->next.first, first), max_of(retry->next.last, last)};
 }
 
 /* A retry stops at its first failure, so a lasting fault costs one piece per pause. */

@@ -113,6 +113,29 @@ Test(publication, a_death_changes_the_ring_after_the_removal_delay) {
     cr_assert(due_at(25000).ring);
 }
 
+Test(publication, a_later_generation_of_a_dead_member_gets_a_ring_and_the_whole_delay) {
+    const struct member_change change = {
+        .slot = 1, .generation_changed = true, .before_status = HENGE_DEAD, .status = HENGE_DEAD};
+    settings.removal_delay_ns = 5000 * MS;
+    init();
+    change_ring(&change, 20000);
+    cr_assert(due_at(20000).ring);
+    publication_done(&publication, 20000 * MS, true);
+    cr_assert_eq(deadline_ms(), 25000);
+}
+
+Test(publication, a_death_of_another_age_rebuilds_the_ring_immediately) {
+    const struct member_change changes[] = {
+        {.slot = 1, .is_new = true, .status = HENGE_DEAD},
+        {.slot = 1, .is_redated = true, .before_status = HENGE_DEAD, .status = HENGE_DEAD}};
+    settings.removal_delay_ns = 5000 * MS;
+    for (size_t i = 0; i < 2; i++) {
+        init();
+        change_ring(&changes[i], 20000);
+        cr_assert(due_at(20000).ring);
+    }
+}
+
 Test(publication, a_new_removal_delay_applies_immediately) {
     publication_reconfigure(&publication, &settings, 20000 * MS);
     cr_assert_not(due_at(20000).ring);

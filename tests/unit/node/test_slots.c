@@ -62,8 +62,7 @@ Test(slot_quarantine, a_slot_waits_for_a_reader_of_a_retired_view) {
     cr_assert(try_release(b));
 }
 
-static void check_wait_for_ring(void) {
-    const uint32_t b = add_member("b");
+static void check_wait_for_ring(uint32_t b) {
     publish_with_ring();
     forget_member("b");
     publish_members();
@@ -76,12 +75,18 @@ static void check_wait_for_ring(void) {
 }
 
 Test(slot_quarantine, a_slot_waits_for_views_that_have_it_only_in_their_ring) {
-    check_wait_for_ring();
+    check_wait_for_ring(add_member("b"));
+}
+
+Test(slot_quarantine, a_slot_waits_for_views_that_have_it_only_in_their_next_ring) {
+    ring_set_deinit(&parts.rings);
+    cr_assert(ring_set_init(&parts.rings, &parts.memory, parts.pools.ring_cache, NULL));
+    check_wait_for_ring(set_member("b", HENGE_ALIVE, HENGE_RING_JOINING));
 }
 
 Test(slot_quarantine, a_slot_that_could_not_be_listed_waits_just_as_long) {
     slot_quarantine_init(&parts.quarantine, &parts.memory, 0);
-    check_wait_for_ring();
+    check_wait_for_ring(add_member("b"));
 }
 
 Test(slot_quarantine, a_stalled_reader_does_not_hold_the_slots_of_later_members) {
