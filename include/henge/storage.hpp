@@ -16,11 +16,9 @@
 #include <henge/storage_check.h>
 
 #include <atomic>
-#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <system_error>
-#include <thread>
+#include <filesystem>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -41,47 +39,6 @@ inline const char *bytes(std::string_view text) {
     return text.data() != nullptr ? text.data() : "";
 }
 
-/* Finds out from the kernel's accounting whether a thread has tried to write to any descriptor.
- * Unlike errno, that also reveals a short write. */
-class write_watch {
-  public:
-    void begin() noexcept {
-        if (std::exchange(thread, std::this_thread::get_id()) != std::this_thread::get_id()) {
-            file.reset(std::fopen("/proc/thread-self/io", "re"));
-            if (file != nullptr) {
-                std::setvbuf(file.get(), nullptr, _IONBF, 0);
-            }
-        }
-        writes_before = count_writes();
-    }
-    /* Since `begin`, which this thread must have called. Returns true if it is unknown. */
-    bool may_have_written() noexcept {
-        return writes_before == unknown || count_writes() != writes_before;
-    }
-
-  private:
-    static constexpr long long unknown = -1;
-
-    struct closer {
-        void operator()(std::FILE *open) const noexcept { std::fclose(open); }
-    };
-
-    long long count_writes() noexcept {
-        constexpr std::string_view label = "syscw:";
-        char text[256] = {};
-        if (file == nullptr || std::fseek(file.get(), 0, SEEK_SET) != 0) {
-            return unknown;
-        }
-        const size_t at = view(text, std::fread(text, 1, sizeof(text) - 1, file.get())).find(label);
-        return at != std::string_view::npos ? std::strtoll(text + at + label.size(), nullptr, 10)
-                                            : unknown;
-    }
-
-    std::thread::id thread;
-    std::unique_ptr<std::FILE, closer> file;
-    long long writes_before = unknown;
-};
-
 /* Whether a storage may still be written. Any thread. */
 class write_guard {
   public:
@@ -97,6 +54,62 @@ class write_guard {
 
   private:
     std::atomic<bool> stopped = false;
+};
+
+enum class access { read, write, save, sync };
+
+/* Whether a storage may keep data outside of memory. It is assumed to, unless its directory is
+ * empty and it has got through a `save` and the next sync by itself, without writing to any
+ * descriptor. Other writes prove nothing, because they may find no record to change.
+ * Only for the thread that calls the storage. */
+class persistence {
+  public:
+    std::string directory;
+
+    void before_call() noexcept {
+        if (is_watching()) {
+            writes_before = writes_of_thread();
+        }
+    }
+    void after_call(access kind, bool has_released_call) noexcept {
+        if (has_released_call ||
+            (is_watching() && (writes_before < 0 || writes_of_thread() != writes_before))) {
+            seen = evidence::may_persist;
+        } else if (seen == evidence::none && kind == access::save) {
+            seen = evidence::silent_save;
+        } else if (seen == evidence::silent_save && kind == access::sync) {
+            seen = evidence::silent_sync;
+        }
+    }
+    bool is_in_memory() const noexcept {
+        try {
+            return seen == evidence::silent_sync && std::filesystem::is_empty(directory);
+        } catch (...) {
+            return false;
+        }
+    }
+
+  private:
+    enum class evidence { none, silent_save, silent_sync, may_persist };
+
+    bool is_watching() const noexcept { return seen < evidence::silent_sync; }
+
+    /* The number of its write system calls so far, or -1 if the kernel does not say. */
+    static long long writes_of_thread() noexcept {
+        constexpr std::string_view label = "syscw:";
+        char text[256] = {};
+        std::FILE *file = std::fopen("/proc/thread-self/io", "re");
+        if (file == nullptr) {
+            return -1;
+        }
+        const size_t at = view(text, std::fread(text, 1, sizeof(text) - 1, file)).find(label);
+        std::fclose(file);
+        return at != std::string_view::npos ? std::strtoll(text + at + label.size(), nullptr, 10)
+                                            : -1;
+    }
+
+    evidence seen = evidence::none;
+    long long writes_before = -1;
 };
 
 class storage_adapter;
@@ -158,14 +171,6 @@ class call {
     /* Fails the call without stopping later writes. Use it only once the storage has recovered, so
      * that the next sync keeps its promise. */
     void recovered() noexcept { complete(HENGE_SYSTEM); }
-    /* Fails a write or a sync, and all later ones. Use it if the storage may have lost earlier
-     * writes, or could lose later ones, as it would behind a torn log entry. */
-    void stop_writes() noexcept {
-        if (self != nullptr && guard != nullptr) {
-            guard->stop("the engine has reported an unrecoverable failure");
-        }
-        complete(HENGE_SYSTEM);
-    }
 
   private:
     friend class detail::storage_adapter;
@@ -190,10 +195,10 @@ class call {
  * after a sync has failed, or a write has thrown or has been destroyed without `done`. Reads
  * continue. HENGE_FULL stops nothing, so report it only if the files are still consistent.
  *
- * A write that gives up before it starts, as for a busy database, fails by itself. That is one that
- * throws while it still has its call, without having written to any descriptor, and with no sign of
- * an I/O error or a failed allocation. The wrapper cannot see writes by other threads, by io_uring
- * or to memory, so call call::stop_writes if one of those has left the storage inconsistent. */
+ * The wrapper cannot see what an exception has left in a file or its buffer. So if a write fails
+ * cleanly, as for a busy database, catch the exception and call call::recovered. A storage that
+ * lives in memory has no entry to tear, and a restart would empty it, so it keeps accepting writes
+ * after any exception but std::bad_alloc and std::system_error. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -277,19 +282,14 @@ inline henge_status storage_failure() noexcept {
     }
 }
 
-/* Whether the exception that is being handled may have interrupted a change. Call it before
- * anything else can set errno. */
+/* Whether the exception that is being handled can have interrupted a change to memory, or comes
+ * from the operating system. */
 inline bool is_interruption() noexcept {
-    if (errno == EIO || errno == ENOSPC || errno == EDQUOT || errno == EFBIG || errno == EROFS) {
-        return true;
-    }
     try {
         throw;
-    } catch (const std::bad_alloc &) {
-        return true; /* it can occur between any two assignments */
-    } catch (const std::system_error &failure) {
-        return failure.code() != std::errc::device_or_resource_busy &&
-               failure.code() != std::errc::resource_unavailable_try_again;
+    } catch (const std::exception &failure) {
+        return dynamic_cast<const std::bad_alloc *>(&failure) != nullptr ||
+               dynamic_cast<const std::system_error *>(&failure) != nullptr;
     } catch (...) {
         return false;
     }
@@ -301,6 +301,7 @@ class storage_adapter {
     static henge_status open(const engine &of, const char *directory, henge_storage *out) noexcept {
         try {
             auto self = std::make_unique<storage_adapter>();
+            self->medium.directory = directory;
             self->opened = of.open(directory);
             out->state = self->opened->state();
             out->allows_expiry = self->opened->allows_expiry();
@@ -313,7 +314,7 @@ class storage_adapter {
         out->scan = forward<&storage::scan, access::read>;
         out->merge = write<&storage::merge>;
         out->remove = write<&storage::remove>;
-        out->save = pass<henge_storage_state, &storage::save, access::write>;
+        out->save = pass<henge_storage_state, &storage::save, access::save>;
         out->sync = sync;
         out->discard = of.has_discard ? forward<&storage::discard, access::write> : nullptr;
         out->scan_group = of.has_scan_group
@@ -331,8 +332,6 @@ class storage_adapter {
     }
 
   private:
-    enum class access { read, write, sync };
-
     template <class Body>
     static void run(void *context, henge_storage_call *raw, access kind,
                     const Body &body) noexcept {
@@ -344,19 +343,17 @@ class storage_adapter {
         }
         result.guard = kind != access::read ? &self.guard : nullptr;
         result.is_sync = kind == access::sync;
-        if (kind == access::write) {
-            self.watch.begin();
-        }
-        errno = 0; /* an earlier error of this thread says nothing about this call */
         try {
+            self.medium.before_call();
             body(self, result);
+            self.medium.after_call(kind, result.self == nullptr);
             result.done();
         } catch (...) {
-            const bool is_harmless =
-                kind == access::read || (kind == access::write && result.self != nullptr &&
-                                         !is_interruption() && !self.watch.may_have_written());
             const henge_status status = storage_failure();
-            if (!is_harmless && status != HENGE_FULL) {
+            const bool is_harmless =
+                kind == access::read || status == HENGE_FULL ||
+                (kind != access::sync && !is_interruption() && self.medium.is_in_memory());
+            if (!is_harmless) {
                 self.guard.stop("a write or a sync has thrown an exception");
             }
             result.done(status);
@@ -405,8 +402,8 @@ class storage_adapter {
     }
 
     std::vector<record> batch; /* of the one write that is in flight */
-    write_watch watch;
-    write_guard guard; /* outlives the calls that the storage's destructor ends */
+    write_guard guard;         /* outlives the calls that the storage's destructor ends */
+    persistence medium;
     std::unique_ptr<storage> opened;
 };
 

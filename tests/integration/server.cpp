@@ -115,7 +115,6 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
     henge_storage storage = {};
     REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory, &storage) == HENGE_OK);
     behavior = std::move(failure);
-    errno = EIO; /* left by something else on this thread */
     REQUIRE(execute(storage, kind) != HENGE_OK);
     behavior = [](henge::call &) {};
     const henge_status later = execute(storage, SYNC);
@@ -125,6 +124,43 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
     REQUIRE(execute(storage, SCAN) == HENGE_OK);
     adapter::close(storage.context);
     return later == HENGE_SYSTEM;
+}
+
+/* Runs a save and a sync that behave as `usual` does, and then a merge that throws. Returns whether
+ * the next merge succeeds. */
+template <class Exception>
+static bool survives(const std::string &directory, decltype(behavior) usual, Exception exception) {
+    using adapter = henge::detail::storage_adapter;
+    henge_storage storage = {};
+    REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory.c_str(), &storage) ==
+            HENGE_OK);
+    std::filesystem::remove(directory + "/log"); /* that of its base class */
+    behavior = std::move(usual);
+    REQUIRE(execute(storage, SAVE) == HENGE_OK && execute(storage, SYNC) == HENGE_OK);
+    behavior = [&](henge::call &) { throw exception; };
+    REQUIRE(execute(storage, MERGE) != HENGE_OK);
+    behavior = [](henge::call &) {};
+    const henge_status later = execute(storage, MERGE);
+    adapter::close(storage.context);
+    return later == HENGE_OK;
+}
+
+/* Any storage with files may have half of an entry in a buffer when it throws. */
+static void check_only_memory_survives_exceptions(const char *parent) {
+    const std::string directory = std::string(parent) + "/empty";
+    const std::runtime_error busy("the database is busy");
+    const auto in_memory = [](henge::call &) {};
+    const auto elsewhere = [](henge::call &) { std::ofstream("/dev/null") << "entry"; };
+    const auto on_another_thread = [](henge::call &call) { henge::call(std::move(call)).done(); };
+    const auto mapped = [&](henge::call &) { const std::ofstream created(directory + "/log"); };
+    std::filesystem::create_directory(directory);
+    REQUIRE(survives(directory, in_memory, busy) == (access("/proc/thread-self/io", R_OK) == 0));
+    REQUIRE(!survives(directory, in_memory, std::bad_alloc()));
+    REQUIRE(!survives(directory, in_memory, std::system_error(EIO, std::generic_category())));
+    REQUIRE(!survives(directory, elsewhere, busy));
+    REQUIRE(!survives(directory, on_another_thread, busy));
+    REQUIRE(!survives(directory, mapped, busy));
+    std::filesystem::remove_all(directory);
 }
 
 static void check_batch_without_memory(const char *directory) {
@@ -137,44 +173,11 @@ static void check_batch_without_memory(const char *directory) {
     adapter::close(storage.context);
 }
 
-template <class Exception> static decltype(behavior) throwing(Exception exception) {
-    return [exception](henge::call &) { throw exception; };
-}
-
-static void abandon(henge::call &call) {
-    std::thread([&call] { (void)henge::call{std::move(call)}; }).join();
-}
-
-static void check_transient_failures(const char *directory, call_kind kind) {
-    const bool is_observable = access("/proc/thread-self/io", R_OK) == 0;
-    for (const auto &failure : {throwing(std::runtime_error("the database is busy")),
-                                throwing(std::system_error(EBUSY, std::system_category())),
-                                throwing(henge::error(HENGE_BUSY, "")), throwing(1)}) {
-        REQUIRE(stops(directory, kind, failure) == (kind == SYNC || !is_observable));
-    }
-}
-
-static void check_interruptions(const char *directory, call_kind kind) {
-    REQUIRE(stops(directory, kind, throwing(std::system_error(EIO, std::generic_category()))));
-    REQUIRE(stops(directory, kind, throwing(std::ios_base::failure("short write"))));
-    REQUIRE(stops(directory, kind, [](henge::call &call) { call.stop_writes(); }));
-    REQUIRE(stops(directory, kind, throwing(std::bad_alloc())));
-    REQUIRE(stops(directory, kind, abandon));
-    REQUIRE(stops(directory, kind, [](henge::call &) {
-        errno = ENOSPC;
-        throw std::runtime_error("cannot extend the log");
-    }));
-    REQUIRE(stops(directory, kind, [](henge::call &) {
-        const int fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
-        REQUIRE(write(fd, "half of an entry", 4) == 4 && close(fd) == 0 && errno == 0);
-        throw std::runtime_error("short write");
-    }));
-}
-
 static void check_failures(const char *directory) {
     for (const call_kind kind : {MERGE, REMOVE, SAVE, DISCARD, SYNC}) {
-        check_transient_failures(directory, kind);
-        check_interruptions(directory, kind);
+        REQUIRE(stops(directory, kind, [](henge::call &) { throw std::runtime_error("EIO"); }));
+        REQUIRE(
+            stops(directory, kind, [](henge::call &call) { (void)henge::call{std::move(call)}; }));
         REQUIRE(!stops(directory, kind, [](henge::call &) { throw henge::error(HENGE_FULL, ""); }));
         REQUIRE(!stops(directory, kind, [](henge::call &call) { call.recovered(); }));
         REQUIRE(stops(directory, kind, [](henge::call &call) {
@@ -274,6 +277,7 @@ int main(int argc, char **argv) try {
     REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
     check_failures(argv[1]);
     check_batch_without_memory(argv[1]);
+    check_only_memory_survives_exceptions(argv[1]);
     char option[] = "--check";
     char *arguments[] = {argv[0], option};
     REQUIRE(example_main(2, arguments) == 0);
