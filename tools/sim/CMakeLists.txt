@@ -1,7 +1,7 @@
 # The simulator. Its engine is a library: henge-sim and the tests use it.
 add_library(sim STATIC engine/actions.c engine/engine.c engine/event_queue.c engine/host.c engine/inbox.c engine/network.c engine/packet.c
     engine/sampling.c engine/sim_memory.c engine/stream.c engine/trace.c engine/node_scheduler.c
-    engine/host_clock.c engine/managed.c engine/model_store.c)
+    engine/host_clock.c engine/managed.c engine/model_store.c engine/hints.c engine/links.c)
 target_include_directories(sim PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(sim PUBLIC node coordinator)
 target_compile_options(sim PRIVATE ${HENGE_LTO_OPTIONS})
@@ -19,6 +19,11 @@ add_library(sim_checkers STATIC
 target_link_libraries(sim_checkers PUBLIC sim m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 
+# What faults cost a storage engine. It does not depend on the simulator.
+add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
+    impact/impact_report.c impact/impact_rings.c impact/key_shares.c impact/reach.c)
+target_link_libraries(impact PUBLIC base m PkgConfig::JANSSON)
+
 # Scenarios, runs and reports, on top of the engine and the checkers.
 file(GLOB scenarios CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tools/sim/scenarios/*.sim)
 list(SORT scenarios)
@@ -29,10 +34,10 @@ add_custom_command(OUTPUT ${catalog}
         -P ${CMAKE_CURRENT_SOURCE_DIR}/catalog.cmake
     DEPENDS ${scenarios} ${CMAKE_CURRENT_SOURCE_DIR}/catalog.cmake VERBATIM
     COMMENT "Writing the catalog of scenarios")
-add_library(sim_runs STATIC report/broadcast_measures.c report/distinct.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
-    scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
+add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
+    scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
     report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
-target_link_libraries(sim_runs PUBLIC sim sim_checkers PkgConfig::JANSSON)
+target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 
 add_executable(henge_sim command.c command_scenario.c henge_sim.c signals.c)
 set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON

@@ -1,6 +1,6 @@
 /* Counting different values: exact while few, near the truth when many. */
 #include "base/random.h"
-#include "tools/sim/report/distinct.h"
+#include "tools/sim/impact/distinct.h"
 #include <criterion/criterion.h>
 
 TestSuite(distinct, .timeout = 60);

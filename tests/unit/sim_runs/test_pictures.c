@@ -146,6 +146,7 @@ Test(pictures, json_has_its_keys) {
                                        "views_at_end",
                                        "broadcasts",
                                        "topology",
+                                       "impact",
                                        "packets_per_node_s",
                                        "bytes_per_node_s",
                                        "stream_bytes",

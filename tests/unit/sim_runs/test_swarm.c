@@ -62,7 +62,7 @@ Test(swarm, drawn_scenarios_have_all_kinds_and_stay_in_range) {
         }
     }
     for (size_t kind = SIM_START; kind < SIM_ACTION_KINDS; kind++) {
-        if (kind == SIM_HINT) { /* only written scenarios have hints */
+        if (kind == SIM_HINT || kind == SIM_LINK_DELAY) { /* only in written scenarios */
             continue;
         }
         bool is_always = kind == SIM_START || kind == SIM_HEAL;

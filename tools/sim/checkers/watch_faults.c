@@ -24,6 +24,8 @@ static enum effect effect_of(const struct sim_action *action) {
     case SIM_CAPACITY:
     case SIM_HIDDEN:
         return EFFECT_HOST;
+    case SIM_LINK_DELAY:
+        return (uint64_t)action->amount > WATCH_DELAY_LIGHT_NS ? EFFECT_HOST : EFFECT_NONE;
     case SIM_CLOCK_DRIFT:
         return action->amount > WATCH_DRIFT_LIGHT_PPM || action->amount < -WATCH_DRIFT_LIGHT_PPM
                    ? EFFECT_HOST
@@ -50,7 +52,7 @@ static void befalls(struct watch *watch, const struct sim_hosts *hosts, uint8_t 
     for (uint32_t i = 0; i < hosts->count; i++) {
         struct host_facts *facts = &watch->hosts[hosts->first + i * hosts->step];
         /* Several cuts add up; of another kind the second replaces the first. */
-        if (kind != SIM_CUT || end_ns > facts->fault_ns[kind]) {
+        if (!sim_is_of_links(kind) || end_ns > facts->fault_ns[kind]) {
             facts->fault_ns[kind] = end_ns;
         }
         facts->was_faulty = true;
@@ -140,8 +142,10 @@ void watch_action(struct watch *watch, const struct sim_action *action) {
         return;
     case EFFECT_HOST:
         befalls(watch, &action->who, action->kind, end_ns);
-        if (action->kind == SIM_CUT) {
+        if (sim_is_of_links(action->kind)) {
             befalls(watch, &action->other, action->kind, end_ns);
+        }
+        if (action->kind == SIM_CUT) {
             watch->had_cut = watch->had_cut || action->duration_ns == 0 ||
                              action->duration_ns > watch->suspicion_min_ns;
         }

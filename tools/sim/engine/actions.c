@@ -155,17 +155,6 @@ void action_restart(struct host *host, const struct scheduled *scheduled) {
     host->awaits_data = false;
 }
 
-/* A hint is dropped if the detector is stalled, since it would be outdated afterwards. */
-static void hint(struct host *host, int64_t whom) {
-    const struct sim *sim = host->sim;
-    if (host->is_up && !scheduler_is_stalled(host, HOST_DETECTOR) && whom >= 0 &&
-        whom < sim->settings.hosts) {
-        detector_hint(host->detector->detector, sim->hosts[whom].name_hash, HINT_FROM_APPLICATION,
-                      host_node_ns(host, sim->now_ns));
-        scheduler_detector_notified(host);
-    }
-}
-
 static void act_on_host(struct host *host, const struct scheduled *scheduled) {
     const struct sim_action *action = &scheduled->action;
     struct sim *sim = host->sim;
@@ -188,45 +177,11 @@ static void act_on_host(struct host *host, const struct scheduled *scheduled) {
         }
         break;
     case SIM_HINT:
-        hint(host, action->amount);
+        hints_give(host, action->amount);
         break;
     default:
         action_request(host, scheduled);
     }
-}
-
-/* A partition is one-way. Each host has a list of them, so healing a host restores what it
- * sends. */
-
-static void cut_begins(struct host *host, const struct scheduled *scheduled) {
-    struct cut *cut = sim_zeroed(1, sizeof(*cut));
-    *cut = (struct cut){
-        .next = host->cuts, .action = scheduled->number, .other = scheduled->action.other};
-    host->cuts = cut;
-}
-
-void action_cut_ends(struct host *host, uint64_t action) {
-    struct cut **link = &host->cuts;
-    while (*link) {
-        struct cut *cut = *link;
-        if (action != 0 && cut->action != action) {
-            link = &cut->next;
-        } else {
-            *link = cut->next;
-            free(cut);
-        }
-    }
-}
-
-bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to) {
-    for (const struct cut *cut = sim->hosts[from].cuts; cut; cut = cut->next) {
-        const struct sim_hosts *other = &cut->other;
-        if (to >= other->first && (to - other->first) % other->step == 0 &&
-            (to - other->first) / other->step < other->count) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Faults of hosts. */
@@ -267,8 +222,8 @@ static void fault_ended(struct host *host, enum sim_action_kind kind) {
 
 static void fault_begins(struct host *host, const struct scheduled *scheduled) {
     const struct sim_action *action = &scheduled->action;
-    if (action->kind == SIM_CUT) {
-        cut_begins(host, scheduled);
+    if (sim_is_of_links(action->kind)) {
+        links_fault_begins(host, scheduled);
         return;
     }
     if (action->kind == SIM_CLOCK_STEP) { /* for good */
@@ -308,7 +263,7 @@ static void heal(struct sim *sim, const struct sim_hosts *who) {
         }
     }
     for (uint32_t i = 0; i < who->count; i++) {
-        action_cut_ends(host_in(sim, who, i), 0);
+        links_fault_ends(host_in(sim, who, i), 0);
     }
     if (who->count == sim->settings.hosts) {
         network_set(sim, SIM_DUPLICATE, (struct fault){0});
@@ -347,7 +302,7 @@ void action_end(struct sim *sim, const struct scheduled *scheduled) {
     }
     for (uint32_t i = 0; i < action->who.count; i++) {
         struct host *host = host_in(sim, &action->who, i);
-        action_cut_ends(host, scheduled->number);
+        links_fault_ends(host, scheduled->number);
         if (host->faults[kind].action == scheduled->number) {
             fault_ended(host, kind);
         }

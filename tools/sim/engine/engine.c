@@ -36,6 +36,7 @@ void sim_settings_init(struct sim_settings *settings, uint32_t hosts, uint64_t s
 
 void sim_settings_hosts(struct sim_settings *settings, uint32_t hosts) {
     settings->hosts = hosts;
+    sim_hosts_trim(&settings->routers, hosts);
     settings->builds_views = hosts <= VIEWS_UP_TO_HOSTS;
     settings->config.members_max = hosts + hosts / 32 + MEMBERS_SPARE;
 }
@@ -89,6 +90,7 @@ struct sim *sim_create(const struct sim_settings *settings) {
     for (uint32_t number = 0; number < hosts; number++) {
         host_init(sim, number);
     }
+    hints_start(sim);
     return sim;
 }
 
@@ -109,7 +111,7 @@ void sim_destroy(struct sim *sim) {
         if (sim->hosts[number].is_up) {
             host_destroy_node(&sim->hosts[number]);
         }
-        action_cut_ends(&sim->hosts[number], 0);
+        links_fault_ends(&sim->hosts[number], 0);
         host_ring_forget(&sim->hosts[number]);
         host_topology_forget(&sim->hosts[number]);
     }
@@ -225,6 +227,9 @@ static void happen(struct sim *sim, const struct event *event) {
     case EVENT_WAKE_MANAGED:
         scheduler_touch(host);
         break;
+    case EVENT_HINTS:
+        hints_event(host, event->item);
+        break;
     case EVENT_STREAM:
         stream_event(sim, event);
         break;
@@ -290,6 +295,21 @@ const struct sim_counts *sim_counts(const struct sim *sim) {
 
 bool sim_is_up(const struct sim *sim, uint32_t host) {
     return sim->hosts[host].is_up;
+}
+
+bool sim_is_impaired(const struct sim *sim, uint32_t host) {
+    static const enum sim_action_kind kinds[] = {SIM_PAUSE,    SIM_STALL_GOSSIP, SIM_STALL_DETECTOR,
+                                                 SIM_DEAF,     SIM_SLOW,         SIM_LOSS_IN,
+                                                 SIM_LOSS_OUT, SIM_CAPACITY,     SIM_HIDDEN};
+    bool is_impaired = false;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        is_impaired |= host_has(&sim->hosts[host], kinds[i]);
+    }
+    return is_impaired;
+}
+
+bool sim_is_owner(const struct sim *sim, uint32_t host) {
+    return sim->settings.config.weight > 0 && !sim_hosts_has(&sim->settings.routers, host);
 }
 
 const struct gossip_node *sim_gossip(const struct sim *sim, uint32_t host) {

@@ -9,6 +9,8 @@
  *     inbox.c           the socket: packets for a host that does not read them yet
  *     node_scheduler.c  the two halves of a node: their input, and when they step
  *     managed.c         a host's application under a managed topology
+ *     hints.c           a host's application that reports failed requests
+ *     links.c           cuts and delays between groups of hosts
  *     network.c         datagrams in flight
  *     stream.c          open streams
  *
@@ -60,7 +62,8 @@ enum sim_event_kind {
     EVENT_WAKE_DETECTOR,
     EVENT_RESOLVED, /* the name of a host that moved resolves to its new address */
     EVENT_STREAM,   /* item: struct stream; host: enum stream_part; ignored unless armed */
-    EVENT_WAKE_MANAGED
+    EVENT_WAKE_MANAGED,
+    EVENT_HINTS /* item: the struct host whose answer is overdue, or NULL */
 };
 
 enum host_role { HOST_GOSSIP = 0, HOST_DETECTOR, HOST_ROLES };
@@ -81,11 +84,10 @@ struct fault {
     uint64_t action; /* number of the action that it comes from, 0 = none */
 };
 
-/* What its host sends does not reach these; several add up. */
-struct cut {
-    struct cut *next;
-    uint64_t action; /* number of the action that it comes from */
-    struct sim_hosts other;
+/* A cut or a delay of what its host sends to some others. */
+struct link_fault {
+    struct link_fault *next;
+    const struct scheduled *scheduled;
 };
 
 struct host {
@@ -130,7 +132,7 @@ struct host {
     uint32_t streams;
 
     struct fault faults[SIM_ACTION_KINDS];
-    struct cut *cuts;
+    struct link_fault *link_faults;
     struct sim_traffic traffic;
 };
 
@@ -157,7 +159,7 @@ struct sim {
     uint64_t events_done;
     uint64_t trace_hash;
     struct event_queue queue;
-    struct random random;
+    struct random random, hints_random;
 
     struct host *hosts;
     struct map names;  /* name hash -> host */
@@ -281,8 +283,8 @@ struct outbox network_outbox(struct host *host);
 void network_arrive(struct sim *sim, struct packet *packet);
 /* Notifies the sender that the destination port is closed. */
 void network_refused(struct sim *sim, struct packet *packet);
-/* The delay of a packet that the host sends now. */
-uint64_t network_delay_ns(struct host *host);
+/* The delay of a packet that the host sends now. `to` may be SIM_NOBODY. */
+uint64_t network_delay_ns(struct host *host, uint32_t to);
 /* When the last of these bytes leaves the host's own link; false: too many wait. */
 bool network_link_ns(struct host *host, size_t bytes, bool may_drop, uint64_t *left_ns_out);
 
@@ -308,8 +310,18 @@ void action_begin(struct sim *sim, const struct scheduled *scheduled);
 void action_end(struct sim *sim, const struct scheduled *scheduled);
 void action_restart(struct host *host, const struct scheduled *scheduled);
 void action_request(struct host *host, const struct scheduled *scheduled);
-/* What the host sends passes again, as far as this action has cut it off; 0: all actions. */
-void action_cut_ends(struct host *host, uint64_t action);
+
+/* links.c */
+void links_fault_begins(struct host *host, const struct scheduled *scheduled);
+/* Ends the host's cuts and delays that come from this action; 0: all actions. */
+void links_fault_ends(struct host *host, uint64_t action);
+/* What faults add to the network's delay. `to` may be SIM_NOBODY. */
+uint64_t links_delay_ns(const struct host *from, uint32_t to);
+
+/* hints.c */
+void hints_start(struct sim *sim);
+void hints_event(struct host *host, const struct host *timed_out);
+void hints_give(struct host *host, int64_t whom);
 
 /* trace.c */
 /* Kinds of what is hashed; events of the queue count from 1. */
@@ -332,6 +344,7 @@ void trace_change(void *context, const struct member_change *change);
 void trace_event(void *context, const struct henge_event *event);
 void trace_broadcast(void *context, const struct broadcast_message *message);
 void trace_commit(struct host *host);
+void trace_gossip_step(struct host *host);
 void trace_step(struct host *host);
 void trace_boot(struct host *host, bool is_end);
 void trace_action(struct sim *sim, const struct sim_action *action, bool is_end);

@@ -131,6 +131,9 @@ static void config_of(const struct host *host, struct henge_config *config) {
     const struct sim_settings *settings = &host->sim->settings;
     *config = settings->config;
     snprintf(config->name, sizeof(config->name), "n%u", host->number);
+    if (sim_hosts_has(&settings->routers, host->number)) {
+        config->weight = 0;
+    }
     if (settings->zones > 0) {
         snprintf(config->zone, sizeof(config->zone), "z%" PRIu64, host->number % settings->zones);
     }

@@ -16,13 +16,11 @@ enum {
     LATER_TYPES = 56
 };
 
-uint64_t network_delay_ns(struct host *host) {
+uint64_t network_delay_ns(struct host *host, uint32_t to) {
     struct sim *sim = host->sim;
     uint64_t delay_ns = sim->network.delay_ns;
     delay_ns += sample_exponential(&sim->random, sim->network.delay_random_ns);
-    if (host_has(host, SIM_DELAY)) {
-        delay_ns += (uint64_t)host->faults[SIM_DELAY].amount;
-    }
+    delay_ns += links_delay_ns(host, to);
     return delay_ns > SIM_DELAY_MIN_NS ? delay_ns : SIM_DELAY_MIN_NS;
 }
 
@@ -102,15 +100,16 @@ static void transmit(struct host *from, const struct flight *flight) {
         sim->counts.lost++;
         return;
     }
-    fly(from, flight, left_ns + network_delay_ns(from));
+    fly(from, flight, left_ns + network_delay_ns(from, flight->to));
     if (sample_chance(&sim->random, sim->network.duplicate_ppm)) {
         sim->counts.duplicated++;
-        fly(from, flight, left_ns + network_delay_ns(from));
+        fly(from, flight, left_ns + network_delay_ns(from, flight->to));
     }
     if (sample_chance(&sim->random, sim->network.replay_ppm)) {
         sim->counts.replayed++;
         fly(from, flight,
-            left_ns + network_delay_ns(from) + random_below(&sim->random, REPLAY_LATEST_NS));
+            left_ns + network_delay_ns(from, flight->to) +
+                random_below(&sim->random, REPLAY_LATEST_NS));
     }
 }
 
@@ -179,7 +178,8 @@ static void refuse(struct sim *sim, struct host *host, struct packet *packet) {
         packet_free(packet);
         return;
     }
-    sim_push(sim, sim->now_ns + network_delay_ns(host), EVENT_REFUSED, host->number, packet);
+    sim_push(sim, sim->now_ns + network_delay_ns(host, packet->from_host), EVENT_REFUSED,
+             host->number, packet);
 }
 
 void network_arrive(struct sim *sim, struct packet *packet) {

@@ -204,6 +204,7 @@ static void step(struct host *host, enum host_role which) {
             epoch_poll(sim->epochs);
         }
         verify(host);
+        trace_gossip_step(host);
         arm_after_step(host, which, gossip_node_timer(gossip), now_ns);
     } else {
         strain_report(host);

@@ -31,6 +31,18 @@ enum { SIM_EXIT_ERROR = 2 };
 
 #define SIM_NOBODY UINT32_MAX
 
+/* Hosts first, first + step, ..., `count` of them. */
+struct sim_hosts {
+    uint32_t first, count, step;
+};
+/* Takes out those that are not there: only hosts 0..hosts-1 are. Else the step is at least 1. */
+void sim_hosts_trim(struct sim_hosts *set, uint32_t hosts);
+
+static inline bool sim_hosts_has(const struct sim_hosts *set, uint32_t host) {
+    return set->count > 0 && host >= set->first && (host - set->first) % set->step == 0 &&
+           (host - set->first) / set->step < set->count;
+}
+
 /* The whole network, when nothing is wrong with any host. */
 struct sim_network {
     uint64_t delay_ns;        /* one way, the fixed part */
@@ -51,20 +63,15 @@ struct sim_settings {
     /* Not 0: a managed topology, initialized once all hosts are up. So many hosts, starting with
      * host 0, have access to the store. */
     uint64_t topology_stores;
-    bool builds_views; /* real views and rings; else their numbers and fingerprints only */
+    struct sim_hosts routers;  /* have weight 0 */
+    uint64_t hint_interval_ns; /* not 0: all hosts give hints about failed requests (hints.c) */
+    bool builds_views;         /* real views and rings; else their numbers and fingerprints only */
 };
 /* LAN preset, profile henge, 0.25 ms + 0.05 ms one way, no loss, one virtual node per member (a
  * thousand rings of a thousand members in one process), views up to 64 hosts. */
 void sim_settings_init(struct sim_settings *settings, uint32_t hosts, uint64_t seed);
 /* Another number of hosts, with what follows from it: members_max, builds_views. */
 void sim_settings_hosts(struct sim_settings *settings, uint32_t hosts);
-
-/* Hosts first, first + step, ..., `count` of them. */
-struct sim_hosts {
-    uint32_t first, count, step;
-};
-/* Takes out those that are not there: only hosts 0..hosts-1 are. Else the step is at least 1. */
-void sim_hosts_trim(struct sim_hosts *set, uint32_t hosts);
 
 enum sim_action_kind {
     /* What is asked of nodes. */
@@ -105,6 +112,7 @@ enum sim_action_kind {
     SIM_INSTALL,         /* a request: each of `who` installs the ring of version `amount`, in which
                           all hosts but some own keys; every tenth version gives the ring back */
     SIM_HINT,            /* a request: henge_node_hint_failure about host `amount` */
+    SIM_LINK_DELAY, /* a fault: `amount` ns more from `who` to `other`; the longest one applies */
     SIM_ACTION_KINDS
 };
 
@@ -121,6 +129,11 @@ static inline bool sim_is_fault(uint8_t kind) {
 /* Does it befall the whole network, not `who`? */
 static inline bool sim_is_of_network(uint8_t kind) {
     return kind == SIM_DUPLICATE || kind == SIM_REPLAY || kind == SIM_LOSS;
+}
+
+/* Does it affect what `who` sends to `other`? */
+static inline bool sim_is_of_links(uint8_t kind) {
+    return kind == SIM_CUT || kind == SIM_LINK_DELAY;
 }
 
 enum { SIM_CRASH_PROCESS = 1 }; /* a flag of SIM_CRASH: the machine stays up */
@@ -156,6 +169,8 @@ struct sim_observer {
                          const struct broadcast_message *message);
     /* The topology store has committed a record from this host. */
     void (*on_commit)(void *context, struct sim *sim, uint32_t host);
+    /* The gossip half has stepped. If it published a ring, its table has not changed since. */
+    void (*on_gossip_step)(void *context, struct sim *sim, uint32_t host);
     /* A turn of this host is over. */
     void (*on_step)(void *context, struct sim *sim, uint32_t host);
     /* A datagram leaves; `to` is SIM_NOBODY when no host has the address. `message` as the
@@ -193,6 +208,12 @@ uint64_t sim_trace_hash(const struct sim *sim);
 /* Looking at hosts. */
 bool sim_is_up(const struct sim *sim, uint32_t host);
 bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
+/* The link is neither cut nor delayed by half a probe period or more. */
+bool sim_delivers(const struct sim *sim, uint32_t from, uint32_t to);
+/* The host has a fault that may keep it from answering any other host. */
+bool sim_is_impaired(const struct sim *sim, uint32_t host);
+/* Its weight is not 0. */
+bool sim_is_owner(const struct sim *sim, uint32_t host);
 /* False while it has an earlier version. */
 bool sim_knows_broadcasts(const struct sim *sim, uint32_t host);
 /* Of a host that is up. `now` in the node's own clock is sim_node_now_ns. */

@@ -218,7 +218,7 @@ static void connect_event(struct sim *sim, struct stream *stream) {
         arm(sim, stream, CONNECTION, retry_ns < timeout_ns ? retry_ns : timeout_ns);
         return;
     }
-    uint64_t back_ns = sim->now_ns + network_delay_ns(server);
+    uint64_t back_ns = sim->now_ns + network_delay_ns(server, client->number);
     if (!server->is_up || server->streams >= SIM_STREAMS_PER_HOST) {
         end_at(sim, stream, back_ns, true); /* refused */
         return;
@@ -227,7 +227,8 @@ static void connect_event(struct sim *sim, struct stream *stream) {
     server->streams++;
     stream->state = STREAM_OPEN;
     stream->moved_ns = back_ns;
-    record_sets_out(sim, stream, TO_SERVER, back_ns - sim->now_ns + network_delay_ns(client));
+    record_sets_out(sim, stream, TO_SERVER,
+                    back_ns - sim->now_ns + network_delay_ns(client, number));
     arm(sim, stream, CONNECTION, back_ns + IDLE_NS);
 }
 
@@ -364,7 +365,8 @@ bool stream_open(void *context, const struct packet_target *target, const uint8_
     if (address == UINT32_MAX) {
         end_at(sim, stream, sim->now_ns + CONNECT_NS, true);
     } else {
-        arm(sim, stream, CONNECTION, sim->now_ns + network_delay_ns(client));
+        arm(sim, stream, CONNECTION,
+            sim->now_ns + network_delay_ns(client, host_reached_at(sim, address)));
     }
     return true;
 }
@@ -379,7 +381,7 @@ static bool reply(struct host *server, uint32_t id, struct flow flow) {
     }
     stream->flows[TO_CLIENT] = flow;
     stream->moved_ns = sim->now_ns;
-    record_sets_out(sim, stream, TO_CLIENT, network_delay_ns(server));
+    record_sets_out(sim, stream, TO_CLIENT, network_delay_ns(server, stream->sides[TO_CLIENT]));
     return true;
 }
 
@@ -409,7 +411,7 @@ static void side_gone(struct sim *sim, struct stream *stream, enum stream_part f
     }
     bool was_ending_well = stream->state == STREAM_ENDING && !stream->has_failed;
     if (!was_ending_well) {
-        end_at(sim, stream, sim->now_ns + network_delay_ns(gone), true);
+        end_at(sim, stream, sim->now_ns + network_delay_ns(gone, stream->sides[lent]), true);
     }
 }
 

@@ -57,6 +57,11 @@ void trace_commit(struct host *host) {
     NOTIFY(sim, on_commit, host->number);
 }
 
+void trace_gossip_step(struct host *host) {
+    struct sim *sim = host->sim;
+    NOTIFY(sim, on_gossip_step, host->number);
+}
+
 void trace_step(struct host *host) {
     struct sim *sim = host->sim;
     trace_note(sim, TRACE_STEP, host->number, 0);

@@ -2,7 +2,7 @@
  * and summarizes them. */
 #include "tools/sim/report/measures.h"
 #include "base/clock.h"
-#include "tools/sim/report/distinct.h"
+#include "tools/sim/impact/distinct.h"
 #include "tools/sim/report/samples.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>
@@ -35,6 +35,7 @@ struct measures {
     const struct checkers *checkers;
     struct broadcast_measures *broadcasts;
     struct epoch_measures *epochs;
+    struct impact_measures *impact;
     struct host_watch *hosts;
     uint32_t count;
     bool is_marked;
@@ -250,6 +251,7 @@ struct measures *measures_create(struct sim *sim, const struct checkers *checker
     sim_observe(sim, &observer);
     measures->broadcasts = broadcast_measures_create(sim);
     measures->epochs = epoch_measures_create(sim, checkers);
+    measures->impact = impact_measures_create(sim);
     return measures;
 }
 
@@ -260,6 +262,7 @@ void measures_destroy(struct measures *measures) {
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         free(all[i]->values);
     }
+    impact_measures_destroy(measures->impact);
     epoch_measures_destroy(measures->epochs);
     broadcast_measures_destroy(measures->broadcasts);
     distinct_deinit(&measures->views);
@@ -270,6 +273,7 @@ void measures_destroy(struct measures *measures) {
 void measures_mark(struct measures *measures) {
     measures->is_marked = true;
     measures->marked_ns = sim_now_ns(measures->sim);
+    impact_measures_mark(measures->impact);
     epoch_measures_mark(measures->epochs);
     broadcast_measures_mark(measures->broadcasts);
     for (uint32_t i = 0; i < measures->count; i++) {
@@ -442,5 +446,6 @@ void measures_get(struct measures *measures, struct figures *out) {
     out->update_bytes = measures->updates > 0 ? update_bytes(measures) : UINT64_MAX;
     out->views_at_end = views_of_now(measures);
     out->faulty_owners = faulty_owners(measures);
+    out->has_impact = impact_measures_get(measures->impact, &out->impact);
     get_traffic(measures, out);
 }

@@ -9,6 +9,7 @@
 #include "tools/sim/checkers/checkers.h"
 #include "tools/sim/report/broadcast_measures.h"
 #include "tools/sim/report/epoch_measures.h"
+#include "tools/sim/report/impact_measures.h"
 #include "tools/sim/engine/sim.h"
 
 struct measures;
@@ -69,6 +70,8 @@ struct figures {
     uint64_t stream_bytes;
     uint64_t memory_bytes;     /* of all nodes together, at the end */
     uint64_t bytes_per_member; /* that, by hosts that are up squared */
+    bool has_impact;
+    struct impact_result impact;
 };
 void measures_get(struct measures *measures, struct figures *figures_out);
 

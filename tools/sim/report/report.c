@@ -1,5 +1,6 @@
 /* tools/sim/report/report.c - see report.h. */
 #include "tools/sim/report/report.h"
+#include "tools/sim/impact/impact_report.h"
 #include <inttypes.h>
 
 static double thousandths(uint64_t count) {
@@ -143,6 +144,8 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     json_object_set_new(object, "bytes_per_node_s",
                         json_pack("{s:I, s:I}", "mean", (json_int_t)figures->bytes_per_node_s_mean,
                                   "max", (json_int_t)figures->bytes_per_node_s_max));
+    json_object_set_new(object, "impact",
+                        figures->has_impact ? impact_json(&figures->impact) : json_null());
     return object;
 }
 
@@ -273,6 +276,9 @@ void report_text(const struct report_head *head, const struct run_result *result
     text_broadcasts(result, settings->hosts, out);
     if (settings->topology_stores > 0) {
         text_topology(&result->figures, settings->hosts, out);
+    }
+    if (result->figures.has_impact) {
+        impact_print(&result->figures.impact, out);
     }
     row(out, "violations", result->violations_count);
 }

@@ -69,6 +69,8 @@ struct report_head {
  *   packets_per_node_s, bytes_per_node_s
  *                             mean, and max for one node in one second. Includes streams and 52
  *                             bytes of encryption overhead per datagram, but no IP or UDP headers
+ *   impact                    what a storage engine sees (docs/simulator.md); null if the run has
+ *                             only a bootstrap
  *   stream_bytes              of all nodes
  *   memory_bytes              tables, rings and records of all nodes at the end
  *   bytes_per_member          the same, divided by the square of the number of live nodes */

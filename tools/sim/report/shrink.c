@@ -89,7 +89,7 @@ static void keep_hosts(struct scenario *scenario, uint32_t hosts) {
         if (is_gone && (action.kind == SIM_START || action.kind == SIM_RESTART)) {
             action.amount = -1;
         }
-        if (action.who.count > 0 && (action.kind != SIM_CUT || action.other.count > 0) &&
+        if (action.who.count > 0 && (!sim_is_of_links(action.kind) || action.other.count > 0) &&
             !(is_gone &&
               (action.kind == SIM_EVICT || action.kind == SIM_JOIN || action.kind == SIM_HINT))) {
             scenario->actions[kept++] = action;

@@ -39,7 +39,7 @@ static void end_bars(struct timeline *timeline, uint32_t host, uint8_t kind) {
     uint64_t now_ns = sim_now_ns(timeline->sim);
     for (uint32_t i = 0; i < timeline->bars_count; i++) {
         struct timeline_bar *bar = &timeline->bars[i];
-        bool is_kind = kind == SIM_HEAL || (kind == bar->kind && kind != SIM_CUT);
+        bool is_kind = kind == SIM_HEAL || (kind == bar->kind && !sim_is_of_links(kind));
         if (bar->host == host && is_kind && bar->to_ns > now_ns) {
             bar->to_ns = now_ns;
         }
@@ -74,7 +74,7 @@ static void on_action(void *context, struct sim *sim, const struct sim_action *a
         return;
     }
     add_bars(timeline, action, &action->who);
-    if (action->kind == SIM_CUT) {
+    if (sim_is_of_links(action->kind)) {
         add_bars(timeline, action, &action->other);
     }
 }

@@ -44,6 +44,7 @@ static const struct {
     [SIM_LOSS] = {"loss", "#c2571a"},
     [SIM_INSTALL] = {"installs a ring", "#1b7f7f"},
     [SIM_HINT] = {"hint", "#b8860b"},
+    [SIM_LINK_DELAY] = {"link delay", "#d4b06a"},
 };
 
 struct drawing {

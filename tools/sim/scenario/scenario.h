@@ -24,9 +24,10 @@ enum {
 
 /* Of a run, unless somebody says how long. */
 #define SCENARIO_DURATION_USUAL_NS (60 * NS_PER_S)
+#define SCENARIO_HINT_INTERVAL_NS (100 * NS_PER_MS) /* of "hints on" */
 #define SCENARIO_TIME_MAX_NS (UINT64_C(10) * 365 * 86400 * NS_PER_S)
 
-/* Some hosts, in rising order. */
+/* Some hosts, in rising order or zone by zone. */
 struct host_list {
     uint32_t count;
     uint32_t numbers[SIM_HOSTS_MAX];
@@ -109,11 +110,16 @@ bool scenario_number(struct scenario *scenario, const char *word, int64_t *numbe
 /* The same within limits; `what` is named where it is not. */
 bool scenario_number_in(struct scenario *scenario, const char *what, const char *word, int64_t min,
                         int64_t max, int64_t *number_out);
-/* "7", "0..49", "0..98/2", "all", "rest", "lower", "upper", a group's name; or two words: "10
- * random", "1% random" of all but host 0. *words_out: how many words it took. */
+
+/* scenario_hosts.c: "7", "0..49", "0..98/2", "all", "none", "rest", "lower", "upper", a group's name,
+ * "zone 2", "first 6", "last 4%", or "10 random" and "1% random" of all but host 0. Each may follow
+ * "not". *words_out: how many words it took. */
 bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
                     struct host_list *hosts_out, uint32_t *words_out);
-
+/* The longest run with one step from `at` on: hosts of one action. */
+struct sim_hosts scenario_hosts_run(const struct host_list *hosts, uint32_t at);
+/* Writes a space and the hosts, of which there is at least one. */
+void scenario_hosts_write(const struct sim_hosts *hosts, FILE *out);
 /* No group may have this name. */
 bool scenario_is_host_word(const char *word);
 

@@ -44,6 +44,24 @@ static bool read_group(struct scenario *scenario, char **words, uint32_t count) 
            scenario_fail(scenario, "group: unexpected word \"%s\"", words[used + 2]);
 }
 
+static bool read_routers(struct scenario *scenario, char **words, uint32_t count) {
+    struct host_list hosts;
+    uint32_t used = 0;
+    scenario->is_drawn = true;
+    if (!scenario_hosts(scenario, words + 1, count - 1, &hosts, &used)) {
+        return false;
+    }
+    if (count > used + 1) {
+        return scenario_fail(scenario, "routers: unexpected word \"%s\"", words[used + 1]);
+    }
+    scenario->settings.routers =
+        hosts.count > 0 ? scenario_hosts_run(&hosts, 0) : (struct sim_hosts){0};
+    return scenario->settings.routers.count == hosts.count ||
+           scenario_fail(
+               scenario,
+               "routers: the hosts must be evenly spaced, such as 6..21, zone 2 or last 20%%");
+}
+
 /* What the engine gives each node or does in its own way: nothing would come of setting it. */
 static const struct {
     const char *key, *instead;
@@ -152,6 +170,17 @@ static bool read_period(struct scenario *scenario, const char *key, const char *
     return scenario_set_config(scenario, "probe.period_ms", text);
 }
 
+static bool read_hints(struct scenario *scenario, const char *key, const char *value) {
+    uint64_t *interval_ns = &scenario->settings.hint_interval_ns;
+    if (strcmp(value, "on") == 0 || strcmp(value, "off") == 0) {
+        *interval_ns = strcmp(value, "on") == 0 ? SCENARIO_HINT_INTERVAL_NS : 0;
+        return true;
+    }
+    return (scenario_time(scenario, value, interval_ns) && *interval_ns >= NS_PER_MS) ||
+           scenario_fail(scenario, "%s: expected on, off or a time of at least 1ms, not \"%s\"",
+                         key, value);
+}
+
 static bool read_boot(struct scenario *scenario, const char *key, const char *value) {
     scenario->is_booting = true;
     return strcmp(value, "none") == 0 ||
@@ -240,6 +269,7 @@ bool scenario_setting(struct scenario *scenario, char **words, uint32_t count) {
         {"profile", "profile NAME", 2, read_profile},
         {"duration", "duration TIME", 2, read_duration},
         {"period", "period TIME", 2, read_period},
+        {"hints", "hints on|off|TIME", 2, read_hints},
         {"boot", "boot none", 2, read_boot},
         {"set", "set KEY VALUE", 3, read_set},
         {"var", "var NAME VALUE", 3, scenario_declare_variable},
@@ -249,6 +279,9 @@ bool scenario_setting(struct scenario *scenario, char **words, uint32_t count) {
     if (strcmp(key, "group") == 0) {
         return count >= 3 ? read_group(scenario, words, count)
                           : scenario_fail(scenario, "expected: group NAME HOSTS");
+    }
+    if (strcmp(key, "routers") == 0) {
+        return read_routers(scenario, words, count);
     }
     if (strcmp(key, "settle") == 0) {
         scenario->is_settling |= count == 1;
@@ -285,6 +318,14 @@ static void write_settings(struct sim_settings settings, FILE *out) {
         if (number != *field_of(&fresh, &plains[i])) {
             fprintf(out, "%s %" PRIu64 "%s\n", plains[i].key, number, units[plains[i].form]);
         }
+    }
+    if (settings.hint_interval_ns > 0) {
+        fprintf(out, "hints %" PRIu64 "ns\n", settings.hint_interval_ns);
+    }
+    if (settings.routers.count > 0) {
+        fputs("routers", out);
+        scenario_hosts_write(&settings.routers, out);
+        fputc('\n', out);
     }
     for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
         if (henge_config_get(&settings.config, key->key, value, sizeof(value)) == HENGE_OK &&

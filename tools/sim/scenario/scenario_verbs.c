@@ -49,6 +49,7 @@ static const struct verb {
     [SIM_EARLIER_VERSION] = {.name = "earlier-version"},
     [SIM_INSTALL] = {"install", AMOUNT_NUMBER, 1, INT64_MAX}, /* version */
     [SIM_HINT] = {.name = "hint", .amount = AMOUNT_HOST},
+    [SIM_LINK_DELAY] = {.name = "link-delay", .amount = AMOUNT_TIME},
 };
 
 /* 0: no verb has this name. */
@@ -69,6 +70,7 @@ struct line {
     const struct verb *verb;
     struct sim_action action;
     struct host_list who, other;
+    bool has_other;
     bool is_two_way; /* "from": both ways */
 };
 
@@ -105,8 +107,8 @@ static bool wants_more(const struct line *line, const char *word) {
     return (strcmp(word, "for") == 0 && sim_is_fault(kind)) ||
            (strcmp(word, "after") == 0 && kind == SIM_RESTART) ||
            (strcmp(word, "through") == 0 && joins(kind)) ||
-           ((strcmp(word, "to") == 0 || strcmp(word, "from") == 0) && kind == SIM_CUT &&
-            line->other.count == 0);
+           ((strcmp(word, "to") == 0 || strcmp(word, "from") == 0) && sim_is_of_links(kind) &&
+            !line->has_other);
 }
 
 /* What comes after such a word; *at goes behind it. */
@@ -118,6 +120,7 @@ static bool read_more(struct scenario *scenario, struct line *line, char **words
     if (strcmp(word, "through") == 0) {
         ok = read_through(scenario, line, words[*at]);
     } else if (strcmp(word, "to") == 0 || strcmp(word, "from") == 0) {
+        line->has_other = true;
         line->is_two_way = strcmp(word, "from") == 0;
         ok = scenario_hosts(scenario, words + *at, count - *at, &line->other, &used);
     } else {
@@ -159,27 +162,14 @@ static bool read_rest(struct scenario *scenario, struct line *line, char **words
     return true;
 }
 
-/* The longest run with one step from `at` on: hosts of one action. */
-static struct sim_hosts run_of(const struct host_list *hosts, uint32_t at) {
-    struct sim_hosts run = {.first = hosts->numbers[at], .count = 1, .step = 1};
-    if (at + 1 < hosts->count) {
-        run.step = hosts->numbers[at + 1] - hosts->numbers[at];
-        while (at + run.count < hosts->count &&
-               hosts->numbers[at + run.count] == run.first + run.count * run.step) {
-            run.count++;
-        }
-    }
-    return run;
-}
-
 static bool spread(struct scenario *scenario, struct line *line) {
     struct sim_action action = line->action;
     if (sim_is_of_network(action.kind)) {
         return scenario_add(scenario, &action);
     }
     for (uint32_t at = 0; at < line->who.count; at += action.who.count) {
-        action.who = run_of(&line->who, at);
-        if (action.kind != SIM_CUT) {
+        action.who = scenario_hosts_run(&line->who, at);
+        if (!sim_is_of_links(action.kind)) {
             if (!scenario_add(scenario, &action)) {
                 return false;
             }
@@ -187,7 +177,7 @@ static bool spread(struct scenario *scenario, struct line *line) {
         }
         for (uint32_t i = 0; i < line->other.count; i += action.other.count) {
             struct sim_action back = action;
-            action.other = run_of(&line->other, i);
+            action.other = scenario_hosts_run(&line->other, i);
             back.who = action.other;
             back.other = action.who;
             if (!scenario_add(scenario, &action) ||
@@ -224,7 +214,7 @@ static bool read_line(struct scenario *scenario, struct line *line, char **words
         }
     }
     return read_rest(scenario, line, words, count, at) &&
-           (kind != SIM_CUT || line->other.count > 0 ||
+           (!sim_is_of_links(kind) || line->has_other ||
             scenario_fail(scenario, "%s: missing \"to HOSTS\" or \"from HOSTS\"",
                           line->verb->name));
 }
@@ -238,6 +228,7 @@ bool scenario_verb(struct scenario *scenario, uint64_t at_ns, char **words, uint
     line.verb = &verbs[kind];
     line.action = (struct sim_action){.at_ns = at_ns, .kind = kind};
     line.other.count = 0;
+    line.has_other = false;
     line.is_two_way = false;
     if (at_ns >= scenario->last_ns) {
         scenario->last_ns = at_ns;
@@ -247,30 +238,20 @@ bool scenario_verb(struct scenario *scenario, uint64_t at_ns, char **words, uint
     return read_line(scenario, &line, words, count) && spread(scenario, &line);
 }
 
-static void write_hosts(const struct sim_hosts *hosts, FILE *out) {
-    fprintf(out, " %u", hosts->first);
-    if (hosts->count > 1) {
-        fprintf(out, "..%u", hosts->first + (hosts->count - 1) * hosts->step);
-    }
-    if (hosts->step > 1) {
-        fprintf(out, "/%u", hosts->step);
-    }
-}
-
 void scenario_verb_write(const struct sim_action *action, FILE *out) {
     static const char *const units[] = {
         [AMOUNT_SHARE] = "ppm", [AMOUNT_TIME] = "ns", [AMOUNT_HOST] = "", [AMOUNT_NUMBER] = ""};
     const struct verb *verb = &verbs[action->kind];
     fprintf(out, "at %" PRIu64 "ns %s", action->at_ns, verb->name);
     if (!sim_is_of_network(action->kind)) {
-        write_hosts(&action->who, out);
+        scenario_hosts_write(&action->who, out);
     }
     if (verb->amount != NO_AMOUNT) {
         fprintf(out, " %" PRId64 "%s", action->amount, units[verb->amount]);
     }
-    if (action->kind == SIM_CUT) {
+    if (sim_is_of_links(action->kind)) {
         fputs(" to", out);
-        write_hosts(&action->other, out);
+        scenario_hosts_write(&action->other, out);
     }
     if (joins(action->kind)) {
         fprintf(out, " through %" PRId64, action->amount);

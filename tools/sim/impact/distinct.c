@@ -1,6 +1,7 @@
-/* tools/sim/report/distinct.c - see distinct.h. */
-#include "tools/sim/report/distinct.h"
+/* tools/sim/impact/distinct.c - see distinct.h. */
+#include "tools/sim/impact/distinct.h"
 #include <stdlib.h>
+#include <string.h>
 
 bool distinct_init(struct distinct *distinct) {
     *distinct = (struct distinct){.cells = calloc(DISTINCT_CELLS, sizeof(uint64_t)),
@@ -16,6 +17,13 @@ void distinct_deinit(struct distinct *distinct) {
     free(distinct->cells);
     free(distinct->scratch);
     *distinct = (struct distinct){.cells = NULL};
+}
+
+void distinct_clear(struct distinct *distinct) {
+    if (distinct->count > 0) {
+        memset(distinct->cells, 0, DISTINCT_CELLS * sizeof(uint64_t));
+    }
+    *distinct = (struct distinct){.cells = distinct->cells, .scratch = distinct->scratch};
 }
 
 static bool stands_for_others(const struct distinct *distinct, uint64_t value) {

@@ -1,11 +1,11 @@
-/* tools/sim/report/distinct.h - how many different values were seen, in bounded memory.
+/* tools/sim/impact/distinct.h - how many different values were seen, in bounded memory.
  *
  * Exact up to DISTINCT_KEPT. Then the values whose lowest bits are 0 stand for the rest: whenever
  * too many are kept, one bit more has to be 0 (Wegman's adaptive sampling; Flajolet, Computing 43,
  * 1990), which errs by about 1.2 / sqrt(DISTINCT_KEPT), half a percent. The values are hashes. A
  * bootstrap of ten thousand nodes goes through 10^8 of them. */
-#ifndef TOOLS_SIM_REPORT_DISTINCT_H
-#define TOOLS_SIM_REPORT_DISTINCT_H
+#ifndef TOOLS_SIM_IMPACT_DISTINCT_H
+#define TOOLS_SIM_IMPACT_DISTINCT_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,6 +22,7 @@ struct distinct {
 
 bool distinct_init(struct distinct *distinct);
 void distinct_deinit(struct distinct *distinct);
+void distinct_clear(struct distinct *distinct);
 void distinct_note(struct distinct *distinct, uint64_t value);
 uint64_t distinct_count(const struct distinct *distinct);
 

@@ -1,0 +1,94 @@
+/* tools/sim/impact/impact_internal.h - the state behind impact.h.
+ *
+ *     impact.c           time, changes of the faults, and the result
+ *     impact_rings.c     rings, disagreement and moved keys
+ *     impact_flags.c     flags, and lookups without an owner
+ *     impact_absences.c  deaths and absences */
+#ifndef TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
+#define TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
+
+#include "tools/sim/impact/distinct.h"
+#include "tools/sim/impact/impact_result.h"
+#include <stddef.h>
+
+enum observer_set {
+    SET_RING,
+    SET_NECESSARY_RING, /* the ring after only the necessary changes */
+    SET_FLAGGED,
+    OBSERVER_SETS
+};
+
+/* An observer counts the owners of its ring by zone. Row s < SCOPES has those that are flagged and
+ * outside scope s. */
+enum { ROW_FLAGGED = SCOPES, ROW_OWNERS, ZONE_ROWS };
+
+struct impact_member {
+    uint64_t ring_hash;
+    uint32_t ring_size;
+    uint32_t flags[SCOPES];         /* that it has on other members */
+    uint64_t ownerless_ppb[SCOPES]; /* of its lookups */
+
+    bool may_count_absence; /* it has been absent or down */
+    bool has_counted;       /* since it last lost the majority */
+    bool owes_absence;
+
+    struct impact_tally { /* since the mark */
+        bool was_flagged[SCOPES], was_dead[SCOPES], has_left_ring[SCOPES];
+        bool was_absent, has_absence, has_false_absence, has_healthy_absence;
+        uint32_t rings;
+        double keys_moved, keys_necessary;
+    } tally;
+};
+
+struct impact {
+    uint32_t count, zones;
+    size_t words;                       /* of a set */
+    uint64_t now_ns, truth_ns, ring_ns; /* the last two: when each last changed */
+    struct reach reach, spare_reach;
+    struct impact_member *members;
+    uint64_t *sets; /* by observer, and then by enum observer_set */
+    uint64_t *scratch_set;
+    uint32_t *zone_rows; /* by observer, row and zone */
+    bool is_agreement_stale;
+    struct impact_totals { /* over the observers in a scope */
+        uint32_t observers;
+        uint64_t flags, ownerless_ppb;
+        bool disagrees;
+        struct distinct rings;
+    } totals[SCOPES];
+    struct impact_result result; /* its durations and peaks so far */
+};
+
+static inline uint64_t *impact_set(const struct impact *impact, uint32_t observer,
+                                   enum observer_set which) {
+    return impact->sets + ((size_t)observer * OBSERVER_SETS + which) * impact->words;
+}
+
+static inline uint32_t *impact_row(const struct impact *impact, uint32_t observer, uint32_t row) {
+    return impact->zone_rows + ((size_t)observer * ZONE_ROWS + row) * impact->zones;
+}
+
+/* Sets the element of each scope that has this pair. */
+static inline void impact_note(const struct impact *impact, uint32_t observer, uint32_t subject,
+                               bool by_scope[SCOPES]) {
+    for (uint32_t s = reach_scope_of(&impact->reach, observer, subject); s < SCOPES; s++) {
+        by_scope[s] = true;
+    }
+}
+
+/* impact_rings.c */
+/* Replaces the observer's ring without counting a change. */
+void impact_rings_replace(struct impact *impact, uint32_t observer, const uint64_t *owners);
+/* Credits each observer with the keys that had to move under the current faults. */
+void impact_rings_credit(struct impact *impact);
+void impact_rings_compare(struct impact *impact);
+bool impact_rings_is_wrong(const struct impact *impact, uint32_t observer);
+
+/* impact_flags.c: call this after the observer's ring or the faults have changed. */
+void impact_flags_recount(struct impact *impact, uint32_t observer);
+
+/* impact_absences.c */
+void impact_absences_truth(struct impact *impact, const struct reach *next);
+struct impact_absences impact_absences_count(const struct impact *impact);
+
+#endif

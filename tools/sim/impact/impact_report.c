@@ -1,0 +1,96 @@
+/* tools/sim/impact/impact_report.c - see impact_report.h. */
+#include "tools/sim/impact/impact_report.h"
+#include "base/clock.h"
+#include <inttypes.h>
+
+enum { ROWS = 12 };
+
+struct row {
+    const char *key, *label;
+    double value;
+    bool is_share; /* otherwise an integer */
+};
+
+/* Rounds up, so that only "never" is shown as 0. */
+static uint64_t ms_of(uint64_t ns) {
+    return (ns + NS_PER_MS - 1) / NS_PER_MS;
+}
+
+static struct row row_of(const struct impact_scope *scope, size_t index) {
+    const struct row rows[ROWS] = {
+        {"members", "members at the end", scope->members, false},
+        {"flagged", "members flagged as down", scope->flagged, false},
+        {"flagged_ms", "time with such flags, ms", (double)ms_of(scope->flagged_ns), false},
+        {"dead", "members considered dead", scope->dead, false},
+        {"left_ring", "members that left a ring", scope->left_ring, false},
+        {"rings", "different rings", (double)scope->rings, false},
+        {"rings_per_node", "rings of one node, max", scope->rings_per_node, false},
+        {"disagreement_ms", "time in disagreement, ms", (double)ms_of(scope->disagreement_ns),
+         false},
+        {"keys_moved", "keys moved", scope->keys_moved, true},
+        {"keys_necessary", "keys that had to move", scope->keys_necessary, true},
+        {"ownerless_peak", "lookups without an owner, peak", scope->ownerless_peak, true},
+        {"ownerless_ms", "time with such lookups, ms", (double)ms_of(scope->ownerless_ns), false},
+    };
+    return rows[index];
+}
+
+static json_t *scope_json(const struct impact_scope *scope) {
+    json_t *object = json_object();
+    for (size_t i = 0; i < ROWS; i++) {
+        const struct row row = row_of(scope, i);
+        json_object_set_new(object, row.key,
+                            row.is_share ? json_real(row.value)
+                                         : json_integer((json_int_t)row.value));
+    }
+    return object;
+}
+
+static json_t *absences_json(const struct impact_absences *absences) {
+    return json_pack("{s:i, s:i, s:i, s:i, s:i}", "real", (int)absences->real, "counted",
+                     (int)absences->counted, "false", (int)absences->false_all, "false_majority",
+                     (int)absences->false_majority, "missed", (int)absences->missed);
+}
+
+json_t *impact_json(const struct impact_result *result) {
+    json_t *object = json_object();
+    json_object_set_new(object, "majority", scope_json(&result->scopes[SCOPE_MAJORITY]));
+    json_object_set_new(object, "same_side", scope_json(&result->scopes[SCOPE_SAME_SIDE]));
+    json_object_set_new(object, "reachable", scope_json(&result->scopes[SCOPE_REACHABLE]));
+    json_object_set_new(object, "absences", absences_json(&result->absences));
+    json_object_set_new(object, "wrong_rings", json_integer(result->wrong_rings));
+    json_object_set_new(object, "settled_ms",
+                        result->wrong_rings > 0
+                            ? json_null()
+                            : json_integer((json_int_t)ms_of(result->settled_ns)));
+    return object;
+}
+
+void impact_print(const struct impact_result *result, FILE *out) {
+    const struct impact_absences *absences = &result->absences;
+    fprintf(out, "  %-38s %10s %10s %10s\n", "impact on a storage engine", "majority", "same side",
+            "reachable");
+    for (size_t i = 0; i < ROWS; i++) {
+        fprintf(out, "    %-36s", row_of(result->scopes, i).label);
+        for (uint32_t s = 0; s < SCOPES; s++) {
+            const struct row row = row_of(&result->scopes[s], i);
+            if (row.is_share) {
+                fprintf(out, " %9.2f%%", 100 * row.value);
+            } else {
+                fprintf(out, " %10.0f", row.value);
+            }
+        }
+        fputc('\n', out);
+    }
+    fprintf(out, "    %-36s %10" PRIu32 " (never found out: %" PRIu32 ")\n",
+            "members that were absent", absences->real, absences->missed);
+    fprintf(out, "    %-36s %10" PRIu32 " (in the majority: %" PRIu32 ")\n",
+            "members with a false absence", absences->false_all, absences->false_majority);
+    if (result->wrong_rings > 0) {
+        fprintf(out, "    %-36s %10" PRIu32 "\n", "nodes with a wrong ring at the end",
+                result->wrong_rings);
+    } else {
+        fprintf(out, "    %-36s %10" PRIu64 "\n", "time to the final ring, ms",
+                ms_of(result->settled_ns));
+    }
+}

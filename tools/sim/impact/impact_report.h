@@ -1,0 +1,13 @@
+/* tools/sim/impact/impact_report.h - a result of impact.h as a table and as JSON. Any thread. */
+#ifndef TOOLS_SIM_IMPACT_IMPACT_REPORT_H
+#define TOOLS_SIM_IMPACT_IMPACT_REPORT_H
+
+#include "tools/sim/impact/impact_result.h"
+#include <jansson.h>
+#include <stdio.h>
+
+/* Returns NULL if out of memory. docs/simulator.md describes the fields. */
+json_t *impact_json(const struct impact_result *result);
+void impact_print(const struct impact_result *result, FILE *out);
+
+#endif

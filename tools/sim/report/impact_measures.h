@@ -1,0 +1,19 @@
+/* tools/sim/report/impact_measures.h - feeds impact/impact.h from a simulation.
+ *
+ * It starts at the mark, or at the first action other than a start, provided that this is after
+ * time 0. A bootstrap is therefore not measured, and costs nothing. One thread. */
+#ifndef TOOLS_SIM_REPORT_IMPACT_MEASURES_H
+#define TOOLS_SIM_REPORT_IMPACT_MEASURES_H
+
+#include "tools/sim/engine/sim.h"
+#include "tools/sim/impact/impact.h"
+
+struct impact_measures;
+
+struct impact_measures *impact_measures_create(struct sim *sim);
+void impact_measures_destroy(struct impact_measures *measures);
+void impact_measures_mark(struct impact_measures *measures);
+/* Call this once, at the end. Returns false if measuring never started. */
+bool impact_measures_get(struct impact_measures *measures, struct impact_result *result_out);
+
+#endif
