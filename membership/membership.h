@@ -156,6 +156,9 @@ void membership_own_fields(const struct membership *membership, struct record_fi
 /* Sets the health that the application reports (load_shedding.h). */
 enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
                                         uint64_t now_ns);
+/* Advertises whether this node accepts requests. The protocol itself ignores that. */
+enum henge_status membership_set_serving(struct membership *membership, bool is_serving,
+                                         uint64_t now_ns);
 /* Returns the last generation whose eviction this node has undone (rejoins_after_eviction), or 0.
  * `evictor_out` receives the name hash of the evicting member, or 0. */
 uint64_t membership_eviction_undone(const struct membership *membership, uint64_t *evictor_out);

@@ -58,6 +58,7 @@ struct membership {
     /* This node's generation was read from its clock, rather than raised above another one. */
     bool is_generation_of_clock;
     bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
+    bool is_not_serving;
 
     struct absence absence;
     struct anti_entropy anti_entropy;

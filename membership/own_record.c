@@ -34,7 +34,9 @@ bool own_record_create(struct membership *membership, const struct record_fields
     const bool may_resume =
         state->settings.removal_delay_ns > 0 &&
         (fields.ring_state == HENGE_RING_JOINING || state->settings.has_token_choices);
-    fields.payload_version = may_resume ? PAYLOAD_VERSION_PROVISIONAL : 0;
+    membership->is_not_serving = state->settings.starts_not_serving;
+    fields.payload_version = (may_resume ? PAYLOAD_VERSION_PROVISIONAL : 0) |
+                             (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
     leave_proof_commitment(state, fields.generation, fields.leave_commitment);
     if (record_fields_check(&fields) != NULL ||
         record_encoding_bytes(&fields) + RECORD_MESSAGE_BYTES > state->settings.payload_bytes_max) {
@@ -79,7 +81,8 @@ static struct record *record_with(const struct membership *membership,
     leave_proof_commitment(&membership->state, generation, fields.leave_commitment);
     fields.generation = generation;
     const uint32_t marks = load_shedding_apply(&membership->load_shedding, &fields) |
-                           (membership->slow_reports.is_found_slow ? MARK_FOUND_SLOW : 0U);
+                           (membership->slow_reports.is_found_slow ? MARK_FOUND_SLOW : 0U) |
+                           (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
     fields.payload_version =
         has_marks(membership) ? payload_version_marked(payload_version, marks) : payload_version;
     fields.ring_state = flap_damping_ring_state(&membership->flap_damping);
@@ -276,6 +279,21 @@ enum henge_status membership_set_health(struct membership *membership, enum heng
     const enum henge_status status = own_record_renew(membership);
     if (status != HENGE_OK) {
         membership->load_shedding = before;
+    }
+    return status;
+}
+
+enum henge_status membership_set_serving(struct membership *membership, bool is_serving,
+                                         uint64_t now_ns) {
+    const bool was_serving = !membership->is_not_serving;
+    if (is_serving == was_serving) {
+        return HENGE_OK;
+    }
+    membership->state.now_ns = now_ns;
+    membership->is_not_serving = !is_serving;
+    const enum henge_status status = own_record_renew(membership);
+    if (status != HENGE_OK) {
+        membership->is_not_serving = !was_serving;
     }
     return status;
 }

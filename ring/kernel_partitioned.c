@@ -10,15 +10,16 @@ static enum henge_status route(const struct henge_ring *ring, uint64_t hash, uin
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX], zones[HENGE_ROUTE_OWNERS_MAX];
     const uint32_t found = (uint32_t)partitioned_walk(ring, hash, count, slots);
     uint32_t zones_count = 0;
+    unsigned states = 0;
     ring_route_begin(ring, hash, found, route_out);
     for (uint32_t i = 0; i < found; i++) {
         zones[i] = ring->zone_of_slot[slots[i]];
         const bool is_repeat = contains(zones, i, zones[i]);
         zones_count += !is_repeat;
-        ring_put_owner(ring->up_by_slot, slots[i], is_repeat, &route_out->owners[i]);
+        states |= ring_put_owner(ring->up_by_slot, slots[i], is_repeat, &route_out->owners[i]);
     }
     route_out->zones_count = zones_count;
-    return HENGE_OK;
+    return ring_route_end(route_out, states);
 }
 
 static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,

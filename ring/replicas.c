@@ -92,17 +92,28 @@ struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t inde
     return owners;
 }
 
+__attribute__((noinline)) enum henge_status ring_route_fall_back(struct henge_route *route) {
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        if ((route->owners[i].flags & HENGE_OWNER_NOT_SERVING) != 0) {
+            route->owners[i].flags |= HENGE_OWNER_UP;
+        }
+    }
+    return HENGE_OK;
+}
+
 /* Not inlined: its array would give henge_ring_owners a stack frame. */
 __attribute__((noinline)) enum henge_status ring_exact_route(const struct henge_ring *ring,
                                                              uint64_t hash, uint32_t count,
                                                              struct henge_route *route_out) {
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
     const uint32_t found = find_owners(ring, ring_point_index(ring, hash), count, slots);
+    unsigned states = 0;
     ring_route_begin(ring, hash, found, route_out);
     for (uint32_t i = 0; i < found; i++) {
-        ring_put_owner(ring->up_by_slot, slots[i], i >= ring->zones_count, &route_out->owners[i]);
+        states |= ring_put_owner(ring->up_by_slot, slots[i], i >= ring->zones_count,
+                                 &route_out->owners[i]);
     }
-    return HENGE_OK;
+    return ring_route_end(route_out, states);
 }
 
 enum henge_status henge_ring_owners(const struct henge_ring *ring, uint64_t hash, size_t count,

@@ -65,8 +65,8 @@ struct ring_partitions {
 struct ring_parameters {
     uint8_t salt[16]; /* of the cluster; zero without a cluster key */
     uint64_t version; /* what henge_ring_version returns */
-    /* One bit per slot, set if it is up. Lookups read it, so it must outlive the ring and cover
-     * every slot. NULL means that all are up. */
+    /* The state of each slot: see ring_slot_state. Lookups read it, so it must outlive the ring and
+     * cover every slot. NULL means that all are serving. */
     const _Atomic uint8_t *up_by_slot;
     bool is_compact;                   /* use few cells, trading lookup speed for memory */
     bool has_even_zones;               /* see even_zones.c; ignored with partitions */
@@ -75,21 +75,38 @@ struct ring_parameters {
     const struct ring_partitions *partitions;
 };
 
-/* Any thread. Relaxed, because the bit is only a hint and guards no other data. */
-static inline unsigned ring_slot_up_bit(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 8], memory_order_relaxed);
-    return bits >> slot % 8 & 1;
+/* The values are the flags of a route's owner, so that a lookup can copy them. */
+enum slot_state {
+    SLOT_DOWN = 0,
+    SLOT_SERVING = HENGE_OWNER_UP,
+    SLOT_NOT_SERVING = HENGE_OWNER_NOT_SERVING
+};
+
+/* A byte interleaves the states of four slots, so a state changes in one store. */
+#define RING_SLOT_STATES_BYTES(slots) (((slots) + 3) / 4)
+#define RING_SLOT_STATE_MASK 0x11u
+_Static_assert((SLOT_SERVING | SLOT_NOT_SERVING) == RING_SLOT_STATE_MASK, "one bit in each nibble");
+
+/* Any thread. Relaxed, because the state is only a hint and guards no other data. */
+static inline enum slot_state ring_slot_state(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
+    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 4], memory_order_relaxed);
+    return (enum slot_state)(bits >> slot % 4 & RING_SLOT_STATE_MASK);
 }
 
 static inline bool ring_slot_is_up(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    return ring_slot_up_bit(up_by_slot, slot) != 0;
+    return ring_slot_state(up_by_slot, slot) != SLOT_DOWN;
 }
 
-/* Only one thread may set bits, because the read-modify-write is not atomic. */
-static inline void ring_slot_set_up(_Atomic uint8_t *up_by_slot, uint32_t slot, bool is_up) {
-    const uint8_t bits = atomic_load_explicit(&up_by_slot[slot / 8], memory_order_relaxed);
-    const uint8_t bit = (uint8_t)(1u << slot % 8);
-    atomic_store_explicit(&up_by_slot[slot / 8], is_up ? bits | bit : bits & (uint8_t)~bit,
+static inline bool ring_slot_is_serving(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
+    return (ring_slot_state(up_by_slot, slot) & SLOT_SERVING) != 0;
+}
+
+/* Only one thread may set states, because the read-modify-write is not atomic. */
+static inline void ring_slot_set_state(_Atomic uint8_t *up_by_slot, uint32_t slot,
+                                       enum slot_state state) {
+    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 4], memory_order_relaxed);
+    const unsigned others = bits & ~(RING_SLOT_STATE_MASK << slot % 4);
+    atomic_store_explicit(&up_by_slot[slot / 4], (uint8_t)(others | (unsigned)state << slot % 4),
                           memory_order_relaxed);
 }
 

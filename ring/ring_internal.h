@@ -407,14 +407,22 @@ static inline void ring_route_begin(const struct henge_ring *ring, uint64_t hash
     route_out->pending_count = 0;
 }
 
-/* Volatile, because the compiler would otherwise merge the stores of slot and flags, making the
- * slot wait for the flags. */
-static inline void ring_put_owner(const _Atomic uint8_t *up_by_slot, uint32_t slot, bool is_repeat,
-                                  struct henge_route_owner *owner_out) {
+/* Returns the slot's state. Volatile, because the compiler would otherwise merge the stores of slot
+ * and flags, making the slot wait for the flags. */
+static inline unsigned ring_put_owner(const _Atomic uint8_t *up_by_slot, uint32_t slot,
+                                      bool is_repeat, struct henge_route_owner *owner_out) {
     *(volatile uint16_t *)&owner_out->slot = (uint16_t)slot;
-    const unsigned is_up = up_by_slot != NULL ? ring_slot_up_bit(up_by_slot, slot) : 1;
-    owner_out->flags =
-        (uint16_t)((is_repeat ? HENGE_OWNER_ZONE_REPEAT : 0) + is_up * HENGE_OWNER_UP);
+    const unsigned state = up_by_slot != NULL ? ring_slot_state(up_by_slot, slot) : SLOT_SERVING;
+    owner_out->flags = (uint16_t)((is_repeat ? HENGE_OWNER_ZONE_REPEAT : 0) + state);
+    return state;
+}
+
+/* Marks the owners that are not serving as up. Returns HENGE_OK, to allow a tail call. */
+enum henge_status ring_route_fall_back(struct henge_route *route);
+
+/* `states` is the union of the owners' states. If no live owner is serving, none is skipped. */
+static inline enum henge_status ring_route_end(struct henge_route *route, unsigned states) {
+    return __builtin_expect(states == SLOT_NOT_SERVING, 0) ? ring_route_fall_back(route) : HENGE_OK;
 }
 
 /* Fills in a route of up to TABLE_OWNERS owners. */
@@ -424,14 +432,14 @@ static inline enum henge_status ring_put_route(const struct henge_ring *ring, ui
     const _Atomic uint8_t *up_by_slot = ring->up_by_slot;
     const uint32_t zones = ring->zones_count;
     ring_route_begin(ring, hash, count, route_out);
-    ring_put_owner(up_by_slot, owners.slots[0], false, &route_out->owners[0]);
+    unsigned states = ring_put_owner(up_by_slot, owners.slots[0], false, &route_out->owners[0]);
     if (count > 1) {
-        ring_put_owner(up_by_slot, owners.slots[1], zones < 2, &route_out->owners[1]);
+        states |= ring_put_owner(up_by_slot, owners.slots[1], zones < 2, &route_out->owners[1]);
     }
     if (count > 2) {
-        ring_put_owner(up_by_slot, owners.slots[2], zones < 3, &route_out->owners[2]);
+        states |= ring_put_owner(up_by_slot, owners.slots[2], zones < 3, &route_out->owners[2]);
     }
-    return HENGE_OK;
+    return ring_route_end(route_out, states);
 }
 
 static inline const char *member_token_name(const struct ring_member *member) {

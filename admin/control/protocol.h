@@ -31,6 +31,7 @@
  *     set-meta    pairs {"key":"value"}       null instead of a value removes the pair
  *     set-weight  weight 0..100
  *     set-health  health "healthy" | "slow" | "failing"
+ *     set-serving is_serving true | false
  *     evict       name
  *     drain
  *     activate

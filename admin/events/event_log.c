@@ -41,10 +41,12 @@ static size_t kind_of(const struct henge_event *event) {
     case HENGE_CAUSE_FAILING:
     case HENGE_CAUSE_REDUCED:
     case HENGE_CAUSE_FOUND_SLOW:
+    case HENGE_CAUSE_NOT_SERVING:
         return KIND_UNHEALTHY;
     case HENGE_CAUSE_HEALTHY:
     case HENGE_CAUSE_RESTORED:
     case HENGE_CAUSE_FOUND_FAST:
+    case HENGE_CAUSE_SERVING:
         return KIND_HEALTHY;
     default:
         return event->type;

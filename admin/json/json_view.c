@@ -67,6 +67,7 @@ json_t *json_member(const struct henge_member *member) {
     json_put_text(object, "health_state", henge_health_text(henge_member_health(member)));
     json_put_bool(object, "is_reduced", henge_member_is_reduced(member));
     json_put_bool(object, "is_found_slow", henge_member_is_found_slow(member));
+    json_put_bool(object, "is_serving", henge_member_is_serving(member));
     put_version(object, member);
     return object;
 }
@@ -119,6 +120,9 @@ static json_t *owner_json(const struct henge_view *view, uint16_t slot, uint16_t
     }
     json_put_text(object, "zone", member.zone);
     json_put_bool(object, "up", (flags & HENGE_OWNER_UP) != 0);
+    if ((flags & HENGE_OWNER_NOT_SERVING) != 0) {
+        json_put_bool(object, "not_serving", true);
+    }
     return object;
 }
 

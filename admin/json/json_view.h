@@ -26,7 +26,8 @@ json_t *json_members(const struct henge_view *view, const struct henge_selection
 
 /* {"key","hash","ring_version","ring_fingerprint","ring_pending",
  *  "owners":[{"name","address","zone","up","leaving"}],
- *  "pending":[{"name","address","zone","up","replaces"}]} */
+ *  "pending":[{"name","address","zone","up","replaces"}]}
+ * An owner with HENGE_OWNER_NOT_SERVING also has "not_serving". */
 json_t *json_lookup(const struct henge_view *view, const char *key, uint64_t hash,
                     const struct henge_route *route);
 

@@ -277,6 +277,15 @@ json_t *change_set_health(struct worker_context *context, const json_t *request)
     return control_error("invalid", "the health must be healthy, slow or failing");
 }
 
+json_t *change_set_serving(struct worker_context *context, const json_t *request) {
+    if (!json_is_boolean(json_object_get(request, "is_serving"))) {
+        return control_error("invalid", "is_serving must be true or false");
+    }
+    enum henge_status status =
+        henge_node_set_serving(context->node, json_flag(request, "is_serving"));
+    return status == HENGE_OK ? record_changed(context) : failed("set-serving", status);
+}
+
 json_t *change_drain(struct worker_context *context, const json_t *request) {
     (void)request;
     enum henge_status status = henge_node_set_ring_state(context->node, HENGE_RING_DRAINING);

@@ -70,6 +70,7 @@ static const struct verb {
     {"set-meta", .change = change_set_meta},
     {"set-weight", .change = change_set_weight},
     {"set-health", .change = change_set_health},
+    {"set-serving", .change = change_set_serving},
     {"evict", .read = evict_check, .change = change_evict},
     {"drain", .change = change_drain, .is_applications = true},
     {"activate", .change = change_activate, .is_applications = true},

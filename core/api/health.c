@@ -16,6 +16,11 @@ enum henge_status henge_node_set_health(struct henge_node *node, enum henge_heal
     return node_call(node, &control);
 }
 
+enum henge_status henge_node_set_serving(struct henge_node *node, bool is_serving) {
+    struct control control = {.kind = CONTROL_SET_SERVING, .number = is_serving};
+    return node_call(node, &control);
+}
+
 static uint32_t marks_of(const struct henge_member *member) {
     return member->record != NULL ? record_health_marks(member->record) : 0;
 }
@@ -30,4 +35,8 @@ bool henge_member_is_reduced(const struct henge_member *member) {
 
 bool henge_member_is_found_slow(const struct henge_member *member) {
     return (marks_of(member) & MARK_FOUND_SLOW) != 0;
+}
+
+bool henge_member_is_serving(const struct henge_member *member) {
+    return (marks_of(member) & MARK_NOT_SERVING) == 0;
 }

@@ -215,6 +215,11 @@ bool henge_view_is_up(const struct henge_view *view, uint32_t slot) {
            ring_slot_is_up(view->live_status->up, slot);
 }
 
+bool henge_view_is_serving(const struct henge_view *view, uint32_t slot) {
+    return slot < view->slots && view->index_by_slot[slot] != 0 &&
+           ring_slot_is_serving(view->live_status->up, slot);
+}
+
 uint32_t henge_view_self(const struct henge_view *view) {
     return view->self_slot;
 }

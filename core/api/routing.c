@@ -27,8 +27,8 @@ static inline bool is_listed(const struct henge_view *view, uint32_t slot) {
     return slot < view->slots && view->index_by_slot[slot] != 0;
 }
 
-static inline bool is_up(const struct henge_view *view, uint32_t slot) {
-    return is_listed(view, slot) && ring_slot_is_up(view->live_status->up, slot);
+static inline bool is_serving(const struct henge_view *view, uint32_t slot) {
+    return is_listed(view, slot) && ring_slot_is_serving(view->live_status->up, slot);
 }
 
 static inline const struct record *record_of(const struct henge_view *view, uint32_t slot) {
@@ -60,12 +60,21 @@ locate_among_owners(const struct henge_view *view, uint64_t hash, size_t replica
     if (status != HENGE_OK) {
         return status;
     }
+    /* HENGE_OWNER_UP does not decide, because this view may not list the only serving owner. */
+    uint32_t fallback = HENGE_NO_SLOT;
     for (uint32_t i = 0; i < route.owners_count; i++) {
-        if (is_up(view, route.owners[i].slot)) {
-            return henge_view_endpoint(view, route.owners[i].slot, endpoint_out);
+        const uint32_t slot = route.owners[i].slot;
+        const enum slot_state state =
+            is_listed(view, slot) ? ring_slot_state(view->live_status->up, slot) : SLOT_DOWN;
+        if (state == SLOT_SERVING) {
+            return henge_view_endpoint(view, slot, endpoint_out);
+        }
+        if (state == SLOT_NOT_SERVING && fallback == HENGE_NO_SLOT) {
+            fallback = slot;
         }
     }
-    return HENGE_GONE;
+    return fallback != HENGE_NO_SLOT ? henge_view_endpoint(view, fallback, endpoint_out)
+                                     : HENGE_GONE;
 }
 
 /* The first owner is usually up, and then the cache line with the other owners is never read. */
@@ -76,7 +85,7 @@ enum henge_status henge_view_locate(const struct henge_view *view, uint64_t hash
     }
     const struct henge_ring *ring = view->ring->ring;
     const uint32_t slot = ring->kernel->owner(ring, hash);
-    if (__builtin_expect(!is_up(view, slot), 0)) {
+    if (__builtin_expect(!is_serving(view, slot), 0)) {
         return locate_among_owners(view, hash, replicas, endpoint_out);
     }
     endpoint_fill(record_of(view, slot), slot, endpoint_out);
@@ -89,7 +98,7 @@ static void locate_group(const struct henge_view *view, const uint64_t *hashes, 
     const struct record *records[GROUP_HASHES];
     henge_ring_owner_many(view->ring->ring, hashes, count, slots);
     for (size_t i = 0; i < count; i++) {
-        if (__builtin_expect(is_up(view, slots[i]), 1)) {
+        if (__builtin_expect(is_serving(view, slots[i]), 1)) {
             records[i] = record_of(view, slots[i]);
             __builtin_prefetch(&records[i]->address);
         } else {

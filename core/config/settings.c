@@ -284,6 +284,14 @@ static const struct setting settings[] = {
          "consider slow is reported. A replica keeps its primaries while its delay is below this. "
          "Raise it above the longest normal round trip; milder "
          "slowdowns then go unnoticed. 0 disables the report."),
+    SETTING("health.serving", health_serving, yes_no, "yes | no", ALWAYS(1),
+            "Whether this node accepts requests from the start. Turn it off if data must be "
+            "loaded first. The node then owns its keys, but routes skip it until the application "
+            "or 'henge set-serving yes' reports that it is ready."),
+    TIME("health.stall_ms", health_stall_ms, 1, 0, 600000, ALWAYS(0),
+         "How long a watchdog of the application may see no progress before routes skip this "
+         "node. Set it above the longest normal pause, and to at least 2000 with a replica; "
+         "requests go to a hung application for that long. 0 turns it off."),
 
     /* ---- managed topology ---- */
     SETTING(

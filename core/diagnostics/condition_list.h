@@ -70,6 +70,7 @@
     SERVICE(FETCH_STALLED, fetch_stalled, WARNING, BY_REPLICA) \
     SERVICE(REPAIR_INCOMPLETE, repair_incomplete, WARNING, BY_REPLICA, .hold_ms = REPAIR_HOLD_MS) \
     SERVICE(BACKLOG_GROWING, backlog_growing, WARNING, BY_REPLICA, .hold_ms = BACKLOG_HOLD_MS) \
+    NODE(MEMBERS_NOT_SERVING, members_not_serving, WARNING, .log_after_ms = ROUTINE_MS) \
     NODE(MEMBERS_FAILING, members_failing, WARNING) \
     NODE(MEMBERS_DEGRADED, members_degraded, WARNING) \
     NODE(MEMBERS_SLOW, members_slow, WARNING) \

@@ -11,7 +11,13 @@
 #include "membership/membership.h"
 
 /* The health marks of a live member (henge/health.h). */
-enum member_trouble { TROUBLE_FAILING = 0, TROUBLE_DEGRADED, TROUBLE_SLOW, TROUBLE_COUNT };
+enum member_trouble {
+    TROUBLE_FAILING = 0,
+    TROUBLE_DEGRADED,
+    TROUBLE_SLOW,
+    TROUBLE_NOT_SERVING,
+    TROUBLE_COUNT
+};
 
 /* A counter whose increments keep a condition active for a while. */
 struct recent_count {
@@ -27,7 +33,8 @@ struct condition_inputs {
     struct recent_count members_rejected, rings_rejected, name_challenges;
     struct head_count owners; /* see majority.h */
     uint32_t troubled[TROUBLE_COUNT];
-    char seeds[128];         /* "a:7946, b:7946, ...", for messages */
+    counter members_not_serving, is_serving; /* for the metrics */
+    char seeds[128];                         /* "a:7946, b:7946, ...", for messages */
     bool has_other_seeds;    /* the configuration names a seed other than this node */
     bool has_requested_join; /* the application has named seeds in a call */
     bool has_unscanned_changes;

@@ -12,6 +12,11 @@
 
 enum { EVIDENCE_LINE_BYTES = 128 };
 
+/* How long the samples of a value have been the same. */
+struct stall_timer {
+    uint64_t value, unchanged_ns;
+};
+
 struct henge_watchdog {
     struct evidence *evidence;
     struct henge_watchdog *next;
@@ -26,6 +31,7 @@ struct henge_watchdog {
 
     /* Gossip thread: the last value of `progress`, and when it was first seen. */
     uint64_t seen_progress, seen_ns;
+    struct stall_timer progress_timer, sync_timer; /* gossip thread: core/faults/serving.c */
 };
 
 struct evidence {

@@ -51,6 +51,13 @@ struct fault_detector {
     bool is_unpublished; /* the node's metadata has no space for the report */
 };
 
+/* core/faults/serving.h */
+struct serving {
+    bool is_wanted; /* by the application */
+    bool is_stalled;
+    uint64_t sample_ns; /* when the watchdogs are sampled next; TIME_NEVER: they are not */
+};
+
 static inline struct fault_report fault_report_of(const struct record *record) {
     return fault_report_read(record_metadata_get(record, FAULT_REPORT_KEY));
 }

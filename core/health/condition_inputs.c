@@ -14,6 +14,9 @@
 
 bool member_has_trouble(const struct record *record, enum member_trouble trouble) {
     const uint32_t marks = record_health_marks(record);
+    if (trouble == TROUBLE_NOT_SERVING) {
+        return (marks & MARK_NOT_SERVING) != 0;
+    }
     if (trouble == TROUBLE_SLOW) {
         return (marks & MARK_FOUND_SLOW) != 0;
     }
@@ -65,6 +68,10 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     }
     if (change->status < HENGE_DEAD) {
         count_troubles(inputs, record, 1);
+    }
+    counter_set(&inputs->members_not_serving, inputs->troubled[TROUBLE_NOT_SERVING]);
+    if (change->slot == 0) {
+        counter_set(&inputs->is_serving, record_is_serving(record));
     }
     inputs->has_unscanned_changes = true;
     inputs->is_zone_load_stale = true;

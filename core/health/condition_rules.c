@@ -408,6 +408,20 @@ static void describe_self_reported(struct troubled troubled, const char *health,
                      (int)strcspn(names->text, ","), names->text);
 }
 
+static bool members_not_serving_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return inputs_of(node)->troubled[TROUBLE_NOT_SERVING] > 0;
+}
+
+static void members_not_serving_describe(const struct henge_node *node,
+                                         struct henge_condition_state *out) {
+    const struct name_list names = troubled_members(node, TROUBLE_NOT_SERVING).names;
+    CONDITION_CAUSE(out, "%u %s alive, but not serving: %s", names.count, members_are(names.count),
+                    names.text);
+    CONDITION_REMEDY(out, "check whether the application there is starting or has hung; once it is "
+                          "ready, run 'henge set-serving yes' there, unless it does that itself");
+}
+
 static bool members_failing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return inputs_of(node)->troubled[TROUBLE_FAILING] > 0;

@@ -151,6 +151,10 @@
     X(JSON_COUNTER, round_trips, durations_count(&to->round_trip), "Probe round trips measured.") \
     X(JSON_COUNTER, round_trips_us, to->round_trip.sum_ns / NS_PER_US, \
       "Sum of the measured round-trip times, in microseconds.") \
+    X(GAUGE, members_not_serving, counter_get(&node->conditions.inputs.members_not_serving), \
+      "Live members that advertise that they are not serving.") \
+    X(GAUGE_NO_JSON, is_serving, counter_get(&node->conditions.inputs.is_serving), \
+      "0 while this node advertises that it is not serving, and otherwise 1.") \
     X(JSON_GAUGE, is_joined, (uint32_t)counter_get(&gossip->is_joined), \
       "1 if this node is a member of a cluster.")
 

@@ -33,7 +33,9 @@ const char *henge_event_cause_text(enum henge_event_cause cause) {
         [HENGE_CAUSE_RESTORED] = "takes its keys back",
         [HENGE_CAUSE_FOUND_SLOW] = "is slow for many members",
         [HENGE_CAUSE_FOUND_FAST] = "answers in time again",
-        [HENGE_CAUSE_MISSING] = "not seen since this node restarted"};
+        [HENGE_CAUSE_MISSING] = "not seen since this node restarted",
+        [HENGE_CAUSE_NOT_SERVING] = "is not serving",
+        [HENGE_CAUSE_SERVING] = "is serving"};
     return (unsigned)cause < sizeof(texts) / sizeof(texts[0]) ? texts[cause] : "";
 }
 
@@ -143,6 +145,9 @@ static enum henge_event_cause update_cause(const struct gossip_node *node,
     if ((changed & MARK_REDUCED) != 0 ||
         (is_reduced && record->weight == 0 && before->weight > 0)) {
         return is_reduced ? HENGE_CAUSE_REDUCED : HENGE_CAUSE_RESTORED;
+    }
+    if ((changed & MARK_NOT_SERVING) != 0) {
+        return (marks & MARK_NOT_SERVING) != 0 ? HENGE_CAUSE_NOT_SERVING : HENGE_CAUSE_SERVING;
     }
     if ((changed & MARK_FOUND_SLOW) != 0) {
         return (marks & MARK_FOUND_SLOW) != 0 ? HENGE_CAUSE_FOUND_SLOW : HENGE_CAUSE_FOUND_FAST;

@@ -4,7 +4,15 @@
  * Otherwise a lookup would route to the address of its previous process. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
+#include "membership/state/record_marks.h"
 #include "membership/state/table.h"
+
+static enum slot_state state_of(const struct member *member) {
+    if (member->status != HENGE_ALIVE) {
+        return SLOT_DOWN;
+    }
+    return record_is_serving(member->record) ? SLOT_SERVING : SLOT_NOT_SERVING;
+}
 
 /* Returns whether the current view contains this generation of the member. */
 static bool is_in_view(const struct gossip_node *node, uint32_t shown_slot,
@@ -20,7 +28,7 @@ void gossip_slots_member_changed(struct gossip_node *node, const struct member_c
     const bool is_shown = !gossip_node_has_readers(node) || is_in_view(node, shown_slot, member);
     live_status_set(node->live_status, change->slot, change->status, member_generation(member),
                     member->version);
-    live_status_up_set(node->live_status, shown_slot, is_shown && change->status == HENGE_ALIVE);
+    live_status_up_set(node->live_status, shown_slot, is_shown ? state_of(member) : SLOT_DOWN);
     node->has_unshown |= !is_shown;
 }
 
@@ -38,7 +46,7 @@ static bool assign(struct gossip_node *node, uint32_t slot, const struct member 
         !slot_map_assign(&node->slots, slot, member->record->name_hash)) {
         return false;
     }
-    live_status_up_set(node->live_status, slot_map_shown(&node->slots, slot), false);
+    live_status_up_set(node->live_status, slot_map_shown(&node->slots, slot), SLOT_DOWN);
     live_status_set(node->live_status, slot, member->status, member_generation(member),
                     member->version);
     node->has_unshown = true;
@@ -70,7 +78,7 @@ void gossip_slots_mark_up(struct gossip_node *node, const struct henge_view *vie
     for (uint32_t index = 0; index < view->count; index++) {
         const struct member *member = table_member(table, view_member_at(view, index)->slot);
         live_status_up_set(node->live_status, view->view_slots->shown_slots[index],
-                           member->status == HENGE_ALIVE);
+                           state_of(member));
     }
     node->has_unshown = false;
 }

@@ -50,6 +50,7 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                 .slow_percent = config->health_slow_percent,
                 .failing_percent = config->health_failing_percent,
                 .shedding_members_percent = config->health_members_percent,
+                .starts_not_serving = config->health_serving == 0,
                 .shared = {[SHARED_REMOVAL_DELAY_MS] = config->ring_removal_delay_ms,
                            [SHARED_POINTS_MAX] = config->ring_points_max,
                            [SHARED_INSTALLED_BYTES_MAX] = config->ring_installed_bytes_max,

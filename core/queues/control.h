@@ -34,6 +34,7 @@ enum control_kind {
     CONTROL_SET_WEIGHT,
     CONTROL_SET_RING_STATE,
     CONTROL_SET_HEALTH,
+    CONTROL_SET_SERVING,
     CONTROL_STORE,         /* store_link.h */
     CONTROL_TOPOLOGY_LINK, /* topology_link.h */
     CONTROL_MAINTAIN,

@@ -14,6 +14,7 @@
 #include "core/roles/node_lifecycle.h"
 #include "core/runtime/view_holders.h"
 #include "core/events/broadcasts.h"
+#include "core/faults/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/conditions.h"
 #include "core/health/down_members.h"
@@ -426,6 +427,9 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     case CONTROL_SET_HEALTH:
         status = set_health(control, now_ns);
         break;
+    case CONTROL_SET_SERVING:
+        status = serving_set(node, control->number != 0, now_ns);
+        break;
     case CONTROL_RECONFIGURE:
         reconfigure(control, now_ns);
         status = HENGE_OK;
@@ -442,7 +446,8 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     }
     role_loop_touch(&role->loop, node->id);
     gossip_node_publish_ordered(node->gossip, now_ns);
-    if (control->kind == CONTROL_EVICT || control->kind == CONTROL_SET_HEALTH) {
+    if (control->kind == CONTROL_EVICT || control->kind == CONTROL_SET_HEALTH ||
+        control->kind == CONTROL_SET_SERVING) {
         conditions_refresh(node, now_ns); /* the caller reads its own write */
     }
     return status;

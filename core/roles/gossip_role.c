@@ -5,6 +5,7 @@
 #include "base/min_max.h"
 #include "core/health/conditions.h"
 #include "core/faults/fault_detector.h"
+#include "core/faults/serving.h"
 #include "core/roles/store_link.h"
 #include "core/events/subscriptions.h"
 #include "core/roles/placement_writer.h"
@@ -258,6 +259,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         membership_backlog(node->gossip->membership, has_backlog);
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
         fault_detector_step(node, now_ns);
+        serving_step(node, now_ns);
         step_node(role, node, now_ns);
         conditions_step(node, now_ns, &loop->outbox);
         loop->key_id = 0;
@@ -267,6 +269,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         struct node_timer timer = gossip_node_timer(node->gossip);
         timer.deadline_ns = time_earlier(timer.deadline_ns, conditions_deadline(node));
         timer.deadline_ns = time_earlier(timer.deadline_ns, fault_detector_deadline(node));
+        timer.deadline_ns = time_earlier(timer.deadline_ns, serving_deadline(node));
         role_loop_timer(loop, node->id, timer, now_ns);
     }
     loop->touched_count -= i;

@@ -4,6 +4,7 @@
 #include "core/node/own_record.h"
 #include "core/events/broadcasts.h"
 #include "core/faults/fault_detector.h"
+#include "core/faults/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/roles/detector_role.h"
 #include "core/health/down_members.h"
@@ -184,6 +185,8 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
         return HENGE_NO_MEMORY;
     }
     env_init(node);
+    serving_init(node, now_ns);
+    condition_inputs_note(node, &(struct member_change){.is_new = true}); /* see on_change */
     if (transport_has_sockets(runtime->transport)) {
         address_watch_init(&node->address_watch, &node->bound, &node->address, node->link);
     }

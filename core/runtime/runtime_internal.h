@@ -186,6 +186,7 @@ struct henge_node {
     struct node_log log;
     struct address_watch address_watch;
     struct fault_detector faults;
+    struct serving serving;
     uint32_t reported_health, storage_health; /* enum henge_health; the worse one is advertised */
     struct conditions conditions;             /* any thread may read `active` */
     struct down_members down;                 /* any thread may read `count` */

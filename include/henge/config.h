@@ -310,6 +310,11 @@ struct henge_config {
     /* ring.even_zones: yes | no (no). A token ring spreads the owners of a key evenly over the
      * zones, such as 2-2-1 instead of 3-1-1. It must be the same on all nodes: docs/ring.md. */
     uint32_t ring_even_zones;
+    /* health.serving: yes | no (yes). The initial value for henge_node_set_serving. */
+    uint32_t health_serving;
+    /* health.stall_ms: 0..600000 (0). The node is not serving while one of its watchdogs
+     * (henge/watchdog.h) has been stalled for this long. 0 turns that off. */
+    uint32_t health_stall_ms;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -80,7 +80,9 @@ enum henge_event_cause {
     HENGE_CAUSE_RESTORED,
     HENGE_CAUSE_FOUND_SLOW, /* reachable, but reported as slow by many members */
     HENGE_CAUSE_FOUND_FAST,
-    HENGE_CAUSE_MISSING /* down members only: not seen since this node restarted */
+    HENGE_CAUSE_MISSING,     /* down members only: not seen since this node restarted */
+    HENGE_CAUSE_NOT_SERVING, /* UPDATED, like the next one: see henge_node_set_serving */
+    HENGE_CAUSE_SERVING
 };
 
 /* An event mask has bit 1 << type set for each selected type. HENGE_EVENTS_ALL is fixed at compile

@@ -19,6 +19,9 @@
  * Members also measure each other. One that answers half of its probes later than health.slow_ms,
  * while others answer on time, is "found slow". This is informational and moves no keys.
  *
+ * A member that is loading data, or is about to restart, should get no requests but keep its keys.
+ * It says that it is not serving, which is independent of its health: see henge_node_set_serving.
+ *
  * Every change raises HENGE_MEMBER_UPDATED on all nodes, with a cause that identifies it.
  *
  * Any application thread may set the health. The accessors read a view (henge/members.h). */
@@ -56,6 +59,20 @@ HENGE_PUBLIC const char *henge_health_text(enum henge_health health);
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_health(struct henge_node *node,
                                                                       enum henge_health health);
 
+/* Advertises whether this node accepts requests. While it does not, routes skip it on every kind of
+ * ring, and no key moves: it loses HENGE_OWNER_UP, so henge_view_locate and henge_ring_pick choose
+ * another owner. If none of a route's live owners is serving, they are all used as if they were.
+ * Primaries and fencing (henge/primary.h) are not affected, and nor are messages to a key's owner.
+ *
+ * The initial value is the setting health.serving. With health.stall_ms, the node also stops
+ * serving while a watchdog (henge/watchdog.h) is stalled. Local routes change before the call
+ * returns. Other nodes follow by gossip, unless they lack HENGE_FEATURE_SERVING (henge/versions.h),
+ * so requests may still arrive. Setting the same value again sends nothing.
+ *
+ * See henge/node.h for threading and for status codes. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_serving(struct henge_node *node,
+                                                                       bool is_serving);
+
 /* The following functions read a view (henge/members.h). A member without HENGE_FEATURE_HEALTH
  * (henge/versions.h) is always HEALTHY and is never found slow. [wait-free] */
 
@@ -65,6 +82,9 @@ HENGE_PUBLIC enum henge_health henge_member_health(const struct henge_member *me
 HENGE_PUBLIC bool henge_member_is_reduced(const struct henge_member *member);
 /* Returns whether the member is reachable but is reported as slow by many other members. */
 HENGE_PUBLIC bool henge_member_is_found_slow(const struct henge_member *member);
+/* Returns false if the member advertises that it is not serving, whatever its status. To route a
+ * request, use henge_view_is_serving, which is more recent. */
+HENGE_PUBLIC bool henge_member_is_serving(const struct henge_member *member);
 
 #ifdef __cplusplus
 }

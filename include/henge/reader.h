@@ -138,6 +138,10 @@ HENGE_PUBLIC uint64_t henge_view_fingerprint(const struct henge_view *view);
  * the view. [wait-free] */
 HENGE_PUBLIC bool henge_view_is_up(const struct henge_view *view, uint32_t slot);
 
+/* Like henge_view_is_up, but also false while the member is not serving (henge/health.h).
+ * [wait-free] */
+HENGE_PUBLIC bool henge_view_is_serving(const struct henge_view *view, uint32_t slot);
+
 /* Returns this node's own slot. [wait-free] */
 HENGE_PUBLIC uint32_t henge_view_self(const struct henge_view *view);
 

@@ -38,9 +38,11 @@ enum { HENGE_ROUTE_OWNERS_MAX = 8, HENGE_NO_SLOT = 0xffff, HENGE_RING_CHOICES_BY
 enum henge_ring_which { HENGE_RING_CURRENT = 0, HENGE_RING_NEXT };
 
 enum {
-    HENGE_OWNER_UP = 1u << 0,          /* was ALIVE when the route was computed */
+    HENGE_OWNER_UP = 1u << 0,          /* was ALIVE, and is not skipped for NOT_SERVING */
     HENGE_OWNER_ZONE_REPEAT = 1u << 1, /* no unused zone was left: shares an earlier owner's zone */
-    HENGE_OWNER_LEAVING = 1u << 2      /* does not own this hash in the next ring */
+    HENGE_OWNER_LEAVING = 1u << 2,     /* does not own this hash in the next ring */
+    /* ALIVE, but not serving (henge/health.h). It is UP only if no live owner is serving. */
+    HENGE_OWNER_NOT_SERVING = 1u << 4
 };
 
 struct henge_route_owner {

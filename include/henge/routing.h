@@ -38,7 +38,8 @@ henge_view_endpoint(const struct henge_view *view, uint32_t slot,
                     struct henge_endpoint *endpoint_out);
 
 /* Returns the endpoint of the first owner that is up, among the `replicas` owners that
- * henge_view_route lists for the hash. Pending owners are not considered.
+ * henge_view_route lists for the hash. Pending owners are not considered. An owner that is not
+ * serving (henge/health.h) is chosen only if no live owner is.
  *
  *   HENGE_INVALID  `replicas` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
  *   HENGE_EMPTY    The ring is empty.

@@ -150,6 +150,7 @@ struct henge_stats {
     uint64_t replica_clock_offset_ms;
     uint64_t replica_keys_unsettled, replica_drops_pending, replica_scans_pending;
     uint64_t replica_garbage_lag_ms, replica_shards_limiting_writes, replica_tombstone_wait_ms;
+    uint64_t members_not_serving, is_serving; /* see henge_node_set_serving */
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -12,9 +12,12 @@
  *     fdatasync(fd);
  *     henge_watchdog_sync_end(watchdog);
  *
+ * With the setting health.stall_ms, a node in any mode also stops serving (henge/health.h) while a
+ * thread has made no progress, or a sync has been running, for that long. Otherwise watchdogs have
+ * no effect in gossip mode, or if topology.stall_ms is 0.
+ *
  * Any thread may use a watchdog, but only one at a time. Watchdogs share no cache line that is
- * written while all is well. They have no effect in gossip mode, or if topology.stall_ms is 0. All
- * functions that take a watchdog ignore NULL. */
+ * written while all is well. All functions that take a watchdog ignore NULL. */
 #ifndef HENGE_WATCHDOG_H
 #define HENGE_WATCHDOG_H
 

@@ -8,6 +8,7 @@
  *                       u16  features: enum henge_feature
  *                       u32  the low half of hash64 of the 12 bytes before
  *     payload version   its low 4 bits, if the features have HEALTH: enum health_mark
+ *                       the next bit, if they also have SERVING: MARK_NOT_SERVING
  *
  * An older member's boot ID is entirely random, and passes the checksum once in 2^32 starts. A boot
  * ID must not change during the lifetime of its process, whereas a payload version only has to
@@ -23,7 +24,8 @@ enum health_mark {
     MARK_HEALTH = 0x3,     /* enum henge_health; 3 counts as FAILING */
     MARK_REDUCED = 0x4,    /* weight or vnodes are lowered because of it */
     MARK_FOUND_SLOW = 0x8, /* slow_reports.h */
-    MARKS_ALL = 0xf
+    MARK_NOT_SERVING = 0x10,
+    MARKS_ALL = 0x1f
 };
 
 /* Embeds the version in a random boot ID. */
@@ -35,6 +37,10 @@ bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_vers
 uint32_t record_features(const struct record *record);
 uint32_t record_health_marks(const struct record *record);
 enum henge_health marks_health(uint32_t marks);
+
+static inline bool record_is_serving(const struct record *record) {
+    return (record_health_marks(record) & MARK_NOT_SERVING) == 0;
+}
 
 /* The lowest payload version, at or above `least`, that has these marks. */
 static inline uint32_t payload_version_marked(uint32_t least, uint32_t marks) {

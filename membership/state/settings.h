@@ -58,6 +58,7 @@ struct membership_settings {
      * ring. */
     uint64_t dead_owner_ns;
     uint32_t slow_percent, failing_percent, shedding_members_percent; /* load_shedding.h */
+    bool starts_not_serving;          /* see membership_set_serving */
     uint32_t shared[SHARED_SETTINGS]; /* as configured; only compared */
     uint32_t publish_delay_ms;        /* how long the owner may delay a new ring */
     bool rejoins_after_eviction;

@@ -399,6 +399,27 @@ Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300
     pair_end(daemons, directory);
 }
 
+/* The mark is a bit of the payload version, in which a released daemon counts its updates. */
+Test(compat, a_released_daemon_always_serves_and_ignores_the_mark, .timeout = 300) {
+    char directory[128];
+    struct daemon daemons[VERSIONS];
+    pair_start(daemons, directory);
+    run_ok(PRESENT, "-s $D/present.sock set-serving no");
+    run_ok(PRESENT, "-s $D/present.sock set-weight 2");
+    wait_number(&daemons[RELEASED], "present", "weight", 2);
+    run_ok(RELEASED, "-s $D/released.sock set-weight 2");
+    wait_number(&daemons[PRESENT], "released", "weight", 2);
+    cr_assert_eq(daemon_info(&daemons[PRESENT], "members_not_serving"), 1);
+    run_ok(RELEASED, "-s $D/released.sock set-weight 3");
+    wait_number(&daemons[PRESENT], "released", "weight", 3);
+    cr_assert_eq(daemon_info(&daemons[PRESENT], "members_not_serving"), 1);
+    cr_assert(daemons_wait_agreement(daemons, VERSIONS));
+    cr_assert_eq(daemon_info(&daemons[RELEASED], "packets_malformed"), 0);
+    run_ok(PRESENT, "-s $D/released.sock lookup key -n 2 | grep -q 'present .* up$'");
+    run_ok(PRESENT, "-s $D/present.sock lookup key -n 2 | grep -q 'present .* skipped'");
+    pair_end(daemons, directory);
+}
+
 /* A whole cluster is killed and starts again in the new version, without seeds. It uses the
  * addresses, generations and tokens that the released version has saved. */
 Test(compat, new_daemons_use_the_data_dir_of_released_ones, .timeout = 300) {

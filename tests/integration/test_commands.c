@@ -58,6 +58,7 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge lookup k -n 99", 2, "99"},
         {"henge lookup \"$(printf '\\377')\"", 2, "UTF-8"},
         {"henge set-weight 101", 2, "101"},
+        {"henge set-serving maybe", 2, "must be yes or no"},
         {"henge set-health ill", 2, "must be healthy, slow or failing"},
         {"henge set-weight", 2, "missing weight: henge set-weight N"},
         {"henge set-meta pair", 2, "pair"},
@@ -244,7 +245,7 @@ Test(commands, all_have_help) {
         "cluster",      "cluster up",    "cluster down", "cluster status", "cluster kill",
         "cluster stop", "cluster start", "drain",        "activate",       "evict",
         "broadcast",    "status",        "check",        "wait",           "explain",
-        "completion",   "top",           "set-health",
+        "completion",   "top",           "set-health",   "set-serving",
     };
     static char all[1 << 16];
     char usage[64];
@@ -318,7 +319,7 @@ Test(commands, print_the_documented_json) {
     expect_keys(answer, "members view self features ring_pending former");
     expect_keys(first, "name address status ring_state zone region role weight vnodes choices "
                        "generation version rtt_us last_seen_ms metadata health_state is_reduced "
-                       "is_found_slow henge_version features");
+                       "is_found_slow is_serving henge_version features");
     cr_assert_str_eq(json_string_value(json_object_get(answer, "self")), "n1");
     cr_assert_str_eq(json_string_value(json_object_get(first, "status")), "ALIVE");
     json_decref(answer);

@@ -174,6 +174,20 @@ Test(verbs, set_health_is_shown_and_moves_keys) {
     end();
 }
 
+Test(verbs, set_serving_is_shown_and_changes_routes) {
+    const char *const flags[] = {DAEMON_PATIENT, "--health-serving", "no", NULL};
+    cr_assert(daemons_cluster(daemons, TWO, directory, flags));
+    wait_output(&daemons[1], "lookup key -n 2", "up, not serving");
+    cr_assert_eq(act(&daemons[1], "set-serving yes"), 0, "%s", output);
+    wait_output(&daemons[0], "lookup key -n 2", "skipped, not serving");
+    wait_output(&daemons[0], "events", "n2  is serving");
+    wait_output(&daemons[1], "members", "not serving");
+    wait_output(&daemons[1], "explain n1", "so routes skip it");
+    wait_output(&daemons[1], "status", "not serving: n1 [members_not_serving]");
+    cr_assert_eq(daemon_info(&daemons[1], "members_not_serving"), 1);
+    end();
+}
+
 /* Runs `henge ring plan` and returns the fingerprint of the ring before or after it. */
 static void plan_ask(const char *changes, const char *when, char fingerprint_out[32]) {
     char words[128];

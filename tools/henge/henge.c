@@ -30,6 +30,7 @@ static const struct verb verbs[] = {
     {"set-meta", "KEY=VALUE...", "set or remove this node's metadata", verb_change},
     {"set-weight", "N", "change this node's share of the ring", verb_change},
     {"set-health", "STATE", "report this node as healthy, slow or failing", verb_change},
+    {"set-serving", "yes|no", "make routes use or skip this node", verb_change},
     {"broadcast", "TEXT", "send a short message to all members", verb_change},
     {"topology", "COMMAND", "inspect or change a managed topology", verb_topology},
 

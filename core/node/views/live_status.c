@@ -4,7 +4,7 @@
 #include "core/node/rings/ring_cache.h"
 #include "ring/ring.h"
 
-enum { UP_BYTES = (SHARED_SLOTS_MAX + 7) / 8 };
+enum { UP_BYTES = RING_SLOT_STATES_BYTES(SHARED_SLOTS_MAX) };
 
 static size_t parts_bytes(uint32_t slots) {
     return (slots + LIVE_STATUS_PART_SLOTS - 1) / LIVE_STATUS_PART_SLOTS *
@@ -77,9 +77,9 @@ void live_status_set_firm(struct live_status *live_status, uint32_t slot) {
     }
 }
 
-void live_status_up_set(struct live_status *live_status, uint32_t number, bool is_up) {
+void live_status_up_set(struct live_status *live_status, uint32_t number, enum slot_state state) {
     if (live_status->up != NULL && number < SHARED_SLOTS_MAX) {
-        ring_slot_set_up(live_status->up, number, is_up);
+        ring_slot_set_state(live_status->up, number, state);
     }
 }
 

@@ -14,6 +14,7 @@
 #define CORE_NODE_VIEWS_LIVE_STATUS_H
 
 #include "base/memory.h"
+#include "ring/ring.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -30,7 +31,7 @@ struct live_status_part {
 };
 
 struct live_status {
-    _Atomic uint8_t *up; /* a bitmap (ring/ring.h): ALIVE, at the newest view's address */
+    _Atomic uint8_t *up; /* see ring_slot_state; down unless ALIVE at the newest view's address */
     _Atomic(struct live_status_part *) *parts;
     uint32_t slots;                    /* the maximum number */
     const struct runtime_clock *clock; /* for last_seen_ns; NULL: the system's monotonic clock */
@@ -69,7 +70,7 @@ void live_status_set(struct live_status *live_status, uint32_t slot, uint8_t sta
 /* Gossip thread. Sets LIVE_STATUS_FIRM until the status or the incarnation changes. */
 void live_status_set_firm(struct live_status *live_status, uint32_t slot);
 /* Gossip thread. `number`: the slot in rings, or HENGE_NO_SLOT. */
-void live_status_up_set(struct live_status *live_status, uint32_t number, bool is_up);
+void live_status_up_set(struct live_status *live_status, uint32_t number, enum slot_state state);
 /* Detector thread. An rtt_us of 0 keeps the previous measurement. */
 void live_status_contact(struct live_status *live_status, uint32_t slot, uint64_t now_ns,
                          uint32_t rtt_us);

@@ -31,6 +31,9 @@ henge_unit_test(test_gray_failures TIER quick
     SOURCES test_detection.c test_eviction.c test_health.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+henge_unit_test(test_serving TIER ci
+    SOURCES test_serving.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation)
 henge_unit_test(test_network_faults TIER quick
     SOURCES test_network_faults.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)

@@ -1,5 +1,6 @@
 /* tests/unit/managed/test_following.c - sessions and messages that follow a key's primary. */
 #include "tests/unit/managed/fleet.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 
 TestSuite(managed_following, .timeout = 240);
@@ -10,6 +11,36 @@ static uint32_t primary_of(struct fleet *fleet, uint32_t key) {
     const uint32_t slot = henge_view_primary(view, fleet->hashes[key], NULL);
     henge_reader_end(fleet->members[0].reader);
     return slot;
+}
+
+static uint32_t count_routes_avoiding_primary(struct fleet *fleet, size_t replicas) {
+    const struct henge_view *view;
+    struct henge_route route;
+    uint32_t count = 0;
+    henge_reader_begin(fleet->members[0].reader, &view);
+    for (uint32_t key = 0; key < FLEET_KEYS; key++) {
+        cr_assert_eq(henge_view_route(view, fleet->hashes[key], replicas, &route), HENGE_OK);
+        cr_assert_eq(route.owners[0].slot, henge_view_primary(view, fleet->hashes[key], NULL));
+        count += (route.owners[0].flags & HENGE_OWNER_UP) == 0;
+    }
+    henge_reader_end(fleet->members[0].reader);
+    return count;
+}
+
+Test(managed_following, a_member_that_is_not_serving_stays_the_primary, TIER_CI) {
+    for (int placement = HENGE_PLACEMENT_RING; placement <= HENGE_PLACEMENT_PARTITIONS;
+         placement++) {
+        struct fleet *fleet = fleet_create(1, NULL);
+        fleet->config.topology_placement = (enum henge_placement)placement;
+        const uint64_t epoch = fleet_status(fleet_form(fleet, 4), 0).epoch;
+        cr_assert_eq(henge_node_set_serving(fleet->members[3].node, false), HENGE_OK);
+        fleet_run(fleet, 20000);
+        cr_expect_gt(count_routes_avoiding_primary(fleet, 3), 0);
+        cr_expect_eq(count_routes_avoiding_primary(fleet, 1), 0, "there is no other owner");
+        cr_expect_eq(fleet_status(fleet, 0).epoch, epoch);
+        cr_expect_eq(fleet_write(fleet, 1), FLEET_KEYS);
+        fleet_destroy(fleet);
+    }
 }
 
 struct session_set {

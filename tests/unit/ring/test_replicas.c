@@ -154,7 +154,7 @@ static void check_slots(const struct henge_ring *ring, uint64_t hash, size_t cou
 Test(replicas, use_every_zone_before_they_repeat_one) {
     struct memory memory;
     memory_init(&memory, NULL);
-    _Atomic uint8_t up[1] = {0x1f};
+    _Atomic uint8_t up[2] = {0x0f, 0x01};
     const struct token_source source = {.fill = fill_by_slot};
     const struct ring_parameters parameters = {.version = 9, .up_by_slot = up, .tokens = &source};
     struct henge_ring *ring = NULL;
@@ -170,10 +170,10 @@ Test(replicas, use_every_zone_before_they_repeat_one) {
     check_slots(ring, UINT64_MAX, 2, "ac"); /* after the last point comes the first */
 
     /* Liveness is read at lookup time. It does not change the order. */
-    ring_slot_set_up(up, 2, false);
-    ring_slot_set_up(up, 1, false);
+    ring_slot_set_state(up, 2, SLOT_DOWN);
+    ring_slot_set_state(up, 1, SLOT_DOWN);
     check_slots(ring, 0, 4, "ac-b*-d*");
-    ring_slot_set_up(up, 2, true);
+    ring_slot_set_state(up, 2, SLOT_SERVING);
     check_slots(ring, 0, 4, "acb*-d*");
     ring_destroy(&memory, ring);
 }

@@ -151,11 +151,11 @@ Test(pick, returns_the_first_owner_that_is_up_and_not_overloaded) {
     cr_assert_eq(henge_ring_pick(ring, hash, 3, load, 12), order[1]);
     cr_assert_eq(henge_ring_pick(ring, hash, 3, load, 5), order[1], "the least");
     cr_assert_eq(henge_ring_pick(ring, hash, 1, load, 5), order[0], "nobody else was asked for");
-    ring_slot_set_up(up, order[1], false);
+    ring_slot_set_state(up, order[1], SLOT_DOWN);
     cr_assert_eq(henge_ring_pick(ring, hash, 3, load, 12), order[2]);
     cr_assert_eq(henge_ring_pick(ring, hash, 3, load, 5), order[2]);
-    ring_slot_set_up(up, order[0], false);
-    ring_slot_set_up(up, order[2], false);
+    ring_slot_set_state(up, order[0], SLOT_DOWN);
+    ring_slot_set_state(up, order[2], SLOT_DOWN);
     cr_assert_eq(henge_ring_pick(ring, hash, 3, load, 50), HENGE_NO_SLOT);
     cr_assert_eq(henge_ring_pick(ring, hash, 0, load, 50), HENGE_NO_SLOT);
     ring_destroy(&memory, ring);

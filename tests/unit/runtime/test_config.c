@@ -47,6 +47,7 @@ static const struct number_key {
     {"health.failing_percent", 0, 100, 0},
     {"health.members_percent", 0, 50, 25},
     {"health.slow_ms", 0, 60000, 100},
+    {"health.stall_ms", 0, 600000, 0},
     {"topology.out_after_s", 0, 2592000, 600},
     {"topology.replicas", 1, 8, 3},
     {"topology.init_members", 0, 65534, 0},
@@ -280,7 +281,7 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     }
     struct fixture untouched = config_fresh();
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 36; /* settings that are no numbers */
+    size_t others = 37; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
 }

@@ -309,6 +309,12 @@ enum henge_status henge_node_set_health(struct henge_node *node, enum henge_heal
     return (enum henge_status)fake.set_status;
 }
 
+enum henge_status henge_node_set_serving(struct henge_node *node, bool is_serving) {
+    (void)node;
+    (void)is_serving;
+    return (enum henge_status)fake.set_status;
+}
+
 /* Every member is healthy, and too old to tell its version. */
 
 const char *henge_health_text(enum henge_health health) {
@@ -318,6 +324,11 @@ const char *henge_health_text(enum henge_health health) {
 enum henge_health henge_member_health(const struct henge_member *member) {
     (void)member;
     return HENGE_HEALTHY;
+}
+
+bool henge_member_is_serving(const struct henge_member *member) {
+    (void)member;
+    return true;
 }
 
 bool henge_member_is_reduced(const struct henge_member *member) {

@@ -56,6 +56,7 @@ Test(json, members_have_the_documented_keys) {
                 "\"generation\": 1700000000000000, \"version\": 3, \"rtt_us\": 120, "
                 "\"last_seen_ms\": null, \"metadata\": {\"disk\": \"ssd\"}, "
                 "\"health_state\": \"healthy\", \"is_reduced\": false, \"is_found_slow\": false, "
+                "\"is_serving\": true, "
                 "\"henge_version\": \"\", \"features\": []}], \"view\": 12, "
                 "\"self\": \"n1\", \"features\": [], \"ring_pending\": false}\n");
 }

@@ -84,6 +84,7 @@ static const char *managed_remark(const char *verb) {
          "it gets ranges again, unless it was taken out on request; see 'henge topology show'"},
         {"set-weight",
          "'henge topology show' has the weights in effect, and any change in progress"},
+        {"set-serving", "this affects routes, but moves no primaries"},
         {"set-health", "health moves no ranges; 'henge topology drain NAME' does"}};
     for (size_t i = 0; i < sizeof(remarks) / sizeof(remarks[0]); i++) {
         if (strcmp(remarks[i][0], verb) == 0) {

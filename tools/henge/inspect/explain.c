@@ -168,7 +168,11 @@ static void owners_explain(const json_t *document, FILE *out) {
     const json_t *element;
     json_array_foreach(json_object_get(document, "owners"), index, element) {
         const char *name = json_text(element, "name", "?");
-        if (!json_flag(element, "up")) {
+        if (json_flag(element, "not_serving")) {
+            fprintf(out, "%s is not serving, %s.\n", name,
+                    json_flag(element, "up") ? "but nor is any other owner, so routes still use it"
+                                             : "so routes skip it");
+        } else if (!json_flag(element, "up")) {
             fprintf(out, "%s is down but still in the ring; 'henge explain %s' shows why.\n", name,
                     name);
         }

@@ -77,6 +77,11 @@ static void present_explain(const json_t *member, FILE *out) {
         fprintf(out, "It reports that it is %s; 'henge set-health healthy' on it clears that.\n",
                 json_text(member, "health_state", "?"));
     }
+    if (json_is_false(json_object_get(member, "is_serving"))) {
+        fputs("It reports that it is not serving, so routes skip it. Unless its application has\n"
+              "stalled, 'henge set-serving yes' on it clears that.\n",
+              out);
+    }
     if (json_flag(member, "is_found_slow")) {
         fputs("It is reachable, but answers many members later than health.slow_ms. Check its\n"
               "host's CPU and network, or run 'henge set-health slow' on it to shed load.\n",

@@ -34,6 +34,7 @@ void show_info(const json_t *document, FILE *out) {
                                              "label",
                                              "topology_epoch",
                                              "members_suspect",
+                                             "members_not_serving",
                                              "members_dead",
                                              "health",
                                              "insecure",

@@ -1,5 +1,5 @@
 /* changes.c - the commands that change the daemon's node or its membership, or send a message to
- * all members: join, leave, set-meta, set-weight, set-health, broadcast, drain and activate. Each
+ * all members: join, leave, the four set- commands, broadcast, drain and activate. Each
  * row of the table describes one command's arguments and output. */
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
@@ -85,6 +85,18 @@ static error_t take_health(json_t *request, char *argument, struct argp_state *s
     return EINVAL;
 }
 
+static error_t take_serving(json_t *request, char *argument, struct argp_state *state) {
+    if (json_object_get(request, "is_serving") != NULL) {
+        return ARGP_ERR_UNKNOWN;
+    }
+    if (strcmp(argument, "yes") != 0 && strcmp(argument, "no") != 0) {
+        argp_error(state, "the state must be yes or no, not \"%s\"", argument);
+        return EINVAL;
+    }
+    json_put_bool(request, "is_serving", strcmp(argument, "yes") == 0);
+    return 0;
+}
+
 static error_t take_text(json_t *request, char *argument, struct argp_state *state) {
     json_t *text = json_string(argument);
     if (json_object_get(request, "text") != NULL) {
@@ -128,6 +140,12 @@ static const struct change {
      "node sheds all of them, unless too many members are unhealthy. The health.* "
      "settings control this policy. Under a managed topology, no keys move, but a failing "
      "member is marked down if others can take over."},
+    {"set-serving", take_serving, "yes|no", "missing state: henge set-serving yes or no", false,
+     "has updated its serving state",
+     "Advertises whether this node accepts requests, until it is set again or the daemon "
+     "restarts with the value of health.serving. Routes skip a node that is not serving, "
+     "unless no live owner of the key is. No keys move. 'yes' does not override a watchdog "
+     "that has stalled."},
     {"broadcast", take_text, "TEXT", "missing text: henge broadcast TEXT", false,
      "has sent the broadcast",
      "Sends a message of up to 512 bytes to all live members. henged logs the message, "

@@ -1,0 +1,72 @@
+/* core/faults/serving.c - see serving.h. */
+#include "core/faults/serving.h"
+#include "base/log.h"
+#include "base/min_max.h"
+
+#define SAMPLE_MIN_NS (10 * NS_PER_MS)
+enum { SAMPLES_PER_STALL = 4 };
+
+void serving_init(struct henge_node *node, uint64_t now_ns) {
+    node->serving = (struct serving){
+        .is_wanted = node->config.health_serving != 0,
+        .sample_ns = node->config.health_stall_ms != 0 ? now_ns : TIME_NEVER,
+    };
+}
+
+static enum henge_status advertise(struct henge_node *node, bool is_wanted, bool is_stalled,
+                                   uint64_t now_ns) {
+    node->gossip->now_ns = now_ns;
+    const enum henge_status status =
+        membership_set_serving(node->gossip->membership, is_wanted && !is_stalled, now_ns);
+    if (status == HENGE_OK) {
+        node->serving.is_wanted = is_wanted;
+        node->serving.is_stalled = is_stalled;
+    }
+    return status;
+}
+
+enum henge_status serving_set(struct henge_node *node, bool is_wanted, uint64_t now_ns) {
+    return advertise(node, is_wanted, node->serving.is_stalled, now_ns);
+}
+
+/* Returns how long `value` has been unchanged, unless it is 0, which means idle. A late sample counts
+ * as one interval, because a pause of the whole process says nothing about the application. */
+static uint64_t sample(struct stall_timer *timer, uint64_t value, uint64_t interval_ns) {
+    timer->unchanged_ns =
+        value != 0 && value == timer->value ? timer->unchanged_ns + interval_ns : 0;
+    timer->value = value;
+    return timer->unchanged_ns;
+}
+
+static uint64_t longest_stall_ns(const struct evidence *evidence, uint64_t interval_ns) {
+    uint64_t longest_ns = 0;
+    for (struct henge_watchdog *watchdog = evidence_watchdogs(evidence); watchdog != NULL;
+         watchdog = watchdog->next) {
+        const uint64_t progress = counter_get(&watchdog->progress);
+        const uint64_t thread_ns =
+            sample(&watchdog->progress_timer, progress % 2 != 0 ? progress : 0, interval_ns);
+        const uint64_t sync_ns =
+            sample(&watchdog->sync_timer, counter_get(&watchdog->sync_ns), interval_ns);
+        longest_ns = max_of(longest_ns, max_of(thread_ns, sync_ns));
+    }
+    return longest_ns;
+}
+
+void serving_step(struct henge_node *node, uint64_t now_ns) {
+    struct serving *serving = &node->serving;
+    if (now_ns < serving->sample_ns) {
+        return;
+    }
+    const uint64_t stall_ns = node->config.health_stall_ms * NS_PER_MS;
+    const uint64_t interval_ns =
+        min_of(max_of(stall_ns / SAMPLES_PER_STALL, SAMPLE_MIN_NS), FAULT_SAMPLE_NS);
+    serving->sample_ns = now_ns + interval_ns;
+    const bool is_stalled = longest_stall_ns(&node->env.evidence, interval_ns) >= stall_ns;
+    /* If memory is short, the next sample tries again. */
+    if (is_stalled != serving->is_stalled &&
+        advertise(node, serving->is_wanted, is_stalled, now_ns) == HENGE_OK) {
+        log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name,
+                  is_stalled ? "not serving: a watchdog has seen no progress for health.stall_ms"
+                             : "all watchdogs see progress again");
+    }
+}
