@@ -18,7 +18,8 @@ henge_room(membership
         protocol/lifecycle/join.c protocol/lifecycle/join_progress.c protocol/lifecycle/leave.c
         protocol/lifecycle/name_conflict.c protocol/lifecycle/partition_healing.c
         protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
-        protocol/liveness/absence.c protocol/liveness/flap_damping.c
+        protocol/liveness/absence.c protocol/liveness/challenge.c
+        protocol/liveness/flap_damping.c
         protocol/liveness/load_shedding.c protocol/liveness/member_check.c
         protocol/liveness/refutation.c protocol/liveness/return_notice.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
@@ -30,8 +31,8 @@ henge_room(membership
         state/change.c state/cluster_merge.c state/dissemination_bound.c state/forgetting.c
         state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/node_state.c state/precedence.c state/record.c state/record_marks.c
-        state/record_store.c state/suspicion.c state/table.c state/targets.c state/tombstones.c
-        state/topology_blob.c
+        state/record_store.c state/sides.c state/suspicion.c state/table.c state/targets.c
+        state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
     LINK base
     # No fused multiply-add, so that simulations are reproducible across compilers and machines.

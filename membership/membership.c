@@ -21,6 +21,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     struct node_state *state = &membership->state;
     bool is_initialized = node_state_init(state, settings, observer, store, memory, now_ns);
     suspicions_init(state);
+    challenges_init(&membership->challenges, state);
     gossip_init(&membership->gossip, state);
     anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
@@ -49,6 +50,7 @@ void membership_destroy(struct membership *membership) {
     }
     struct node_state *state = &membership->state;
     return_notices_deinit(&membership->return_notices, state);
+    challenges_deinit(&membership->challenges, state);
     comparison_deinit(&membership->comparison, state);
     slow_reports_deinit(&membership->slow_reports, state);
     identity_queries_deinit(&membership->identity_queries, state);
@@ -415,6 +417,14 @@ uint64_t membership_fingerprint_since(const struct membership *membership) {
 
 bool membership_is_suspecting(const struct membership *membership) {
     return membership->state.suspicions.count > 0;
+}
+
+uint64_t membership_healing_until(const struct membership *membership) {
+    const struct membership_settings *settings = &membership->state.settings;
+    const uint64_t revived_ns = membership->sides.revived_ns;
+    return revived_ns == 0 ? 0
+                           : revived_ns + settings->rejoin_hold_ns +
+                                 RETURNS_PERIODS * settings->probe_period_ns;
 }
 
 uint64_t membership_dissemination_bound_ns(const struct membership *membership) {

@@ -237,6 +237,8 @@ uint64_t membership_fingerprint(const struct membership *membership);
 uint64_t membership_fingerprint_since(const struct membership *membership);
 /* True while any suspicion is pending. Ring publication waits for the outcome. */
 bool membership_is_suspecting(const struct membership *membership);
+/* Until this time, members are returning from a partition or ending their rejoin holds. */
+uint64_t membership_healing_until(const struct membership *membership);
 /* D: the time for an update to reach all members with probability 1 - 10^-6 at 10% packet loss. */
 uint64_t membership_dissemination_bound_ns(const struct membership *membership);
 /* The minimum suspicion timeout at the current cluster size. */

@@ -19,6 +19,7 @@
 #include "membership/protocol/liveness/absence.h"
 #include "membership/protocol/dissemination/anti_entropy.h"
 #include "membership/protocol/dissemination/broadcast.h"
+#include "membership/protocol/liveness/challenge.h"
 #include "membership/protocol/dissemination/comparison.h"
 #include "membership/protocol/dissemination/death_times.h"
 #include "membership/protocol/liveness/flap_damping.h"
@@ -46,6 +47,7 @@
 #include "membership/state/leave_proof.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
+#include "membership/state/sides.h"
 
 /* The last pause of this process, by its own clock. */
 struct pause {
@@ -63,6 +65,7 @@ struct membership {
     struct absence absence;
     struct anti_entropy anti_entropy;
     struct broadcasts broadcasts;
+    struct challenges challenges;
     struct comparison comparison;
     struct death_times death_times;
     struct eviction_notice eviction_notice;
@@ -78,6 +81,7 @@ struct membership {
     struct return_notices return_notices;
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
+    struct sides sides;
     struct slow_reports slow_reports;
     struct identity_queries identity_queries;
     struct suspicion_check suspicion_check;

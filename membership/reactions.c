@@ -4,6 +4,7 @@
  * `react` runs all reactions to an update about another member. membership_apply_to_self does so
  * for an update about this node, and membership_forget for a member that leaves the table. */
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/suspicion.h"
@@ -192,17 +193,34 @@ static bool is_held_back(struct membership *membership, const struct update *upd
                                        fields, incoming->header.source_name_hash);
 }
 
-/* True for a DEAD that may come from the other side of a partition. Like a DEAD in a peer's table,
- * it only starts a suspicion. */
-static bool is_stale_death(const struct membership *membership, const struct update *update,
-                           const struct incoming_message *incoming) {
+/* Returns the subject of a SUSPECT or DEAD that may be out of date, and NO_SLOT for any other update.
+ * A peer's table may be of any age, and gossip may come from the other side of a partition. */
+static uint32_t subject_of_stale_report(const struct membership *membership,
+                                        const struct update *update, enum merge_origin origin,
+                                        uint64_t sender) {
     const struct node_state *state = &membership->state;
-    const uint64_t sender = incoming->header.source_name_hash;
-    if (update->liveness.status != HENGE_DEAD || update->name_hash == sender) {
-        return false;
+    const uint8_t status = update->liveness.status;
+    if ((status != HENGE_SUSPECT && status != HENGE_DEAD) || update->name_hash == sender) {
+        return NO_SLOT;
     }
     const uint32_t slot = table_find(&state->table, update->name_hash);
-    return slot != NO_SLOT && absence_doubts_death(&membership->absence, state, slot, sender);
+    return slot != NO_SLOT && (origin == MERGE_SYNC ||
+                               sides_doubt(&membership->sides, state, slot, update, sender))
+               ? slot
+               : NO_SLOT;
+}
+
+/* A stale report does not count against an ALIVE member until that has been challenged. Returns
+ * true if it must not be merged now. */
+static bool defer_report(struct membership *membership, uint32_t slot, const struct update *update,
+                         uint64_t sender) {
+    struct node_state *state = &membership->state;
+    const struct member *member = member_at(state, slot);
+    return state->settings.profile->is_suspicion_verified && !MUTANT(STALE_REPORTS_MERGED) &&
+           member->status == HENGE_ALIVE &&
+           member_generation(member) == update->liveness.generation &&
+           member->version <= update->liveness.version &&
+           challenges_defer(&membership->challenges, state, update, sender);
 }
 
 /* The fields of the update's record, or NULL if it has none. */
@@ -241,11 +259,15 @@ static struct merge_result merge_received(struct membership *membership,
         resumption_holds_back(state, update, fields)) {
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
-    if (origin == MERGE_GOSSIP && is_stale_death(membership, update, incoming)) {
-        origin = MERGE_SYNC;
+    const uint64_t sender = incoming->header.source_name_hash;
+    const uint32_t subject = subject_of_stale_report(membership, update, origin, sender);
+    if (subject != NO_SLOT && defer_report(membership, subject, update, sender)) {
+        return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
-    struct merge_result result =
-        merge_update(state, update, fields, origin, incoming->header.source_name_hash);
+    if (subject != NO_SLOT && update->liveness.status == HENGE_DEAD) {
+        origin = MERGE_SYNC; /* so that it counts only as a suspicion */
+    }
+    struct merge_result result = merge_update(state, update, fields, origin, sender);
     state->counters.updates_applied += result.outcome == MERGE_CHANGED;
     const struct merge_cause cause = {
         .update = update, .fields = fields, .origin = origin, .incoming = incoming};

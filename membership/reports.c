@@ -47,6 +47,10 @@ static void note_alive(struct membership *membership, const struct member *membe
         membership->anti_entropy.wanted_slot = report->slot;
     } else if (report->generation == known && report->version > member->version &&
                member->status != HENGE_LEFT) {
+        /* A member that returns probably knows of others. */
+        if (member->status == HENGE_DEAD && !membership->state.settings.profile->is_sync_full) {
+            membership->anti_entropy.wanted_slot = report->slot;
+        }
         /* Pings do not show that a member has left, so LEFT stays valid within its generation. */
         (void)merge_status(membership, member, report->version, HENGE_ALIVE, MERGE_DIRECT);
     }

@@ -1,5 +1,5 @@
 /* membership/returns.c - handles the return of a member that was considered dead, both on the nodes
- * that observe it and on the member itself. Connects absence.h, return_notice.h, resumption.h,
+ * that observe it and on the member itself. Connects sides.h, absence.h, return_notice.h, resumption.h,
  * death_times.h and flap_damping.h. */
 #include "membership/membership_internal.h"
 #include "membership/state/dissemination_bound.h"
@@ -21,19 +21,20 @@ static bool may_be_forgotten(const struct membership *membership, const struct m
 }
 
 static void notice_schedule(struct membership *membership, const struct member *member,
-                            const struct member_transition *transition, uint32_t side) {
+                            const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     const bool is_refuted = transition_refutes_death(transition);
+    const struct own_side side = absence_side(&membership->absence, &membership->sides, state);
     /* Older releases see only the status, and would accept a DEAD from a minority at face value. */
-    const bool is_authoritative =
-        is_refuted && 2 * side > membership->absence.partition.size && side > 1;
+    const bool is_authoritative = is_refuted && side.is_majority && side.members > 1;
     const struct return_notice notice = {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), is_refuted ? transition->before.version : 0,
                      is_authoritative ? HENGE_DEAD : HENGE_ALIVE},
         .dead_ms = transition_ends_death(transition) ? update_age_ms(transition->before_age_ns)
                                                      : UINT32_MAX,
-        .side = (uint16_t)side,
+        .voters = (uint16_t)side.voters,
+        .side = (uint16_t)side.members,
         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
@@ -43,7 +44,6 @@ static void react_to_arrival(struct membership *membership, uint32_t slot,
                              const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     const struct member *member = member_at(state, slot);
-    const uint64_t name_hash = member->record->name_hash;
     const bool is_new = transition_admits(transition);
     const bool was_dead = transition_ends_death(transition);
     if (was_dead && membership->topology != NULL) {
@@ -54,10 +54,10 @@ static void react_to_arrival(struct membership *membership, uint32_t slot,
     /* An ordinary join or restart needs no notice. */
     if (!transition_refutes_death(transition) && !is_found) {
         if (is_new) {
-            absence_discovered(&membership->absence, state, name_hash);
+            sides_discovered(&membership->sides, state, slot);
         }
         if (was_dead) {
-            absence_recovered(&membership->absence, state);
+            sides_recovered(&membership->sides, state, slot);
         }
         return;
     }
@@ -66,20 +66,18 @@ static void react_to_arrival(struct membership *membership, uint32_t slot,
     if (was_dead && transition->is_before_unconfirmed) {
         return;
     }
-    absence_returned(&membership->absence, state, name_hash,
-                     is_new ? TIME_NEVER : transition->before_age_ns);
-    notice_schedule(membership, member, transition, absence_side(&membership->absence, state));
+    sides_returned(&membership->sides, state, slot,
+                   is_new ? TIME_NEVER : transition->before_age_ns);
+    notice_schedule(membership, member, transition);
 }
 
 void returns_react(struct membership *membership, uint32_t slot,
                    const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     if (transition_is_death(transition)) {
-        const uint32_t live_before = table_size(&state->table) + 1;
-        absence_lost(&membership->absence, state, live_before);
+        sides_lost(&membership->sides, state, slot);
     } else if (transition_clears_suspicion(transition) && transition->before_age_ns > 0) {
-        absence_refuted(&membership->absence, state, member_at(state, slot)->record->name_hash,
-                        transition->before_age_ns);
+        sides_refuted(&membership->sides, state, slot, transition->before_age_ns);
     } else if (transition_ends_death(transition) ||
                (transition_admits(transition) && transition->after.status < HENGE_DEAD)) {
         react_to_arrival(membership, slot, transition);
@@ -101,7 +99,8 @@ static void absence_apply(struct membership *membership, struct absence_result r
 void returns_declared_dead(struct membership *membership, const struct update *death,
                            uint64_t sender) {
     absence_apply(membership,
-                  absence_declared_dead(&membership->absence, &membership->state, death, sender),
+                  absence_declared_dead(&membership->absence, &membership->sides,
+                                        &membership->state, death, sender),
                   sender);
 }
 
@@ -139,7 +138,9 @@ void returns_receive_notice(struct membership *membership, const struct update *
     if ((kind == NOTICE_RETURNED || kind == NOTICE_FOUND) &&
         update->liveness.generation == member_generation(member_own(state))) {
         return_notice_acknowledge(state, update, incoming);
-        absence_apply(membership, absence_notified(&membership->absence, state, update, sender),
-                      sender);
+        absence_apply(
+            membership,
+            absence_notified(&membership->absence, &membership->sides, state, update, sender),
+            sender);
     }
 }

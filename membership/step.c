@@ -1,5 +1,6 @@
 /* membership/step.c - timers: steps each protocol module in order, and computes the next
  * deadline. */
+#include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/isolation.h"
@@ -31,6 +32,10 @@ static void check_suspicions(struct membership *membership, uint64_t watermark_n
             if (!membership_declare_dead(membership, slot)) {
                 scan.next_ns = state->now_ns + RETRY_NS;
             }
+        } else if (action == SUSPICION_CHALLENGE) {
+            if (challenge_send(state, slot, member_at(state, slot)->version)) {
+                suspicion_challenged(state, slot);
+            }
         } else if (action == SUSPICION_FIRM) {
             state->observer.on_firm_suspicion(state->observer.context, slot);
         } else if (action == SUSPICION_QUERY) {
@@ -38,6 +43,12 @@ static void check_suspicions(struct membership *membership, uint64_t watermark_n
         } else {
             recheck_suspect(membership, slot);
         }
+    }
+}
+
+static void accept_deferred_report(void *context, const struct update *suspicion) {
+    if (!MUTANT(DEFERRED_REPORTS_DROPPED)) {
+        (void)membership_merge(context, suspicion, MERGE_GOSSIP);
     }
 }
 
@@ -146,6 +157,8 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
         if (isolation_check(state)) {
             repeat_suspicions(membership);
         }
+        challenges_step(&membership->challenges, state, watermark_ns, accept_deferred_report,
+                        membership);
         check_suspicions(membership, watermark_ns);
         suspicion_check_step(&membership->suspicion_check, state);
     }
@@ -195,6 +208,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER : isolation_deadline(&membership->state),
         is_gone ? TIME_NEVER
                 : suspicion_check_deadline(&membership->suspicion_check, &membership->state),
+        is_gone ? TIME_NEVER : membership->challenges.due_ns,
         is_gone ? TIME_NEVER : membership->state.suspicions.next_ns,
         is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
         is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),

@@ -48,21 +48,9 @@ static void abandon(struct detector *detector, struct probe *probe) {
     detector->counters.probes_abandoned++;
 }
 
-/* The held status to send to the target. A verification may start before gossip has marked the
- * target SUSPECT in the detector. */
-static struct held held_of_target(const struct detector *detector, const struct probe *probe,
-                                  const struct peer *peer) {
-    if (!is_periodic(detector, probe) && !probe->is_hinted &&
-        detector->settings.profile->has_buddy_notice &&
-        peers_known(&detector->peers, peer)->version <= probe->target.version) {
-        return (struct held){.flags = HELD_SUSPECT, .version = probe->target.version};
-    }
-    return send_held(detector, peer);
-}
-
 static void send_direct(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
-    const struct held held = held_of_target(detector, probe, peer);
+    const struct held held = send_held(detector, peer);
     const uint32_t sequence = send_next_sequence(detector);
     if (!send_ping(detector, peer, sequence, &held)) {
         probe->next_ns = detector->now_ns + schedule_retry(detector);
@@ -181,7 +169,7 @@ void probing_refused(struct detector *detector, struct probe *probe) {
 /* Starts the indirect stage, which lasts at least one timeout even if this step is late. */
 static void go_indirect(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
-    const struct held held = held_of_target(detector, probe, peer);
+    const struct held held = send_held(detector, peer);
     const uint64_t least_ns = detector->now_ns + probe->timeout_ns + schedule_backlogs(detector);
     probe->stage = PROBE_INDIRECT;
     probe->end_ns = probe->end_ns < least_ns ? least_ns : probe->end_ns;
@@ -207,7 +195,7 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
         return false;
     }
     const struct peers *peers = &detector->peers;
-    const struct held held = held_of_target(detector, probe, peers_at(peers, probe->target.slot));
+    const struct held held = send_held(detector, peers_at(peers, probe->target.slot));
     probe->is_extended = true;
     probe->stage = PROBE_INDIRECT;
     probe->end_ns = probe->next_ns =
@@ -364,7 +352,7 @@ static void advance(struct detector *detector, struct probe *probe, uint64_t wat
     case PROBE_INDIRECT:
         if (is_due && detector->now_ns < probe->end_ns) {
             const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
-            const struct held held = held_of_target(detector, probe, peer);
+            const struct held held = send_held(detector, peer);
             send_retry(detector, probe, peer, &held);
         } else if (is_due) {
             conclude_if_drained(detector, probe, watermark_ns);

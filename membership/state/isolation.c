@@ -16,6 +16,20 @@ void isolation_paused(struct node_state *state, uint64_t gap_ns) {
     *received_ns = state->now_ns - *received_ns > gap_ns ? *received_ns + gap_ns : state->now_ns;
 }
 
+/* Losing routers does not isolate a node, unless the cluster consists of routers. */
+static uint32_t own_suspects(const struct node_state *state) {
+    const struct suspicions *suspicions = &state->suspicions;
+    const bool has_owners =
+        state->table.owners[HENGE_ALIVE] + state->table.owners[HENGE_SUSPECT] > 0;
+    uint32_t count = 0;
+    for (uint32_t id = 0; id < suspicions->reached; id++) {
+        const uint32_t slot = suspicions->entries[id].slot;
+        count += slot != NO_SLOT && suspicion_has(suspicions, id, state->name_hash) &&
+                 (!has_owners || member_at(state, slot)->record->weight > 0);
+    }
+    return count;
+}
+
 /* A node that receives nothing stays isolated, even if the deaths that it has declared make the
  * cluster look small. */
 static bool is_isolated(const struct node_state *state) {
@@ -36,7 +50,7 @@ static bool is_isolated(const struct node_state *state) {
     if (isolation->failed < ISOLATION_FAILED_MIN) {
         return false;
     }
-    uint32_t own = suspicions_by(&state->suspicions, state->name_hash);
+    uint32_t own = own_suspects(state);
     return own > ISOLATION_OWN_MAX || 3 * own > size;
 }
 

@@ -19,7 +19,10 @@ struct suspicion {
     uint64_t gossiped_ns; /* when this node last gossiped its own unconfirmed suspicion */
     /* When this node found that the member answers no probes, or 0. */
     uint64_t unreachable_ns;
-    uint64_t silent_ns; /* when an identity query to the member last timed out, or 0 */
+    uint64_t silent_ns;     /* when an identity query to the member last timed out, or 0 */
+    uint64_t challenged_ns; /* when this node last challenged the suspect, or else started_ns */
+    /* When the final challenge times out, or a probe failed in its place; 0 until then. */
+    uint64_t unanswered_ns;
     uint64_t reporters[REPORTERS_MAX]; /* name hashes */
     uint32_t slot;                     /* the suspect; NO_SLOT if the entry is free */
     uint32_t next_free;

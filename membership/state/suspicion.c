@@ -15,8 +15,9 @@ enum {
     /* Including the failed probe, a process must stall for 1.2 periods before a suspicion is
      * firm. */
     FIRM_PERIOD_PERCENT = 90,
-    ZONE_FIRM_MIN = 8, /* firm suspicions that show the failure of a zone */
-    STALL_PERIODS = 3  /* a process that stalls for less is never declared dead */
+    ANSWERS_PER_PERIOD = 4, /* the timeout of a challenge */
+    ZONE_FIRM_MIN = 8,      /* firm suspicions that show the failure of a zone */
+    STALL_PERIODS = 3       /* a process that stalls for less is never declared dead */
 };
 
 uint64_t suspicion_timeout_ns(uint32_t confirmations, uint32_t k, uint64_t min_ns,
@@ -68,8 +69,11 @@ void suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_
         ASSERT(suspicions->reached < suspicions->capacity);
         id = suspicions->reached++;
     }
-    suspicions->entries[id] = (struct suspicion){
-        .started_ns = now_ns, .gossiped_ns = now_ns, .slot = slot, .next_free = NO_SLOT};
+    suspicions->entries[id] = (struct suspicion){.started_ns = now_ns,
+                                                 .gossiped_ns = now_ns,
+                                                 .challenged_ns = now_ns,
+                                                 .slot = slot,
+                                                 .next_free = NO_SLOT};
     (void)map_set(&suspicions->by_slot, slot, id); /* cannot fail: already reserved */
     suspicions->count++;
     suspicions->begun++;
@@ -113,6 +117,7 @@ void suspicions_thaw(struct suspicions *suspicions, uint64_t frozen_ns, uint64_t
         uint64_t from_ns = suspicions->entries[id].started_ns;
         from_ns = from_ns > frozen_ns ? from_ns : frozen_ns;
         suspicions->entries[id].started_ns += now_ns > from_ns ? now_ns - from_ns : 0;
+        suspicions->entries[id].unanswered_ns = 0;
     }
     if (suspicions->next_ns != TIME_NEVER) {
         suspicions->next_ns = 0;
@@ -328,9 +333,28 @@ void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachab
         suspicion->unreachable_ns = state->now_ns;
     }
     suspicion->is_port_closed = is_port_closed && state->settings.profile->uses_closed_port;
-    if (is_unreachable || suspicion->is_port_closed) {
-        state->suspicions.next_ns = 0;
+    if (suspicion->unanswered_ns == 0) {
+        suspicion->unanswered_ns = state->now_ns;
     }
+    state->suspicions.next_ns = 0;
+}
+
+uint64_t suspicion_answer_ns(const struct node_state *state) {
+    return state->settings.probe_period_ns / ANSWERS_PER_PERIOD;
+}
+
+void suspicion_challenged(struct node_state *state, uint32_t slot) {
+    struct suspicion *suspicion =
+        &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
+    suspicion->challenged_ns = state->now_ns;
+    suspicion->unanswered_ns = state->now_ns + suspicion_answer_ns(state);
+}
+
+/* How long before the timeout the final challenge is due: one to two answer times. Nodes differ in
+ * this, so that the first answer is gossiped before a thousand others ask. */
+static uint64_t challenge_lead_ns(const struct node_state *state) {
+    const uint64_t answer_ns = suspicion_answer_ns(state);
+    return answer_ns + answer_ns / 256 * (state->name_hash % 256);
 }
 
 void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) {
@@ -364,7 +388,8 @@ static uint64_t expiry_time(const struct node_state *state, const struct suspici
     }
     uint64_t min_ns = suspicion->is_port_closed ? scan->exited_min_ns : scan->min_ns;
     uint64_t first_ns = suspicion->started_ns + min_ns;
-    if (first_ns > state->now_ns && first_ns >= scan->next_ns) {
+    if (first_ns > state->now_ns + challenge_lead_ns(state) &&
+        first_ns - challenge_lead_ns(state) >= scan->next_ns) {
         return first_ns;
     }
     uint32_t reporters = eligible_reporters(state, suspicion);
@@ -457,6 +482,25 @@ static bool becomes_firm(const struct node_state *state, struct suspicion_scan *
     return due_ns <= scan->watermark_ns;
 }
 
+/* When to challenge a suspect whose timeout is at `due_ns`. Also discards evidence that would be out
+ * of date by then. */
+static uint64_t challenge_time(const struct node_state *state, struct suspicion *suspicion,
+                               uint64_t due_ns) {
+    if (!state->settings.profile->is_suspicion_verified || MUTANT(DEATH_UNCHALLENGED)) {
+        return TIME_NEVER;
+    }
+    const uint64_t lead_ns = challenge_lead_ns(state);
+    if (due_ns <= state->now_ns + lead_ns) {
+        return suspicion->unanswered_ns == 0 ? state->now_ns : TIME_NEVER;
+    }
+    suspicion->unanswered_ns = 0;
+    const uint64_t final_ns = due_ns == TIME_NEVER ? TIME_NEVER : due_ns - lead_ns;
+    if (suspicion->reporters[0] != state->name_hash || suspicion->is_port_closed) {
+        return final_ns;
+    }
+    return time_earlier(final_ns, suspicion->challenged_ns + 2 * suspicion_answer_ns(state));
+}
+
 static enum suspicion_action evaluate(struct node_state *state, struct suspicion_scan *scan,
                                       struct suspicion *suspicion, uint32_t failed_zone) {
     if (becomes_firm(state, scan, suspicion, failed_zone)) {
@@ -472,6 +516,13 @@ static enum suspicion_action evaluate(struct node_state *state, struct suspicion
     if (scan->tolerated_ns != 0 && !suspicion->is_port_closed) {
         due_ns = time_later(due_ns, suspicion->started_ns + scan->tolerated_ns);
     }
+    const uint64_t challenge_ns = challenge_time(state, suspicion, due_ns);
+    if (challenge_ns <= state->now_ns) {
+        scan->next_ns = time_earlier(scan->next_ns, state->now_ns + RETRY_NS);
+        return SUSPICION_CHALLENGE;
+    }
+    scan->next_ns = time_earlier(scan->next_ns, challenge_ns);
+    due_ns = time_later(due_ns, suspicion->unanswered_ns);
     if (due_ns > state->now_ns) {
         bool is_due = false;
         uint64_t recheck_ns =

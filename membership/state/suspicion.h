@@ -10,6 +10,11 @@
  * never expires. An unconfirmed reporter may have a faulty connection itself, so it probes the
  * suspect and gossips the suspicion again after every minimum timeout.
  *
+ * The probes behind a suspicion may have failed in an outage that has since ended, without the
+ * suspect ever hearing of it. So a death needs fresh evidence: each node challenges the suspect
+ * (challenge.h) just before the timeout, and declares it dead only if that goes unanswered too. The
+ * first reporter also challenges it twice per period, so that most suspicions are refuted sooner.
+ *
  * To a node with a faulty connection, the whole cluster looks silent. A node therefore starts at
  * most two suspicions per period, and receivers ignore any excess. Confirmations have a separate,
  * higher limit, because when ten members crash together their few verifiers must confirm all ten
@@ -81,6 +86,10 @@ void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachab
                       bool is_port_closed);
 /* Records the result of an identity query to the suspect (member_check.h). */
 void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered);
+/* How long a member has to answer a challenge. */
+uint64_t suspicion_answer_ns(const struct node_state *state);
+/* Records that the challenge that a pass asked for has been sent. */
+void suspicion_challenged(struct node_state *state, uint32_t slot);
 /* True if other members are also declaring this suspect dead at about this time. */
 bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot);
 
@@ -96,10 +105,11 @@ struct suspicion_scan {
 };
 enum suspicion_action {
     SUSPICION_NO_ACTION,
-    SUSPICION_FIRM,    /* notify the observer; returned once per suspicion */
-    SUSPICION_EXPIRED, /* declare the member dead */
-    SUSPICION_QUERY,   /* expired, but the member must be queried first */
-    SUSPICION_RECHECK  /* unconfirmed: probe the suspect and gossip the suspicion again */
+    SUSPICION_FIRM,      /* notify the observer; returned once per suspicion */
+    SUSPICION_CHALLENGE, /* challenge the suspect; repeated until suspicion_challenged */
+    SUSPICION_EXPIRED,   /* declare the member dead */
+    SUSPICION_QUERY,     /* expired, but the member must be queried first */
+    SUSPICION_RECHECK    /* unconfirmed: probe the suspect and gossip the suspicion again */
 };
 /* Starts a pass. Returns false if none is due, or if this node is isolated and declares no deaths
  * before frozen_until_ns. Otherwise call suspicions_scan_next until it returns SUSPICION_NO_ACTION,

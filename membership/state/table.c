@@ -184,6 +184,7 @@ void table_uncount(struct table *table, uint32_t slot) {
     uint64_t share = member->record->share;
     table->sums[table_bucket(member->record->name_hash)] -= share;
     table->fingerprint -= share;
+    table->owners[member->status] -= member->record->weight > 0;
     live_remove(table, slot);
 }
 
@@ -201,6 +202,7 @@ void table_count(struct table *table, uint32_t slot) {
     uint64_t share = member->record->share;
     table->sums[table_bucket(member->record->name_hash)] += share;
     table->fingerprint += share;
+    table->owners[member->status] += member->record->weight > 0;
     live_add(table, slot);
 }
 

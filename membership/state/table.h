@@ -24,6 +24,7 @@ enum { TABLE_SLOTS_MAX = NAME_INDEX_NONE, TABLE_NONE = NAME_INDEX_NONE };
 struct slot {
     uint32_t member : MEMBER_ID_BITS; /* its interned ID; unused in slot 0 */
     uint32_t is_changed : 1;          /* since table_changes_clear */
+    uint32_t has_returned : 1;        /* belongs to sides.h */
     union {
         uint32_t status_since; /* in ticks: table_status_since_ns */
         uint32_t next_free;
@@ -47,6 +48,7 @@ struct table {
     uint32_t free_first;
     struct name_index by_name;
     uint32_t statuses[4];        /* members by status, including this node */
+    uint32_t owners[2];          /* the ALIVE and SUSPECT ones that have a weight */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
     uint64_t fingerprint;
     uint64_t fingerprint_since_ns; /* set by change.c */

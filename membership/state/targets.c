@@ -202,6 +202,15 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
                        cross, slots_out + near);
 }
 
+uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out) {
+    struct successors all = *list_of(state, true, SUCCESSORS_MAX);
+    const struct successors *far = list_of(state, false, SUCCESSORS_MAX);
+    for (uint32_t i = 0; i < far->count; i++) {
+        insert(state, &all, far->slots[i], distance_of(state, far->slots[i]));
+    }
+    return take(&all, all.count, 0, all.count, slots_out);
+}
+
 /* The number of members in the list that are closer than `distance`. The list is complete up to
  * that point. */
 static uint32_t count_before(const struct node_state *state, const struct successors *list,

@@ -38,7 +38,9 @@ enum notice_kind {
 
 struct notice {
     uint8_t kind;    /* enum notice_kind */
-    uint16_t side;   /* how many members the sender stayed in contact with, including itself */
+    bool has_voters; /* older releases state only `side` */
+    uint16_t voters; /* how many the sender stayed in contact with (sides.h) */
+    uint16_t side;   /* the same in members, including the sender */
     uint32_t id;     /* echoed by NOTICE_ACK */
     uint32_t ago_ms; /* since the sender saw the member return */
 };

@@ -17,15 +17,17 @@ enum {
     UPDATE_HAS_PROOF = 16,
     UPDATE_HAS_AGE = 32,
     UPDATE_HAS_NOTICE = 64,
+    UPDATE_HAS_VOTERS = 128,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
+    VOTERS_BYTES = 2,
     UPDATE_LENGTH_BYTES = 2,
     UPDATE_FIXED_BYTES = 1 + 4 + 1,
     UPDATE_BYTES_MAX =
         UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + 2 + RECORD_ENCODED_BYTES_MAX + 8 * REPORTERS_MAX
 };
 _Static_assert(RECORD_PROOF_BYTES <= 8 * REPORTERS_MAX, "no update has both");
-_Static_assert(AGE_BYTES + NOTICE_BYTES <= 8 * REPORTERS_MAX, "no update has both");
+_Static_assert(AGE_BYTES + NOTICE_BYTES + VOTERS_BYTES <= 8 * REPORTERS_MAX, "no update has both");
 _Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
                "the largest record with its suspicion must fit into one message");
 _Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
@@ -36,6 +38,10 @@ _Static_assert(MESSAGE_HEADER_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTE
                    RECORD_MESSAGE_BYTES,
                "RECORD_MESSAGE_BYTES covers the overhead of a join reply");
 
+static bool has_voters(const struct update *update) {
+    return update->notice.kind != NOTICE_NONE && update->notice.has_voters;
+}
+
 size_t wire_update_bytes(const struct update *update) {
     size_t subject = update->encoded != NULL ? 2 + (size_t)update->encoded_bytes : 16;
     size_t proof = update->proof.kind == PROOF_OWNER     ? RECORD_PROOF_BYTES
@@ -43,7 +49,8 @@ size_t wire_update_bytes(const struct update *update) {
                                                          : 0;
     return UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + subject +
            8 * (size_t)update->reporters_count + proof + (update->has_age ? AGE_BYTES : 0) +
-           (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES : 0);
+           (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES : 0) +
+           (has_voters(update) ? VOTERS_BYTES : 0);
 }
 
 static void put_age_and_notice(struct bytes_writer *writer, const struct update *update) {
@@ -56,6 +63,9 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
         bytes_put_u32(writer, update->notice.id);
         bytes_put_u32(writer, update->notice.ago_ms);
     }
+    if (has_voters(update)) {
+        bytes_put_u16(writer, update->notice.voters);
+    }
 }
 
 void wire_update_put(struct bytes_writer *writer, const struct update *update) {
@@ -64,6 +74,7 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
     uint8_t kind = update->liveness.status;
     kind |= update->has_age ? UPDATE_HAS_AGE : 0;
     kind |= update->notice.kind != NOTICE_NONE ? UPDATE_HAS_NOTICE : 0;
+    kind |= has_voters(update) ? UPDATE_HAS_VOTERS : 0;
     if (update->proof.kind == PROOF_OWNER) {
         kind |= UPDATE_HAS_PROOF;
     } else if (update->proof.kind == PROOF_EVICTED) {
@@ -149,7 +160,7 @@ static void get_proof(struct bytes_reader *item, uint8_t kind, struct update *up
     }
 }
 
-/* Older releases ignore these two bits, so a bit without its field is not malformed. */
+/* Older releases ignore these bits, so a bit without its field is not malformed. */
 static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct update *update) {
     if ((kind & UPDATE_HAS_AGE) != 0 && bytes_left(item) >= AGE_BYTES) {
         update->has_age = true;
@@ -160,6 +171,9 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
         update->notice.side = bytes_get_u16(item);
         update->notice.id = bytes_get_u32(item);
         update->notice.ago_ms = bytes_get_u32(item);
+        update->notice.has_voters =
+            (kind & UPDATE_HAS_VOTERS) != 0 && bytes_left(item) >= VOTERS_BYTES;
+        update->notice.voters = update->notice.has_voters ? bytes_get_u16(item) : 0;
     }
 }
 

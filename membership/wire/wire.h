@@ -21,7 +21,7 @@
  *
  *     u16  bytes that follow
  *     u8   bits 0..1 status; bit 2 a record follows; bit 3 evicted; bit 4 a proof follows;
- *          bit 5 an age follows; bit 6 a notice follows
+ *          bit 5 an age follows; bit 6 a notice follows; bit 7 its voters follow
  *          bit 2 set:    u16 record bytes, record
  *          bit 2 clear:  u64 name hash, u64 generation
  *     u32  version
@@ -31,6 +31,7 @@
  *                        may be absent
  *          bit 5 set:    u32 ms for which the sender has considered the member dead
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
+ *          bit 7 set:    u16 voters; only with bit 6
  *
  * Trailing bytes belong to a later version and are skipped. */
 size_t wire_update_bytes(const struct update *update);

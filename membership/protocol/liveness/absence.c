@@ -1,101 +1,36 @@
 /* absence.c - see absence.h. */
 #include "membership/protocol/liveness/absence.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/node_state.h"
+#include "membership/state/record_marks.h"
 #include "membership/state/suspicion.h"
-#include <string.h>
 
-enum side { SIDE_MINORITY, SIDE_UNCLEAR /* or the split is exactly even */, SIDE_MAJORITY };
+/* The number of notices that must be expected from witnesses, since some may never arrive. */
+enum { WITNESSES_MIN = 8 };
+
+/* Where this node was. */
+enum side {
+    SIDE_OUTVOTED, /* the reporter was with the majority */
+    SIDE_MINORITY, /* but perhaps every side was one */
+    SIDE_UNCLEAR,  /* or the split is exactly even */
+    SIDE_MAJORITY
+};
+
+struct report {
+    uint64_t sender;
+    bool has_side;
+    uint32_t side; /* of the sender, in voters */
+    uint64_t dead_ns;
+    uint32_t versions; /* one more than the version declared dead; 0 for an earlier generation */
+    /* When the sender saw this node return, or 0 if it has not. */
+    uint64_t returned_ns;
+};
 
 static bool is_recent(const struct node_state *state, uint64_t at_ns) {
     return at_ns != 0 && state->now_ns - at_ns <= RETURNS_PERIODS * state->settings.probe_period_ns;
-}
-
-void absence_lost(struct absence *absence, const struct node_state *state,
-                  uint32_t members_before) {
-    struct partition *partition = &absence->partition;
-    const uint64_t gap_ns = 2 * suspicion_max_ns(state, members_before);
-    const bool has_healed =
-        partition->returned_ns > partition->lost_ns && members_before >= partition->size;
-    if (partition->lost_ns == 0 || state->now_ns - partition->lost_ns > gap_ns || has_healed) {
-        partition->size = partition->least_live = partition->least_alive = members_before;
-    }
-    if (has_healed) {
-        partition->returned_count = 0;
-    }
-    partition->lost_ns = state->now_ns;
-    partition->least_live = min_of(partition->least_live, table_size(&state->table));
-    partition->least_alive = min_of(partition->least_alive, state->table.statuses[HENGE_ALIVE]);
-}
-
-static uint32_t returned_word(uint64_t name_hash, uint32_t bit) {
-    return (uint32_t)(name_hash >> (16 * bit)) & (RETURNS_WORDS - 1);
-}
-
-static uint64_t returned_mask(uint64_t name_hash, uint32_t bit) {
-    return UINT64_C(1) << (name_hash >> (16 * bit + 8) & 63);
-}
-
-static bool is_returned(const struct partition *partition, uint64_t name_hash) {
-    bool is_marked = true;
-    for (uint32_t bit = 0; bit < 2; bit++) {
-        is_marked &= (partition->returned[returned_word(name_hash, bit)] &
-                      returned_mask(name_hash, bit)) != 0;
-    }
-    return is_marked;
-}
-
-static void returned_add(struct partition *partition, uint64_t name_hash) {
-    partition->returned_count++;
-    for (uint32_t bit = 0; bit < 2; bit++) {
-        partition->returned[returned_word(name_hash, bit)] |= returned_mask(name_hash, bit);
-    }
-}
-
-void absence_recovered(struct absence *absence, const struct node_state *state) {
-    struct partition *partition = &absence->partition;
-    if (!is_recent(state, partition->returned_ns)) {
-        partition->least_live += partition->least_live < partition->size;
-        partition->least_alive += partition->least_alive < partition->size;
-    }
-}
-
-static uint64_t silent_ns(const struct node_state *state) {
-    return SILENT_PERIODS * state->settings.probe_period_ns;
-}
-
-static void return_note(struct partition *partition, const struct node_state *state,
-                        uint64_t name_hash) {
-    if (!is_recent(state, partition->returned_ns)) {
-        partition->returned_count = 0;
-        memset(partition->returned, 0, sizeof partition->returned);
-    }
-    partition->returned_ns = state->now_ns;
-    returned_add(partition, name_hash);
-}
-
-void absence_returned(struct absence *absence, const struct node_state *state, uint64_t name_hash,
-                      uint64_t dead_ns) {
-    if (dead_ns < silent_ns(state)) {
-        absence_recovered(absence, state); /* perhaps a false positive on this node's side */
-    }
-    return_note(&absence->partition, state, name_hash);
-}
-
-void absence_refuted(struct absence *absence, const struct node_state *state, uint64_t name_hash,
-                     uint64_t suspect_ns) {
-    if (suspect_ns >= silent_ns(state)) {
-        return_note(&absence->partition, state, name_hash);
-    }
-}
-
-void absence_discovered(struct absence *absence, const struct node_state *state,
-                        uint64_t name_hash) {
-    if (is_recent(state, absence->partition.returned_ns)) {
-        returned_add(&absence->partition, name_hash);
-    }
 }
 
 void absence_paused(struct absence *absence, const struct node_state *state, uint64_t pause_ns) {
@@ -107,114 +42,111 @@ void absence_new_generation(struct absence *absence) {
     absence->counted = absence->removed = (struct absence_mark){0};
 }
 
-static bool is_silent(const struct node_state *state, uint32_t slot) {
-    return member_at(state, slot)->status == HENGE_SUSPECT &&
-           table_status_age_ns(&state->table, slot, state->now_ns) >= silent_ns(state);
+struct own_side absence_side(const struct absence *absence, const struct sides *sides,
+                             const struct node_state *state) {
+    const struct tally cluster = sides_cluster(sides, state);
+    const uint32_t size = sides_voters(sides, state, cluster);
+    uint32_t voters = sides_voters(sides, state, sides_here(sides, state, 0));
+    if (is_recent(state, absence->resumed_ns) || state->isolation.is_isolated ||
+        is_recent(state, state->isolation.until_ns)) {
+        voters = sides_is_voter(sides, state, 0);
+    } else if (sides->lost_ns != 0) {
+        voters = min_of(voters, sides_voters(sides, state, sides->least_alive));
+    }
+    const bool is_majority = 2 * voters > size;
+    const uint32_t routers = is_majority ? cluster.members - size : 0;
+    return (struct own_side){
+        .voters = voters, .members = max_of(voters + routers, 1U), .is_majority = is_majority};
 }
 
-/* True if the member is unreachable from here, or was until recently. */
-static bool was_away(const struct absence *absence, const struct node_state *state,
-                     uint64_t name_hash) {
-    const struct partition *partition = &absence->partition;
+static bool is_router(const struct sides *sides, const struct node_state *state,
+                      uint64_t name_hash) {
     const uint32_t slot = table_find(&state->table, name_hash);
-    if (slot == NO_SLOT) {
-        const struct tombstone *tombstone = tombstones_find(&state->tombstones, name_hash);
-        return tombstone != NULL && tombstone->liveness.status == HENGE_DEAD;
+    return slot != NO_SLOT && !sides_is_voter(sides, state, slot);
+}
+
+/* Releases without handoffs send no notices, so their side has to be presumed the majority. */
+static bool is_from_majority(const struct node_state *state, const struct report *report,
+                             uint32_t size) {
+    if (report->has_side) {
+        return 2 * report->side > size || MUTANT(EVERY_MINORITY_REJOINS);
     }
-    return member_at(state, slot)->status == HENGE_DEAD || is_silent(state, slot) ||
-           (is_recent(state, partition->returned_ns) && is_returned(partition, name_hash));
+    const uint32_t slot = table_find(&state->table, report->sender);
+    return slot != NO_SLOT &&
+           (record_features(member_at(state, slot)->record) & HENGE_FEATURE_HANDOFF) == 0;
 }
 
-bool absence_doubts_death(const struct absence *absence, const struct node_state *state,
-                          uint32_t slot, uint64_t sender) {
-    /* While other members are returning, even a gossiped death must leave time for a refutation. */
-    const struct partition *partition = &absence->partition;
-    const bool is_healing = partition->returned_ns != 0 &&
-                            state->now_ns - partition->returned_ns < suspicion_min_ns(state) &&
-                            !is_returned(partition, member_at(state, slot)->record->name_hash);
-    const uint32_t sender_slot = table_find(&state->table, sender);
-    const bool is_sender_suspect =
-        sender_slot != NO_SLOT && member_at(state, sender_slot)->status == HENGE_SUSPECT;
-    return was_away(absence, state, sender) ||
-           ((is_healing || is_sender_suspect) && !is_silent(state, slot));
+/* An unknown sender may have joined the other side, or have been forgotten. */
+static bool is_witness(const struct sides *sides, const struct node_state *state, uint64_t sender,
+                       uint64_t ago_ns) {
+    const bool is_unknown = sides->lost_ns != 0 && table_find(&state->table, sender) == NO_SLOT;
+    return !is_unknown && !sides_is_away(sides, state, sender, ago_ns);
 }
 
-/* The members that have been reachable throughout, including this node. */
-static uint32_t members_here(const struct absence *absence, const struct node_state *state) {
-    const struct partition *partition = &absence->partition;
-    const struct suspicions *suspicions = &state->suspicions;
-    uint32_t away = is_recent(state, partition->returned_ns) ? partition->returned_count : 0;
-    for (uint32_t id = 0; id < suspicions->reached; id++) {
-        const uint32_t slot = suspicions->entries[id].slot;
-        away += slot != NO_SLOT && is_silent(state, slot);
-    }
-    const uint32_t size = table_size(&state->table);
-    return size > away ? size - away : 1;
+/* True if the sender's side, as stated, overlaps this node's so far that witnesses would be sure to
+ * report the same death. Each of them notifies at most RETURN_NOTICES_MAX members. */
+static bool expects_witnesses(const struct sides *sides, const struct node_state *state,
+                              const struct report *report, uint32_t here) {
+    const uint32_t absent = state->table.statuses[HENGE_DEAD] + state->tombstones.count;
+    const uint32_t known = sides_voters(sides, state, sides_live(state)) + absent;
+    const uint32_t needed =
+        WITNESSES_MIN * (1 + (table_size(&state->table) + absent) / (2 * RETURN_NOTICES_MAX));
+    return table_find(&state->table, report->sender) != NO_SLOT && report->side <= known &&
+           report->side + here >= known + needed;
 }
 
-uint32_t absence_side(const struct absence *absence, const struct node_state *state) {
-    if (is_recent(state, absence->resumed_ns) || isolation_recent_ns(state) != 0) {
-        return 1;
-    }
-    const uint32_t here = members_here(absence, state);
-    return absence->partition.lost_ns != 0 ? min_of(here, absence->partition.least_alive) : here;
-}
-
-/* `sender_side` is 0 if the report does not state it. */
-static enum side side_of(const struct absence *absence, const struct node_state *state,
-                         uint64_t sender, uint32_t sender_side, uint64_t dead_ns) {
-    const struct partition *partition = &absence->partition;
-    const uint32_t live = table_size(&state->table);
-    const uint32_t size = live > partition->size ? live : partition->size;
-    const uint32_t here = members_here(absence, state);
+static enum side side_of(const struct absence *absence, const struct sides *sides,
+                         const struct node_state *state, const struct report *report) {
+    const uint64_t ago_ns = report->returned_ns != 0 ? state->now_ns - report->returned_ns : 0;
+    const struct tally cluster = sides_cluster(sides, state);
+    const uint32_t size = sides_voters(sides, state, cluster);
+    const uint32_t here = sides_voters(sides, state, sides_here(sides, state, ago_ns));
+    const bool was_paused = is_recent(state, absence->resumed_ns);
     /* After this long both sides have finished declaring each other dead. */
-    const bool is_settled = dead_ns >= suspicion_max_ns(state, size);
+    const bool is_settled = report->dead_ns >= suspicion_max_ns(state, cluster.members);
+    /* If a router's side had any voters, they report the death too. */
+    if (is_router(sides, state, report->sender)) {
+        return was_paused ? SIDE_UNCLEAR : SIDE_MAJORITY;
+    }
     if (isolation_recent_ns(state) != 0 || 2 * here < size) {
-        return SIDE_MINORITY;
+        return is_from_majority(state, report, size) ? SIDE_OUTVOTED : SIDE_MINORITY;
     }
-    /* An unknown sender may have joined the other side, or have been forgotten. */
-    const bool is_unknown = partition->lost_ns != 0 && table_find(&state->table, sender) == NO_SLOT;
-    if (!is_unknown && !was_away(absence, state, sender)) {
-        const bool is_outvoted = sender_side != 0 && 2 * sender_side < here;
-        const bool may_be_unnoticed = here < live && !is_settled;
-        return (is_outvoted || may_be_unnoticed) && !is_recent(state, absence->resumed_ns)
-                   ? SIDE_UNCLEAR
-                   : SIDE_MINORITY;
+    if (is_witness(sides, state, report->sender, ago_ns)) {
+        const bool is_outnumbered = report->has_side && 2 * report->side < here;
+        const bool may_be_unnoticed =
+            here < sides_voters(sides, state, sides_live(state)) && !is_settled;
+        if (MUTANT(WITNESSES_IGNORED)) {
+            return SIDE_MAJORITY;
+        }
+        return (is_outnumbered || may_be_unnoticed) && !was_paused ? SIDE_UNCLEAR : SIDE_OUTVOTED;
     }
-    /* A later crash on this side resets partition.size, so the two sides are compared as well. */
-    const uint32_t own_side = partition->lost_ns != 0 ? partition->least_live : here;
-    if (is_settled && sender_side >= own_side) {
-        return sender_side > own_side ? SIDE_MINORITY : SIDE_UNCLEAR;
+    if (2 * here > size && expects_witnesses(sides, state, report, here)) {
+        return SIDE_MAJORITY;
+    }
+    /* A later crash on this side resets sides.size, so the two sides are compared as well. */
+    const uint32_t own_side =
+        sides->lost_ns != 0 ? sides_voters(sides, state, sides->least_live) : here;
+    if (is_settled && report->side >= own_side) {
+        return report->side > own_side ? SIDE_OUTVOTED : SIDE_UNCLEAR;
     }
     /* Until then, each side may consider itself the majority. */
-    const bool is_disputed = !is_settled && 2 * sender_side > size;
+    const bool is_disputed = !is_settled && 2 * report->side > size;
     return 2 * here == size || is_disputed ? SIDE_UNCLEAR : SIDE_MAJORITY;
 }
 
 /* A lower bound on how long `sender` has considered this node dead, for reports without an age:
  * probes, and updates from older releases. */
-static uint64_t estimated_dead_ns(const struct absence *absence, const struct node_state *state,
-                                  uint64_t sender) {
-    const struct partition *partition = &absence->partition;
+static uint64_t estimated_dead_ns(const struct absence *absence, const struct sides *sides,
+                                  const struct node_state *state, uint64_t sender) {
     uint64_t away_ns = is_recent(state, absence->resumed_ns) ? absence->pause_ns : 0;
     const uint32_t slot = table_find(&state->table, sender);
     if (slot != NO_SLOT && member_at(state, slot)->status == HENGE_DEAD) {
         const uint64_t lost_ns = table_status_age_ns(&state->table, slot, state->now_ns);
         away_ns = lost_ns > away_ns ? lost_ns : away_ns;
     }
-    const uint32_t size = table_size(&state->table);
-    const uint64_t detection_ns =
-        suspicion_max_ns(state, size > partition->size ? size : partition->size);
+    const uint64_t detection_ns = suspicion_max_ns(state, sides_cluster(sides, state).members);
     return away_ns > detection_ns ? away_ns - detection_ns : 0;
 }
-
-struct report {
-    enum side side;
-    uint64_t dead_ns;
-    uint32_t versions; /* one more than the version declared dead; 0 for an earlier generation */
-    /* When the sender saw this node return, or 0 if it has not. */
-    uint64_t returned_ns;
-};
 
 /* True if the report is about a later death than the mark, or shows that the death lasted well past
  * the mark. The latter happens when this node learns of its death long before its own messages get
@@ -235,18 +167,23 @@ static bool mark_advance(struct absence_mark *mark, const struct node_state *sta
     return true;
 }
 
-static struct absence_result take(struct absence *absence, const struct node_state *state,
-                                  const struct report *report, bool may_be_removed) {
+static struct absence_result take(struct absence *absence, const struct sides *sides,
+                                  const struct node_state *state, const struct report *report,
+                                  bool may_be_removed) {
     struct absence_result result = {0};
+    const enum side side = side_of(absence, sides, state, report);
     /* A node in the majority has missed nothing, regardless of what the other side reports. */
-    if (report->side == SIDE_MAJORITY || !node_state_is_active(state)) {
+    if (side == SIDE_MAJORITY || !node_state_is_active(state)) {
         return result;
     }
     if (mark_advance(&absence->counted, state, report)) {
         absence->count++;
-        result.was_in_minority = report->side == SIDE_MINORITY;
+        result.was_in_minority = side != SIDE_UNCLEAR;
     }
-    if (may_be_removed && report->side == SIDE_MINORITY &&
+    /* This node may be unsure of its side, while the sender has stayed with most voters. */
+    result.was_in_minority |=
+        side == SIDE_UNCLEAR && 2 * report->side > sides_voters(sides, state, sides_live(state));
+    if (may_be_removed && side == SIDE_OUTVOTED &&
         report->dead_ns >= state->settings.removal_delay_ns) {
         result.is_new_death = report->versions > absence->removed.versions_seen;
         result.was_removed = mark_advance(&absence->removed, state, report);
@@ -254,18 +191,19 @@ static struct absence_result take(struct absence *absence, const struct node_sta
     return result;
 }
 
-struct absence_result absence_declared_dead(struct absence *absence, const struct node_state *state,
+struct absence_result absence_declared_dead(struct absence *absence, const struct sides *sides,
+                                            const struct node_state *state,
                                             const struct update *death, uint64_t sender) {
-    const uint64_t dead_ns =
-        death->has_age ? death->age_ms * NS_PER_MS : estimated_dead_ns(absence, state, sender);
-    const struct report report = {.side = side_of(absence, state, sender, 0, dead_ns),
-                                  .dead_ns = dead_ns,
-                                  .versions = death->liveness.version + 1};
-    return take(absence, state, &report, true);
+    const uint64_t dead_ns = death->has_age ? death->age_ms * NS_PER_MS
+                                            : estimated_dead_ns(absence, sides, state, sender);
+    const struct report report = {
+        .sender = sender, .dead_ns = dead_ns, .versions = death->liveness.version + 1};
+    return take(absence, sides, state, &report, true);
 }
 
-struct absence_result absence_notified(struct absence *absence, const struct node_state *state,
-                                       const struct update *update, uint64_t sender) {
+struct absence_result absence_notified(struct absence *absence, const struct sides *sides,
+                                       const struct node_state *state, const struct update *update,
+                                       uint64_t sender) {
     const struct notice *notice = &update->notice;
     const uint64_t ago_ns = notice->ago_ms * NS_PER_MS;
     const uint64_t uptime_ns = table_status_age_ns(&state->table, 0, state->now_ns);
@@ -277,17 +215,14 @@ struct absence_result absence_notified(struct absence *absence, const struct nod
         return (struct absence_result){0};
     }
     const uint64_t dead_ns = update->age_ms * NS_PER_MS;
-    const struct report report = {.side = side_of(absence, state, sender, notice->side, dead_ns),
+    const struct report report = {.sender = sender,
+                                  .has_side = true,
+                                  .side = notice->has_voters ? notice->voters : notice->side,
                                   .dead_ns = dead_ns,
                                   .versions = is_earlier ? 0 : update->liveness.version + 1,
                                   .returned_ns = state->now_ns - ago_ns};
     /* A restart is not held back just because the node was slow to find its cluster. */
     const bool is_starting =
         is_earlier && uptime_ns - ago_ns < suspicion_max_ns(state, table_size(&state->table));
-    struct absence_result result = take(absence, state, &report, !is_starting);
-    /* This node may be unsure of its side, while the sender has stayed with most members. */
-    result.was_in_minority |= report.side == SIDE_UNCLEAR &&
-                              2 * notice->side > table_size(&state->table) &&
-                              node_state_is_active(state);
-    return result;
+    return take(absence, sides, state, &report, !is_starting);
 }

@@ -99,6 +99,8 @@ static void transmit(struct return_notice *notice, struct node_state *state,
         .has_age = true,
         .age_ms = notice->dead_ms,
         .notice = {.kind = notice->kind,
+                   .has_voters = true,
+                   .voters = notice->voters,
                    .side = notice->side,
                    .id = id_of(notice),
                    .ago_ms = update_age_ms(state->now_ns - notice->returned_ns)}};
@@ -112,6 +114,10 @@ static void transmit(struct return_notice *notice, struct node_state *state,
 
 void return_notices_step(struct return_notices *notices, struct node_state *state) {
     if (return_notices_deadline(notices) > state->now_ns) {
+        return;
+    }
+    if (token_bucket_ready(&state->notices) > state->now_ns) {
+        notices->due_ns = token_bucket_ready(&state->notices);
         return;
     }
     uint64_t due_ns = TIME_NEVER;

@@ -11,12 +11,7 @@
 
 #include "membership/protocol/exchange/message_io.h"
 
-enum {
-    /* When more members return together, a new notice replaces a random one. Many other nodes
-     * notify the same members then. */
-    RETURN_NOTICES_MAX = 256,
-    RETURN_NOTICE_TRIES = 8 /* over 32 periods; older releases never acknowledge */
-};
+enum { RETURN_NOTICE_TRIES = 8 }; /* over 32 periods; older releases never acknowledge */
 
 struct return_notice {
     uint64_t name_hash;
@@ -24,7 +19,7 @@ struct return_notice {
     uint64_t returned_ns;
     uint64_t due_ns;
     uint32_t dead_ms;
-    uint16_t side;
+    uint16_t voters, side;
     uint8_t kind; /* NOTICE_RETURNED or NOTICE_FOUND */
     uint8_t tries;
 };

@@ -9,7 +9,13 @@
  * locally whether it is one of them, at any cluster size. If the suspect is silent, each verifier
  * becomes an independent reporter, so confirmations arrive within one probe. If it replies, it has
  * learned of the suspicion and the reply carries its refutation. A node that is isolated or was
- * recently suspected itself does not participate. */
+ * recently suspected itself does not participate.
+ *
+ * Several suspects at a time suggest a common cause, which has probably hit further members. Random
+ * probes would take ln k periods to find the last of k, and many of its verifiers may have failed
+ * too. So while that lasts, each node also probes its nearest successor that is still ALIVE, and
+ * stands in for suspected verifiers. Every member then has an observer, as in Rapid (Suresh et al.,
+ * USENIX ATC 2018, section 4.1). */
 #ifndef MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
 #define MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
 
@@ -20,16 +26,21 @@ struct node_state;
 
 /* VERIFIERS allows for three confirmations even if a few verifiers have failed. */
 enum { VERIFIERS = 6, VERIFY_PENDING_MAX = 16, SUSPECTED_PERIODS = 3 };
+enum { CORRELATED_SUSPECTS = 3 };
 
 struct suspicion_check {
     struct suspicion_check_request {
         uint32_t slot;
         uint32_t version;
+        uint8_t status;
         bool reports_failure;
         uint64_t generation;
     } * requests;                /* not yet passed to the detector */
     uint32_t count, capacity;    /* up to VERIFY_PENDING_MAX */
     uint64_t suspected_until_ns; /* a suspected node does not verify others until then */
+    uint64_t successors_due_ns;  /* the earliest time for the next check of the successors */
+    uint64_t observed_ns;        /* when the nearest ALIVE successor was last probed */
+    uint32_t observed_slot;      /* and which member that was */
 };
 
 void suspicion_check_deinit(struct suspicion_check *check, struct node_state *state);

@@ -173,13 +173,13 @@ Test(absences, a_member_that_the_majority_declared_dead_finds_out_after_any_part
     }
 }
 
-Test(absences, without_a_majority_every_member_was_absent) {
+Test(absences, without_a_majority_every_member_was_absent_and_stays_active) {
     for (seed = 1; seed <= SEEDS; seed++) {
         prepare(7, 0);
         form();
         stage_split(&stage, 3, 0);
         split_busily(5, 40);
-        expect(0, 7, true, true);
+        expect(0, 7, true, false);
         finish();
     }
 }

@@ -52,7 +52,8 @@ Test(verify, silence_is_told_after_a_few_timeouts_instead_of_a_period) {
 
 Test(verify, suspect_that_lives_hears_of_it_and_refutes) {
     settle(4);
-    verify(0, 3, 0); /* before gossip reports it: the detector still holds the member ALIVE */
+    world_know(0, 3, FIRST_GENERATION + 3, 0, HENGE_SUSPECT);
+    verify(0, 3, 0);
     world_run(0);
     const struct probe_message *ping = &world_sent_last(0, MESSAGE_PING, 0)->message;
     cr_assert_eq(ping->held.flags, HELD_SUSPECT);
@@ -67,10 +68,21 @@ Test(verify, suspect_that_lives_hears_of_it_and_refutes) {
     world_destroy();
 }
 
+Test(verify, a_member_that_is_not_suspected_has_nothing_to_refute) {
+    settle(4);
+    verify(0, 3, 0);
+    world_run(VERIFICATION);
+    cr_assert_eq(world_counters(0).verifications_sent, 1);
+    cr_assert_eq(detector_version(world.nodes[3].detector), 0);
+    cr_assert_eq(world_failures(0), 0);
+    world_destroy();
+}
+
 /* The suspect's answers arrive only through a helper. */
 Test(verify, helper_saves_the_suspect) {
     settle(4);
     world.drops = world_drops_all_between_0_and_1;
+    world_know(0, 1, FIRST_GENERATION + 1, 0, HENGE_SUSPECT);
     verify(0, 1, 0);
     world_run(VERIFICATION);
     cr_assert_eq(world_failures(0), 0);

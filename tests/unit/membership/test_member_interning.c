@@ -1,5 +1,6 @@
 /* Members that the nodes of one store share, and the packed snapshots that hold them. */
 #include "membership/membership_internal.h"
+#include "membership/state/suspicion.h"
 #include "membership/protocol/exchange/packed_snapshot.h"
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
@@ -67,6 +68,7 @@ Test(member_interning, a_verdict_without_memory_comes_a_moment_later) {
     const uint64_t late_ns = cluster->now_ns + 100 * NS_PER_S;
     struct outbox outbox = {.begin = no_buffer};
     first_believes(NODES - 1, 0, HENGE_SUSPECT);
+    suspicion_challenged(&first->state, cluster_slot(cluster, 0, NODES - 1));
     use_up_memory();
     membership_step(first, late_ns, late_ns, &outbox);
     cr_assert_eq(cluster_look(cluster, 0, NODES - 1)->status, HENGE_SUSPECT);

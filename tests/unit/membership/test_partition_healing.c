@@ -140,20 +140,33 @@ static void tell_record(struct cluster *cluster, uint32_t to, uint32_t from, uin
     cluster_inject(cluster, to, from, message, bytes_written(&writer));
 }
 
-Test(heal, a_synced_verdict_only_accuses) {
+Test(heal, a_death_in_a_table_only_leads_to_a_challenge) {
     struct cluster *cluster = cluster_create(62);
     cluster_form(cluster, 10);
     cluster_reset_counts(cluster);
     tell_record(cluster, 0, 1, 4, MESSAGE_RECORDS, HENGE_DEAD);
-    cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_SUSPECT);
     cluster_run(cluster, 3 * NS_PER_S);
     for (uint32_t i = 0; i < 10; i++) {
         cr_assert_eq(cluster_look(cluster, i, 4)->status, HENGE_ALIVE);
         cr_assert_eq(cluster_look(cluster, i, 4)->version, 1, "its victim was told, and answered");
+        cr_assert_eq(cluster->nodes[i].statuses_seen[HENGE_SUSPECT], 0);
         cr_assert_eq(cluster->nodes[i].statuses_seen[HENGE_DEAD], 0);
     }
     tell_record(cluster, 0, 1, 4, MESSAGE_GOSSIP, HENGE_DEAD);
     cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_DEAD, "gossip brings verdicts");
+    cluster_destroy(cluster);
+}
+
+Test(heal, a_deferred_report_becomes_a_suspicion_if_the_member_does_not_answer) {
+    struct cluster *cluster = cluster_create(62);
+    cluster_form(cluster, 10);
+    tell_record(cluster, 0, 1, 4, MESSAGE_RECORDS, HENGE_DEAD);
+    cluster_kill(cluster, 4);
+    cluster_run(cluster, NS_PER_S / 2);
+    cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_ALIVE);
+    cluster_run(cluster, NS_PER_S / 2);
+    cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_SUSPECT);
+    cr_assert_eq(cluster_look(cluster, 9, 4)->status, HENGE_SUSPECT, "and it is gossiped");
     cluster_destroy(cluster);
 }
 

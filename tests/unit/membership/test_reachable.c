@@ -29,7 +29,7 @@ Test(reachable, a_member_that_nobody_reaches_is_dead_at_once) {
     cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_SUSPECT,
                  "one who might confirm did not");
     miss(cluster, 3, 4, false);
-    cluster_run(cluster, NS_PER_S / 2);
+    cluster_run(cluster, NS_PER_S / 2 + NS_PER_S / 4); /* with the final challenge */
     for (uint32_t i = 0; i < 4; i++) {
         cr_assert_eq(cluster_look(cluster, i, 4)->status, HENGE_DEAD);
     }

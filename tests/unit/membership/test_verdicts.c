@@ -89,6 +89,10 @@ static bool is_asking_refused;
 
 static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
     struct cluster_node *node = context;
+    if (membership_member(node->membership, slot)->status == HENGE_ALIVE) {
+        cr_assert_geq(node->membership->state.suspicions.count, CORRELATED_SUSPECTS);
+        return true;
+    }
     cr_assert_eq(membership_member(node->membership, slot)->status, HENGE_SUSPECT);
     if (is_asking_refused) {
         return false;

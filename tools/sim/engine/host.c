@@ -4,6 +4,7 @@
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
 #include "base/prefetch.h"
+#include "membership/state/record_marks.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <inttypes.h>
@@ -196,6 +197,7 @@ static void halves_create(struct host *host, const struct henge_config *config, 
     self.ring_state = host->awaits_data ? HENGE_RING_JOINING : HENGE_RING_ACTIVE;
     self.address = host_address_of(host->address);
     bytes_of_seed(host, SEED_BOOT, self.boot_id);
+    boot_id_mark(self.boot_id, &(struct henge_version){.features = HENGE_FEATURE_HANDOFF});
     settings_complete(host, config, &self, &start);
     done = node_halves_create(&start, now_ns, &host->gossip, &host->detector);
     ASSERT(done); /* sim_memory.h */
