@@ -93,6 +93,7 @@ publication_settings_of(const struct gossip_node_settings *settings) {
         .window_ns = settings->publish_window_ns,
         .window_max_ns = settings->publish_window_max_ns,
         .removal_delay_ns = settings->ring_removal_delay_ns,
+        .probe_period_ns = settings->membership.probe_period_ns,
         .is_batched = profile == NULL || profile->is_ring_batched,
     };
 }

@@ -4,6 +4,7 @@
  * old view is freed, and views/slot_quarantine.h when its slots are reused. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
+#include "membership/state/table.h"
 
 /* Reports the current ring, if its version has advanced. */
 static void announce_ring(struct gossip_node *node, uint64_t old_version) {
@@ -177,13 +178,18 @@ static void publish_members(struct gossip_node *node, uint64_t now_ns) {
     }
 }
 
-static struct publication_facts facts_of(const struct membership *membership) {
-    const bool is_suspecting = membership_is_suspecting(membership);
-    return (struct publication_facts){
-        .is_catching_up = membership_is_catching_up(membership),
-        .is_suspecting = is_suspecting,
-        .suspicion_min_ns = is_suspecting ? membership_suspicion_min_ns(membership) : 0,
-    };
+static struct publication_facts facts_of(const struct gossip_node *node) {
+    const struct membership *membership = node->membership;
+    struct publication_facts facts = {.is_catching_up = membership_is_catching_up(membership)};
+    if (publication_expects_ring(&node->publication)) {
+        const struct table *table = membership_table(membership);
+        facts.is_suspecting = membership_is_suspecting(membership);
+        facts.suspicion_min_ns = membership_suspicion_min_ns(membership);
+        facts.healing_until_ns = membership_healing_until(membership);
+        facts.alive = table->statuses[HENGE_ALIVE];
+        facts.dead = table->statuses[HENGE_DEAD];
+    }
+    return facts;
 }
 
 void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns) {
@@ -194,7 +200,7 @@ void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns) {
     if (publication_is_epoch_due(publication, now_ns) && !publish(node, now_ns, false)) {
         publication_failed(publication, now_ns);
     }
-    const struct publication_facts facts = facts_of(node->membership);
+    const struct publication_facts facts = facts_of(node);
     const struct publication_due due =
         publication_poll(publication, &facts, membership_table(node->membership), now_ns);
     const bool with_ring = due.ring && request_ring_budget(node, now_ns);
@@ -207,7 +213,7 @@ void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns) {
 }
 
 uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {
-    const struct publication_facts facts = facts_of(node->membership);
+    const struct publication_facts facts = facts_of(node);
     return publication_deadline(&node->publication, &facts);
 }
 

@@ -2,6 +2,7 @@
 #include "core/node/views/publication.h"
 #include "base/assert.h"
 #include "base/min_max.h"
+#include "base/mutant.h"
 #include "core/node/rings/ring_content.h"
 #include "core/node/rings/ring_policy.h"
 
@@ -17,7 +18,7 @@ void publication_init(struct publication *publication,
     *publication = (struct publication){
         .settings = *settings,
         .members = {.interval_ns = PUBLICATION_MEMBERS_NS, .interval_max_ns = PUBLICATION_STORM_NS},
-        .ring = {.death_ns = TIME_NEVER, .removal_ns = TIME_NEVER},
+        .ring = {.death_ns = TIME_NEVER, .update_ns = TIME_NEVER, .removal_ns = TIME_NEVER},
     };
 }
 
@@ -47,6 +48,7 @@ static void escalate_ring(struct publication *publication, enum ring_urgency sta
         publication->ring.first_ns = now_ns;
     }
     publication->ring.last_ns = now_ns;
+    publication->ring.changes++;
     if (publication->ring.state < state) {
         publication->ring.state = state;
     }
@@ -98,8 +100,10 @@ void publication_ring_member_changed(struct publication *publication,
     if (was_in != is_in || (is_in && has_new_fields)) {
         escalate_ring(publication, change->origin == CHANGE_SELF ? RING_ORDERED : RING_BATCHING,
                       now_ns);
-        if (is_dead && publication->ring.death_ns == TIME_NEVER) {
+        if (is_dead) {
             publication->ring.death_ns = now_ns;
+        } else if (is_in) {
+            publication->ring.update_ns = now_ns;
         }
     }
 }
@@ -135,6 +139,36 @@ static uint64_t members_due_ns(const struct publication *publication) {
            (is_urgent ? PUBLICATION_GENERATION_NS : publication->members.interval_ns);
 }
 
+/* Until when more changes with the same cause are expected, or 0. */
+static uint64_t undecided_until_ns(const struct publication *publication,
+                                   const struct publication_facts *facts) {
+    const uint64_t death_ns = publication->ring.death_ns, update_ns = publication->ring.update_ns;
+    const uint64_t removal_ns = publication->ring.removal_ns;
+    uint64_t until_ns = 0;
+    if (death_ns != TIME_NEVER && !MUTANT(DEATHS_NOT_BATCHED)) {
+        if (publication->settings.removal_delay_ns > 0) {
+            until_ns = removal_ns <= death_ns + facts->suspicion_min_ns ? removal_ns : 0;
+        } else if (facts->is_suspecting) {
+            until_ns = death_ns + CUT_SUSPICIONS * facts->suspicion_min_ns;
+        }
+    }
+    if (update_ns < facts->healing_until_ns && !MUTANT(RETURNS_NOT_BATCHED)) {
+        until_ns = max_of(until_ns, update_ns + publication->settings.probe_period_ns);
+    }
+    return until_ns;
+}
+
+/* Finding the last of k failed members takes time in proportion to log k, and to their number per
+ * survivor. Neither term keeps up with a steady trickle. */
+static uint64_t batch_limit_ns(const struct publication *publication,
+                               const struct publication_facts *facts) {
+    const uint32_t changes = publication->ring.changes;
+    const uint32_t doublings = 31 - (uint32_t)__builtin_clz(changes | 1);
+    const uint32_t per_survivor = min_of(changes, facts->dead) / max_of(facts->alive, 1U);
+    return CUT_SUSPICIONS * facts->suspicion_min_ns +
+           (doublings + per_survivor) * publication->settings.probe_period_ns;
+}
+
 static uint64_t batch_end_ns(const struct publication *publication,
                              const struct publication_facts *facts) {
     const struct publication_settings *settings = &publication->settings;
@@ -144,12 +178,10 @@ static uint64_t batch_end_ns(const struct publication *publication,
         end_ns = min_of(publication->ring.last_ns + settings->window_ns,
                         publication->ring.first_ns + settings->window_max_ns);
     }
-    /* A death waits for the other suspects, which have probably failed with it. */
-    if (publication->ring.death_ns != TIME_NEVER && facts->is_suspecting) {
-        end_ns =
-            max_of(end_ns, publication->ring.death_ns + CUT_SUSPICIONS * facts->suspicion_min_ns);
-    }
-    return end_ns;
+    const uint64_t limit_ns = MUTANT(BATCH_ENDLESS)
+                                  ? TIME_NEVER
+                                  : publication->ring.first_ns + batch_limit_ns(publication, facts);
+    return max_of(end_ns, min_of(undecided_until_ns(publication, facts), limit_ns));
 }
 
 static uint64_t ring_due_ns(const struct publication *publication,
@@ -173,6 +205,7 @@ struct publication_due publication_poll(struct publication *publication,
     }
     if (publication->ring.removal_ns <= now_ns) {
         escalate_ring(publication, RING_BATCHING, now_ns);
+        publication->ring.death_ns = now_ns;
         publication->ring.removal_ns =
             ring_policy_next_removal_ns(table, publication->settings.removal_delay_ns, now_ns);
     }
@@ -212,7 +245,8 @@ void publication_done(struct publication *publication, uint64_t now_ns, bool wit
     if (with_ring) {
         publication->ring.state = RING_PUBLISHED;
         publication->ring.published_ns = now_ns;
-        publication->ring.death_ns = TIME_NEVER;
+        publication->ring.death_ns = publication->ring.update_ns = TIME_NEVER;
+        publication->ring.changes = 0;
     }
 }
 

@@ -9,9 +9,16 @@
  *
  * A new ring is more expensive for the application. The first change after an idle period is
  * published immediately. Later ones are batched until none has arrived for `window`, but for at
- * most `window_max`. A death waits while other members are suspected, for at most twice the minimum
- * suspicion timeout, so that ten crashes produce one ring version instead of ten (batching by cut,
- * after Suresh et al., Rapid, USENIX ATC 2018, section 4).
+ * most `window_max`.
+ *
+ * A fault that hits many members gives one ring, because its batch stays open for as long as the
+ * outcome is undecided (batching by cut, after Suresh et al., Rapid, USENIX ATC 2018, section 4):
+ *
+ * - A death waits while other members are suspected, or are about to end their removal delay.
+ * - While a partition heals, any other change waits until none has followed for a probe period.
+ *
+ * A trickle of faults could keep a batch open forever. Its length is therefore limited, to what a
+ * single fault with that many changes takes to detect.
  *
  * Failover waits for a new topology epoch, so an epoch is never batched. */
 #ifndef CORE_NODE_VIEWS_PUBLICATION_H
@@ -46,6 +53,7 @@ struct publication_settings {
     uint64_t window_ns;
     uint64_t window_max_ns;
     uint64_t removal_delay_ns;
+    uint64_t probe_period_ns;
     bool is_batched; /* otherwise each ring change is due immediately (profile.h) */
 };
 
@@ -64,7 +72,9 @@ struct publication {
     struct {
         enum ring_urgency state;
         uint64_t first_ns, last_ns; /* the first and the last unpublished change */
-        uint64_t death_ns;          /* the first unpublished death, or TIME_NEVER */
+        uint64_t death_ns;          /* the last of them that is a death, or TIME_NEVER */
+        uint64_t update_ns;         /* the last one about a live member, or TIME_NEVER */
+        uint32_t changes;           /* their number */
         uint64_t published_ns;
         uint64_t not_before_ns; /* after a ring has exceeded the build budget */
         uint64_t removal_ns;    /* when the next DEAD member leaves the ring, or TIME_NEVER */
@@ -74,8 +84,11 @@ struct publication {
 /* What the membership is doing. */
 struct publication_facts {
     bool is_catching_up; /* more members are about to arrive */
+    /* The rest is read only if publication_expects_ring. */
     bool is_suspecting;
-    uint64_t suspicion_min_ns; /* read only if is_suspecting */
+    uint64_t suspicion_min_ns;
+    uint64_t healing_until_ns; /* membership_healing_until */
+    uint32_t alive, dead;      /* members */
 };
 
 struct publication_due {
@@ -126,6 +139,10 @@ static inline bool publication_has_members(const struct publication *publication
 
 static inline bool publication_has_ring(const struct publication *publication) {
     return publication->ring.state != RING_PUBLISHED;
+}
+
+static inline bool publication_expects_ring(const struct publication *publication) {
+    return publication_has_ring(publication) || publication->ring.removal_ns != TIME_NEVER;
 }
 
 /* Returns whether the application needs a new ring to read its own write. */
