@@ -18,7 +18,7 @@ endfunction()
 henge_tool_parts(tools_common
     common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
     common/legacy_conditions.c common/quantities.c common/sibling.c common/topology_words.c
-    common/utf8.c control/path.c control/protocol.c)
+    common/utf8.c control/path.c control/protocol.c ../base/parent_only.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c)
 henge_tool_parts(admin_log support/log.c)
@@ -66,7 +66,8 @@ target_link_libraries(henge_admin_shared PUBLIC henge_shared
 
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     # The server is a separate member, so that only its users have to link libhenge-stores.
-    set(server_objects $<TARGET_OBJECTS:replica_server>)
+    set(server_objects $<TARGET_OBJECTS:replica_server>
+        "$<FILTER:$<TARGET_OBJECTS:tools_common>,INCLUDE,/parent_only[.]c[.]o>")
     foreach(member admin server)
         set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-${member}.o)
         add_custom_command(OUTPUT ${joined}

@@ -1,7 +1,7 @@
 henge_room(base
     SOURCES address.c assert.c caller_struct.c clock.c epoch.c hash.c heap.c histogram.c log.c log_pace.c logarithm.c
-        descriptors.c mailbox.c map.c memory.c names.c networks.c pem.c plain_text.c queue.c random.c
-        shared_bytes.c status.c
+        descriptors.c detached.c mailbox.c map.c memory.c names.c networks.c parent_only.c pem.c
+        plain_text.c queue.c random.c shared_bytes.c status.c
     LINK PkgConfig::CK PkgConfig::XXHASH Threads::Threads)
 
 # The programs require jemalloc. For the library it is optional, and a jemalloc that was built with a

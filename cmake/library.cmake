@@ -27,7 +27,9 @@ set_target_properties(henge_shared PROPERTIES
     OUTPUT_NAME henge EXPORT_NAME henge LINKER_LANGUAGE C
     VERSION ${PROJECT_VERSION} SOVERSION 0
     LINK_DEPENDS ${PROJECT_SOURCE_DIR}/cmake/henge.map)
-target_link_options(henge_shared PRIVATE
+# nodelete: a plugin may close its node in a destructor, when it is too late for base/detached.h to
+# keep the library loaded.
+target_link_options(henge_shared PRIVATE LINKER:-z,nodelete
     LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/henge.map)
 if(HENGE_SANITIZE STREQUAL "" AND PROJECT_IS_TOP_LEVEL)
     # Everything is resolved at link time. (A sanitizer's runtime comes with the executable.)

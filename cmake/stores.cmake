@@ -35,12 +35,13 @@ target_link_libraries(${stores_objects} PRIVATE ${stores_libraries})
 # libhenge does not export the worker, so this library has a private copy.
 set(stores_linked $<TARGET_OBJECTS:${stores_objects}>
     "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}stores>,EXCLUDE,/file_store[.]c[.]o>"
-    "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}base>,INCLUDE,/(hash|pem|plain_text)[.]c[.]o>")
+    "$<FILTER:$<TARGET_OBJECTS:${HENGE_TARGET_PREFIX}base>,INCLUDE,/(detached|hash|parent_only|pem|plain_text)[.]c[.]o>")
 
 add_library(henge_stores_shared SHARED ${stores_linked})
 set_target_properties(henge_stores_shared PROPERTIES
     OUTPUT_NAME henge-stores EXPORT_NAME stores LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
     INSTALL_RPATH $ORIGIN) # finds libhenge even if the application calls nothing else in it
+target_link_options(henge_stores_shared PRIVATE LINKER:-z,nodelete) # as for libhenge
 target_link_libraries(henge_stores_shared PUBLIC henge_shared PRIVATE ${stores_libraries})
 
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)

@@ -3,9 +3,10 @@
 #include "base/assert.h"
 #include "io/transport/proactor.h"
 #include "io/transport/reason.h"
-#include "io/transport/socket.h"
 #include "io/transport/tcp_datagrams.h"
 #include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum {
     ENDPOINTS_LIMIT = 65535,
@@ -99,6 +100,13 @@ static enum henge_status create_with(const struct proactor_driver *driver,
     return status;
 }
 
+/* Valgrind runs one thread at a time, and does not switch while one waits in io_uring_enter. Nor
+ * does it see the kernel fill buffers. All of its tools preload this library. */
+static bool is_under_valgrind(void) {
+    const char *preloaded = getenv("LD_PRELOAD");
+    return preloaded != NULL && strstr(preloaded, "/vgpreload_core-") != NULL;
+}
+
 enum henge_status transport_create(const struct transport_settings *settings, struct memory *memory,
                                    struct transport **transport_out, char *reason_out,
                                    size_t reason_bytes) {
@@ -119,6 +127,11 @@ enum henge_status transport_create(const struct transport_settings *settings, st
         return create_with(&adapter_driver, settings, memory, transport_out, reason_out,
                            reason_bytes);
     }
+    if (settings->kind == HENGE_TRANSPORT_AUTO && is_under_valgrind()) {
+        reason_write(reason_out, reason_bytes, "io_uring does not work under Valgrind");
+        return create_with(&epoll_driver, settings, memory, transport_out, reason_out,
+                           reason_bytes);
+    }
     enum henge_status status = create_with(drivers[settings->kind], settings, memory, transport_out,
                                            reason_out, reason_bytes);
     /* Fall back to epoll only if the kernel lacks a feature, since epoll needs just as much memory.
@@ -134,20 +147,6 @@ void transport_destroy(struct transport *transport) {
     if (transport != NULL) {
         transport->driver->destroy(transport);
         release(transport);
-    }
-}
-
-void transport_close_in_child(struct transport *transport) {
-    if (transport->driver->close_own != NULL) {
-        transport->driver->close_own(transport);
-    }
-    for (uint32_t i = 0; i < transport->settings.endpoints_max; i++) {
-        close_descriptor(&transport->endpoints[i].datagram_socket);
-        close_descriptor(&transport->endpoints[i].listener);
-    }
-    for (uint32_t i = 0; i < transport->settings.streams_max;
-         i = proactor_next_slot(transport, i)) {
-        close_descriptor(&transport->streams[i].descriptor);
     }
 }
 

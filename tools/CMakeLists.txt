@@ -42,7 +42,8 @@ if(TARGET henge_static)
     add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../services/stores/network/store_open.c)
     target_include_directories(henged_static PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
     foreach(part henged henged_settings daemon_loader daemon_service ${HENGE_ADMIN_PARTS})
-        target_sources(henged_static PRIVATE $<TARGET_OBJECTS:${part}>)
+        target_sources(henged_static PRIVATE # the library has parent_only.c too
+            "$<FILTER:$<TARGET_OBJECTS:${part}>,EXCLUDE,/parent_only[.]c[.]o>")
     endforeach()
     target_link_libraries(henged_static PRIVATE -static-pie -Wl,--gc-sections Threads::Threads
         ${JANSSON_STATIC_LDFLAGS} ${URING_STATIC_LDFLAGS} ${CK_STATIC_LDFLAGS}

@@ -3,6 +3,7 @@
 #include "admin/control/protocol.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/clock.h"
+#include "base/parent_only.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -25,7 +26,7 @@ void control_connection_close(struct control_connection *client) {
     if (client->fd < 0) {
         return;
     }
-    close(client->fd);
+    parent_only_close(client->fd);
     free(client->input);
     free(client->output);
     *client = (struct control_connection){.fd = -1};

@@ -1,5 +1,6 @@
 /* path.c - see path.h. */
 #include "admin/control/path.h"
+#include "base/parent_only.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -43,13 +44,13 @@ int control_path_try(const char *path) {
         return ENAMETOOLONG;
     }
     memcpy(address.sun_path, path, strlen(path) + 1);
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = parent_only_socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     int error = fd < 0 ? errno : 0;
     if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
         error = errno == EAGAIN ? 0 : errno; /* the backlog is full: a busy daemon */
     }
     if (fd >= 0) {
-        close(fd);
+        parent_only_close(fd);
     }
     return error;
 }

@@ -3,6 +3,7 @@
 #include "admin/control/connection.h"
 #include "admin/control/path.h"
 #include "admin/control/protocol.h"
+#include "base/parent_only.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,23 +37,23 @@ static size_t clients_that_fit(void) {
 
 /* When several daemons start concurrently, only the holder of this lock file may replace a stale
  * socket. The holder deletes the file when it is done, so after locking, the path must still name
- * the locked file. Returns -1 if the lock is not available. */
-static int start_lock(const char *path) {
+ * the locked file. The result is not open if the lock is not available. */
+static struct lock_file start_lock(const char *path) {
     for (int tries = 0; tries < LOCK_TRIES; tries++) {
         struct stat held, named;
-        int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-        if (fd < 0) {
-            return -1;
+        struct lock_file lock = lock_file_open(path, O_RDWR | O_CREAT | O_NOFOLLOW, 0600);
+        if (lock.fd < 0) {
+            return lock;
         }
-        if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &held) == 0 &&
+        if (flock(lock.fd, LOCK_EX | LOCK_NB) == 0 && fstat(lock.fd, &held) == 0 &&
             lstat(path, &named) == 0 && held.st_ino == named.st_ino &&
             held.st_dev == named.st_dev) {
-            return fd;
+            return lock;
         }
-        close(fd);
+        lock_file_close(&lock);
         (void)usleep(LOCK_PAUSE_US);
     }
-    return -1;
+    return (struct lock_file){.fd = -1};
 }
 
 /* Removes the socket that a killed daemon has left. False with the reason if the file is another
@@ -77,7 +78,7 @@ static bool stale_socket_remove(const char *path, struct reason *reason) {
 /* -1 with the reason. */
 static int bind_listener(const struct sockaddr_un *address, struct reason *reason) {
     reason->text[0] = '\0';
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = parent_only_socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     /* Linux creates the file with the mode of the socket, so it is private from the start. */
     bool is_bound = fd >= 0 && fchmod(fd, 0600) == 0 &&
                     bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
@@ -92,7 +93,7 @@ static int bind_listener(const struct sockaddr_un *address, struct reason *reaso
         reason_set(reason, "cannot listen on %s: %s", address->sun_path, strerror(errno));
     }
     if (fd >= 0) {
-        close(fd);
+        parent_only_close(fd);
     }
     return -1;
 }
@@ -100,14 +101,14 @@ static int bind_listener(const struct sockaddr_un *address, struct reason *reaso
 static int listener_open(const struct sockaddr_un *address, struct reason *reason) {
     char lock_path[sizeof(address->sun_path) + sizeof(".lock")];
     snprintf(lock_path, sizeof(lock_path), "%s.lock", address->sun_path);
-    int lock = start_lock(lock_path);
-    if (lock < 0) {
+    struct lock_file lock = start_lock(lock_path);
+    if (lock.fd < 0) {
         reason_set(reason, "cannot lock %s: %s", lock_path, strerror(errno));
         return -1;
     }
     int listener = bind_listener(address, reason);
     (void)unlink(lock_path);
-    close(lock);
+    lock_file_close(&lock);
     return listener;
 }
 
@@ -162,7 +163,7 @@ void control_server_close(struct control_server *server) {
         info.st_ino == server->path_inode) {
         (void)unlink(server->path);
     }
-    close(server->listener);
+    parent_only_close(server->listener);
     free(server);
 }
 
@@ -199,7 +200,7 @@ static uint64_t accept_due_ms(struct control_server *server) {
 
 static void accept_all(struct control_server *server, uint64_t now_ms) {
     while (accept_due_ms(server) <= now_ms) {
-        int fd = accept4(server->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        int fd = parent_only_accept(server->listener, NULL, NULL, SOCK_NONBLOCK);
         if (fd < 0) {
             if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
                 server->accept_again_ms = now_ms + ACCEPT_PAUSE_MS;
@@ -229,7 +230,7 @@ bool control_server_relisten(struct control_server *server, uint64_t now_ms,
         return false;
     }
     accept_all(server, now_ms); /* clients that connected before the file was deleted */
-    close(server->listener);
+    parent_only_close(server->listener);
     server->listener = listener;
     path_note(server);
     return true;

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { JOIN_MS = 1000, LEAVE_MS = 1000, STOP_MS = 5000 };
 enum { READERS_PER_SHARD = 2, OWN_READERS = 4, READERS_LIMIT = 65534 };
@@ -19,6 +20,7 @@ enum { READERS_PER_SHARD = 2, OWN_READERS = 4, READERS_LIMIT = 65534 };
 enum state { STARTING, READY, STOPPED };
 
 struct henge_server {
+    pid_t process;            /* which opened it */
     struct commands commands; /* has the node and the replica */
     struct workers *workers;
     struct henge_admin *admin;
@@ -260,6 +262,7 @@ enum henge_status henge_server_open(const struct henge_server_options *options,
         pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
         pthread_cond_init(&server->changed, &monotonic);
         pthread_condattr_destroy(&monotonic);
+        server->process = getpid();
         pthread_mutex_init(&server->lock, NULL);
         status = settings_read(options, settings, &server->commands, reason);
     }
@@ -328,6 +331,13 @@ enum henge_status henge_server_wait(struct henge_server *server) {
 
 void henge_server_close(struct henge_server *server) {
     if (server == NULL) {
+        return;
+    }
+    /* A forked child has none of the threads, and the files are its parent's. */
+    if (server->process != getpid()) {
+        if (server->has_signals) {
+            signals_release();
+        }
         return;
     }
     if (server->has_supervisor) {

@@ -3,8 +3,10 @@
 
 #include "admin/replica_server/cpus.h"
 #include "admin/replica_server/directory.h"
+#include "base/parent_only.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
@@ -22,8 +24,8 @@ struct worker {
     struct workers *all;
     uint32_t index;
     pthread_t thread;
-    int cpu;          /* -1: any */
-    int directory_fd; /* holds the lock */
+    int cpu;               /* -1: any */
+    struct lock_file lock; /* on the directory */
     char directory[PATH_MAX];
     union {
         struct henge_storage storage;
@@ -153,11 +155,15 @@ static enum henge_status directory_claim(struct worker *worker, const char *give
                            ? snprintf(path, PATH_MAX, "%s", given)
                            : snprintf(path, PATH_MAX, "%s/shard-%u", data_dir, worker->index);
     errno = ENAMETOOLONG;
-    worker->directory_fd = length < PATH_MAX ? directory_open(path) : -1;
-    if (worker->directory_fd < 0) {
+    const int created = length < PATH_MAX ? directory_open(path) : -1;
+    if (created >= 0) {
+        close(created);
+        worker->lock = lock_file_open(path, O_RDONLY | O_DIRECTORY, 0);
+    }
+    if (worker->lock.fd < 0) {
         return directory_failed(path, reason);
     }
-    if (flock(worker->directory_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    if (flock(worker->lock.fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         snprintf(reason, HENGE_REASON_BYTES,
                  "%.800s is in use by another process or shard; give each its own directory", path);
         return HENGE_BUSY;
@@ -218,7 +224,7 @@ static struct workers *workers_create(const struct henge_server_options *options
         workers->each[i] = (struct worker){.all = workers,
                                            .index = i,
                                            .cpu = options->cpus != NULL ? options->cpus[i] : -1,
-                                           .directory_fd = -1};
+                                           .lock = {.fd = -1}};
     }
     if (options->cpus == NULL) {
         cpus_choose(workers);
@@ -293,9 +299,7 @@ void workers_close(struct workers *workers) {
         if (i < workers->started) {
             pthread_join(workers->each[i].thread, NULL);
         }
-        if (workers->each[i].directory_fd >= 0) {
-            close(workers->each[i].directory_fd);
-        }
+        lock_file_close(&workers->each[i].lock);
     }
     pthread_cond_destroy(&workers->changed);
     pthread_mutex_destroy(&workers->lock);

@@ -1,5 +1,6 @@
 /* listen.c - see listen.h. */
 #include "admin/support/listen.h"
+#include "base/parent_only.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -62,13 +63,13 @@ int http_listen(const char *address, struct reason *reason) {
         errno = EINVAL;
         return -1;
     }
-    const int fd = socket(parsed.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    const int fd = parent_only_socket(parsed.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
         bind(fd, &parsed.any, bytes) != 0 || listen(fd, BACKLOG) != 0) {
         const int error = errno;
         reason_set(reason, "cannot listen on %.64s: %s", address, strerror(error));
         if (fd >= 0) {
-            close(fd);
+            parent_only_close(fd);
         }
         errno = error;
         return -1;

@@ -4,6 +4,7 @@
 #include "admin/common/sibling.h"
 #include "admin/support/log.h"
 #include "admin/control/path.h"
+#include "base/parent_only.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -116,23 +117,38 @@ static int child_start(pid_t *pid_out, int keepalive_fd, int listen_fd, const ch
     return error;
 }
 
+/* If a forked child kept the writing end, henge-http would outlive this process, with its port. */
+static bool keepalive_open(int ends[2]) {
+    parent_only_lock();
+    bool is_open = pipe2(ends, O_CLOEXEC) == 0;
+    if (is_open && parent_only_take(ends[1]) < 0) {
+        close(ends[0]);
+        is_open = false;
+    }
+    parent_only_unlock();
+    return is_open;
+}
+
 bool web_page_start(struct web_page *page, const char *control) {
     int keepalive[2];
     page->started_ms = clock_ms();
-    if (pipe2(keepalive, O_CLOEXEC) != 0) {
+    if (!keepalive_open(keepalive)) {
         admin_log(HENGE_LOG_ERROR, "http: %s", strerror(errno));
         return false;
     }
     /* If standard input was closed, the socket may be descriptor 0, which the child replaces. */
-    const int listen_fd = fcntl(page->listen_fd, F_DUPFD_CLOEXEC, CHILD_LISTEN_FD);
+    parent_only_lock();
+    const int listen_fd =
+        parent_only_take(fcntl(page->listen_fd, F_DUPFD_CLOEXEC, CHILD_LISTEN_FD));
+    parent_only_unlock();
     const int error =
         listen_fd >= 0 ? child_start(&page->pid, keepalive[0], listen_fd, control) : errno;
     if (listen_fd >= 0) {
-        close(listen_fd);
+        parent_only_close(listen_fd);
     }
     close(keepalive[0]);
     if (error != 0) {
-        close(keepalive[1]);
+        parent_only_close(keepalive[1]);
         page->pid = 0;
         admin_log(HENGE_LOG_ERROR, "http: cannot run %s, which must be next to %s or in PATH: %s",
                   program, program_invocation_short_name, strerror(error));
@@ -195,7 +211,7 @@ void web_page_check(struct web_page *page, const char *control) {
     if (page->pid != 0 && has_ended(page)) {
         pause_set(page);
         admin_log(HENGE_LOG_WARN, "http: %s exited; restarting it", program);
-        close(page->keepalive_fd);
+        parent_only_close(page->keepalive_fd);
         page->pid = 0;
     }
     if (page->pid == 0 && clock_ms() - page->started_ms >= page->pause_ms &&
@@ -209,9 +225,9 @@ void web_page_close(struct web_page *page) {
     if (!page->is_open) {
         return;
     }
-    close(page->listen_fd);
+    parent_only_close(page->listen_fd);
     if (page->pid != 0) {
-        close(page->keepalive_fd);
+        parent_only_close(page->keepalive_fd);
         if (!has_ended(page)) {
             (void)kill(page->pid, SIGKILL);
             (void)waitpid(page->pid, NULL, 0);

@@ -7,6 +7,7 @@
  *
  * henge_open and henge_close do the same for a runtime with one node. */
 #include "base/clock.h"
+#include "base/detached.h"
 #include "base/log.h"
 #include "core/config/config.h"
 #include "core/runtime/view_holders.h"
@@ -203,7 +204,7 @@ static void views_await(struct henge_runtime *runtime) {
 }
 
 /* In a forked child. The parent's threads may have been in the middle of a write at the fork, so
- * their data is left untouched. */
+ * their data is left untouched. The fork has closed the sockets (base/parent_only.h). */
 static void abandon_in_child(struct henge_runtime *runtime) {
     for (uint32_t id = 0; id < runtime->sizes.nodes; id++) {
         struct henge_node *node = runtime_node(runtime, id);
@@ -211,7 +212,6 @@ static void abandon_in_child(struct henge_runtime *runtime) {
             subscriptions_orphan(node->subscriptions);
         }
     }
-    transport_close_in_child(runtime->transport);
 }
 
 void henge_runtime_destroy(struct henge_runtime *runtime) {
@@ -229,6 +229,7 @@ void henge_runtime_destroy(struct henge_runtime *runtime) {
     runtime_await_calls(runtime); /* henge_reader_destroy could enter until now */
     app_loop_end(&runtime->loop);
     runtime_free(runtime);
+    detached_settle();
 }
 
 /* A runtime with one node. */

@@ -1,10 +1,9 @@
 /* core/discovery/resolve.c - see resolve.h. */
 #include "core/discovery/resolve.h"
 #include "base/clock.h"
+#include "base/detached.h"
 #include "core/discovery/seed_source.h"
 #include "core/threads/waker.h"
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,21 +47,6 @@ static void *lookup_main(void *argument) {
     return NULL;
 }
 
-/* The thread blocks all signals, because they belong to the application. */
-static bool thread_start(struct lookup *lookup) {
-    pthread_t thread;
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool is_started = pthread_create(&thread, NULL, lookup_main, lookup) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (is_started) {
-        pthread_detach(thread);
-    }
-    return is_started;
-}
-
 /* Plain malloc: the application's allocator may be gone by the time the answer arrives. */
 struct lookup *lookup_start(const char *endpoint, const struct lookup *previous, uint32_t attempt,
                             bool in_thread) {
@@ -83,7 +67,7 @@ struct lookup *lookup_start(const char *endpoint, const struct lookup *previous,
     atomic_init(&lookup->references, in_thread ? 2 : 1); /* the thread's and the caller's */
     if (!in_thread) {
         answer(lookup);
-    } else if (!thread_start(lookup)) {
+    } else if (!detached_start(NULL, lookup_main, lookup)) {
         free(lookup);
         return NULL;
     }

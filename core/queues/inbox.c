@@ -1,5 +1,6 @@
 /* core/queues/inbox.c - see inbox.h. */
 #include "core/queues/inbox.h"
+#include "base/parent_only.h"
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -19,7 +20,7 @@ struct inboxes *inboxes_create(struct memory *memory, bool *wake_flag) {
 void inbox_connection_discard(struct transport *transport,
                               const struct inbox_connection *connection) {
     if (connection->descriptor >= 0) {
-        close(connection->descriptor);
+        parent_only_close(connection->descriptor);
     } else {
         stream_close(transport, connection->stream);
     }

@@ -1,5 +1,6 @@
 /* core/roles/placement_writer.c - see placement_writer.h. */
 #include "core/roles/placement_writer.h"
+#include "base/detached.h"
 #include "base/hash.h"
 #include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
@@ -46,19 +47,17 @@ static void *writer_main(void *argument) {
     return NULL;
 }
 
-/* The thread inherits the gossip thread's blocked signals, but not its real-time priority. */
+/* The thread does not inherit the gossip thread's real-time priority. */
 static bool writer_start(struct henge_runtime *runtime) {
     pthread_attr_t attributes;
-    pthread_t thread;
     if (pthread_attr_init(&attributes) != 0) {
         return false;
     }
     const bool is_started =
-        pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0 &&
         (runtime->threads.realtime_priority == 0 ||
          (pthread_attr_setinheritsched(&attributes, PTHREAD_EXPLICIT_SCHED) == 0 &&
           pthread_attr_setschedpolicy(&attributes, SCHED_OTHER) == 0)) &&
-        pthread_create(&thread, &attributes, writer_main, runtime) == 0;
+        detached_start(&attributes, writer_main, runtime);
     pthread_attr_destroy(&attributes);
     return is_started;
 }

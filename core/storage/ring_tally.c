@@ -1,8 +1,8 @@
 /* core/storage/ring_tally.c - see ring_tally.h. The counts are little-endian. */
 #include "core/storage/ring_tally.h"
+#include "base/detached.h"
 #include <endian.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <unistd.h>
 
 enum { PUBLISHED = 0, SAVED, COUNTS };
@@ -38,11 +38,8 @@ static void *put_synced(void *argument) {
 }
 
 void ring_tally_published(int fd, uint32_t count, bool in_thread) {
-    pthread_t thread;
     const int copy = in_thread ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
-    if (copy >= 0 &&
-        pthread_create(&thread, NULL, put_synced, (void *)((uintptr_t)copy << 32 | count)) == 0) {
-        (void)pthread_detach(thread);
+    if (copy >= 0 && detached_start(NULL, put_synced, (void *)((uintptr_t)copy << 32 | count))) {
         return;
     }
     if (copy >= 0) {

@@ -48,9 +48,13 @@
  *
  * - Calls that need a runtime thread return HENGE_STOPPED.
  * - Readers continue to see the members as of the fork.
- * - henge_close, henge_node_destroy and henge_runtime_destroy close the child's copies of the
- *   sockets, but the memory is not freed until the child exits or calls exec.
- * - A runtime that had been created but not yet started can be started. */
+ * - henge's sockets and file locks are already closed when fork returns, so the child does not keep
+ *   the parent from restarting. Descriptors that henge returned for polling stay open.
+ * - henge_close, henge_node_destroy and henge_runtime_destroy are optional. They close no
+ *   descriptor, and the memory is not freed until the child exits or calls exec.
+ * - A runtime that had been created but not yet started can be started.
+ *
+ * docs/host-process.md also covers plugins, signals, sandboxes and checkers. */
 #ifndef HENGE_RUNTIME_H
 #define HENGE_RUNTIME_H
 

@@ -108,7 +108,8 @@ HENGE_PUBLIC void henge_server_stop(struct henge_server *server);
 HENGE_PUBLIC enum henge_status henge_server_wait(struct henge_server *server);
 
 /* Stops the server if it is running, waits for that, and frees it. No other thread may be using
- * it, its replica or its node. `server` may be NULL. Any thread but a shard's. [may block] */
+ * it, its replica or its node. `server` may be NULL. In a forked child, it only restores the
+ * signal handlers. Any thread but a shard's. [may block] */
 HENGE_PUBLIC void henge_server_close(struct henge_server *server);
 
 #ifdef __cplusplus

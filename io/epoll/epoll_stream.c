@@ -3,6 +3,7 @@
  * calls per read and costs one when unrequested input arrives. EPOLLOUT does not, because a socket
  * is almost always writable. */
 #include "io/epoll/epoll_loop.h"
+#include "base/parent_only.h"
 #include "io/transport/socket.h"
 #include <errno.h>
 
@@ -16,8 +17,8 @@ static bool accept_one(struct epoll_loop *loop, uint32_t id) {
     struct sockaddr_storage name = {0};
     socklen_t name_bytes = sizeof(name);
     struct henge_address peer;
-    int descriptor = accept4(loop->transport.endpoints[id].listener, (struct sockaddr *)&name,
-                             &name_bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int descriptor = parent_only_accept(loop->transport.endpoints[id].listener,
+                                        (struct sockaddr *)&name, &name_bytes, SOCK_NONBLOCK);
     if (descriptor < 0) {
         if (is_shortage(errno)) {
             epoll_pause_listener(loop, id, "accept", errno);

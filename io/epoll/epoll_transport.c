@@ -196,15 +196,11 @@ static uint64_t epoll_due(struct transport *transport) {
     return has_buffers && !list_is_empty(&loop->stalled) ? 0 : loop->retry_at_ns;
 }
 
-static void epoll_close_own(struct transport *transport) {
-    event_set_close(&epoll_loop_of(transport)->events);
-}
-
 static void epoll_destroy(struct transport *transport) {
     struct epoll_loop *loop = epoll_loop_of(transport);
     const struct transport_settings *settings = &transport->settings;
     proactor_close_all(transport);
-    epoll_close_own(transport);
+    event_set_close(&loop->events);
     buffer_pool_deinit(&loop->received, transport->memory);
     memory_release(transport->memory, loop->endpoints,
                    settings->endpoints_max * sizeof(struct epoll_endpoint), HENGE_MEMORY_NET);
@@ -252,7 +248,6 @@ const struct proactor_driver epoll_driver = {
     .bytes = sizeof(struct epoll_loop),
     .create = epoll_create_driver,
     .destroy = epoll_destroy,
-    .close_own = epoll_close_own,
     .endpoint_open = epoll_endpoint_open,
     .endpoint_start = epoll_endpoint_start,
     .endpoint_release = epoll_endpoint_release,

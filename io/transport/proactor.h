@@ -108,8 +108,6 @@ struct proactor_driver {
     /* Must call proactor_close_all once the kernel has no operations in flight. */
     void (*destroy)(struct transport *transport);
     enum henge_status (*adopt)(struct transport *transport); /* optional */
-    /* Closes only the driver's own descriptors, for a forked child. Optional. */
-    void (*close_own)(struct transport *transport);
 
     /* Opens the endpoint's sockets. Any thread. */
     enum henge_status (*endpoint_open)(struct transport *transport, uint32_t endpoint,

@@ -5,6 +5,7 @@
 #include "io/transport/tcp_handshake.h"
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/parent_only.h"
 #include "io/transport/proactor.h"
 #include "io/transport/socket.h"
 #include "io/transport/socket_liveness.h"
@@ -152,7 +153,7 @@ int proactor_stream_socket(struct transport *transport, uint32_t slot,
         return EAFNOSUPPORT;
     }
     const int mode = transport->driver->sockets == SOCKETS_NONBLOCKING ? SOCK_NONBLOCK : 0;
-    stream->descriptor = socket(name_out->ss_family, SOCK_STREAM | SOCK_CLOEXEC | mode, 0);
+    stream->descriptor = parent_only_socket(name_out->ss_family, SOCK_STREAM | mode, 0);
     if (stream->descriptor < 0) {
         return errno;
     }

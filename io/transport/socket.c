@@ -1,6 +1,7 @@
 /* io/transport/socket.c - see socket.h. */
 #include "io/transport/socket.h"
 #include "base/address.h"
+#include "base/parent_only.h"
 #include "io/transport/reply_source.h"
 #include "io/transport/reason.h"
 #include <errno.h>
@@ -102,13 +103,13 @@ bool socket_address_is_absent(const struct henge_address *address, uint32_t link
     struct sockaddr_storage name;
     any_port.port = 0;
     const socklen_t length = sockaddr_of_address(&any_port, link, &name);
-    const int descriptor = length > 0 ? socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    const int descriptor = length > 0 ? parent_only_socket(name.ss_family, SOCK_DGRAM, 0) : -1;
     if (descriptor < 0) {
         return false;
     }
     const bool is_absent = bind(descriptor, (const struct sockaddr *)&name, length) != 0 &&
                            (errno == EADDRNOTAVAIL || errno == ENODEV);
-    (void)close(descriptor);
+    parent_only_close(descriptor);
     return is_absent;
 }
 
@@ -116,7 +117,7 @@ void close_descriptor(int *descriptor) {
     const int closing = *descriptor;
     if (closing >= 0) {
         *descriptor = -1;
-        (void)close(closing);
+        parent_only_close(closing);
     }
 }
 
@@ -126,7 +127,7 @@ static bool open_bound(struct henge_address *address, uint32_t link, int type, i
     struct sockaddr_storage wanted;
     socklen_t wanted_bytes = sockaddr_of_address(address, link, &wanted);
     const int one = 1;
-    int descriptor = socket(wanted.ss_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int descriptor = parent_only_socket(wanted.ss_family, type | SOCK_NONBLOCK, 0);
     *descriptor_out = descriptor;
     if (descriptor < 0) {
         return fail(failure, "socket");

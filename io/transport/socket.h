@@ -32,9 +32,8 @@ enum henge_status sockets_open(const struct henge_address *bind, uint32_t link, 
  * local, or if that cannot be determined. */
 bool socket_address_is_absent(const struct henge_address *address, uint32_t link);
 
-/* Does nothing for -1. Sets the variable to -1 before closing, because a forked child closes the
- * descriptors that it finds (transport_close_in_child), and their numbers must not have been reused
- * by then. */
+/* Sets the variable to -1, and does nothing if it already is. Sockets must be closed with this,
+ * because they are listed in base/parent_only.h. */
 void close_descriptor(int *descriptor);
 /* Returns false and sets errno on failure. */
 bool socket_set_blocking(int descriptor, bool is_blocking);

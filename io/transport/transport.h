@@ -90,9 +90,6 @@ enum henge_status transport_create(const struct transport_settings *settings, st
                                    struct transport **transport_out, char *reason_out,
                                    size_t reason_bytes);
 void transport_destroy(struct transport *transport);
-/* For a forked child: closes its descriptors without changing anything else. The sockets, epoll set
- * and io_uring are shared with the parent, whose I/O thread keeps running. */
-void transport_close_in_child(struct transport *transport);
 const char *
 transport_name(const struct transport *transport); /* "io_uring", "epoll", "memory" ... */
 /* The kind to use for a second transport that has streams to the same nodes, and whose descriptor

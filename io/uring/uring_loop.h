@@ -69,6 +69,7 @@ struct uring_loop {
     struct transport transport; /* must be first, for uring_loop_of */
     struct io_uring ring;
     uint32_t setup_flags;
+    uint32_t forks;          /* parent_only_forks before the ring was created */
     pid_t owner;             /* the thread that adopted the ring, or 0 */
     uint64_t *operations;    /* by number */
     uint32_t operation_free; /* the first free number */

@@ -1,5 +1,6 @@
 /* io/uring/uring_stream.c - TCP connections, each with up to one read and one write in flight. */
 #include "base/assert.h"
+#include "base/parent_only.h"
 #include "io/transport/socket.h"
 #include "io/uring/uring_loop.h"
 #include <errno.h>
@@ -85,7 +86,10 @@ static void rearm_accept(struct uring_loop *loop, uint32_t id, int32_t result) {
 }
 
 void uring_accepted(struct uring_loop *loop, uint32_t id, const struct io_uring_cqe *cqe) {
-    int descriptor = cqe->res;
+    /* The kernel has already accepted it, so a child that was forked since then keeps a copy. */
+    parent_only_lock();
+    int descriptor = parent_only_take(cqe->res);
+    parent_only_unlock();
     if ((cqe->flags & IORING_CQE_F_MORE) == 0) {
         rearm_accept(loop, id, cqe->res);
     }

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/parent_only.h"
 #include "io/transport/reason.h"
 #include "io/transport/socket.h"
 #include <errno.h>
@@ -266,11 +267,45 @@ static uint64_t uring_due(struct transport *transport) {
     return left_ns == TIME_NEVER ? TIME_NEVER : transport->now_ns + left_ns;
 }
 
+/* Returns false, and keeps the ring, if the process may no longer create one. */
+static bool replace_ring(struct uring_loop *loop) {
+    struct io_uring ring;
+    struct io_uring_params params = {.flags = loop->setup_flags | IORING_SETUP_CQSIZE,
+                                     .cq_entries = loop->ring.cq.ring_entries};
+    if (io_uring_queue_init_params(loop->ring.sq.ring_entries, &ring, &params) < 0) {
+        return false;
+    }
+    io_uring_queue_exit(&loop->ring);
+    loop->ring = ring;
+    return true;
+}
+
+/* A ring keeps the sockets of its operations open for as long as any process has its descriptor or
+ * its mappings. Until now it was inheritable, because a runtime may be started in a forked child.
+ * So after a fork, on either side of it, the ring is shared and has to be replaced. Returns 0 or a
+ * negative error number. */
+static int make_ring_private(struct uring_loop *loop) {
+    parent_only_lock();
+    const bool is_replaced = loop->forks != parent_only_forks() && replace_ring(loop);
+    const bool is_listed = parent_only_add(loop->ring.ring_fd);
+    (void)io_uring_ring_dontfork(&loop->ring);
+    parent_only_unlock();
+    if (!is_listed || (is_replaced && !uring_receive_renew(loop))) {
+        return -ENOMEM;
+    }
+    return is_replaced && loop->signal_descriptor >= 0
+               ? io_uring_register_eventfd(&loop->ring, loop->signal_descriptor)
+               : 0;
+}
+
 static enum henge_status uring_adopt(struct transport *transport) {
     struct uring_loop *loop = uring_loop_of(transport);
     ASSERT(loop->owner == 0);
-    const int result =
-        io_uring_register((unsigned)loop->ring.ring_fd, IORING_REGISTER_ENABLE_RINGS, NULL, 0);
+    int result = make_ring_private(loop);
+    if (result == 0) {
+        result =
+            io_uring_register((unsigned)loop->ring.ring_fd, IORING_REGISTER_ENABLE_RINGS, NULL, 0);
+    }
     if (result < 0) {
         log_write(transport->settings.log, HENGE_LOG_ERROR, "io_uring cannot be enabled: errno %d",
                   -result);
@@ -295,6 +330,7 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
         return false;
     }
     loop->setup_flags = features.setup_flags;
+    loop->forks = parent_only_forks();
     const struct transport_settings *settings = &loop->transport.settings;
     const uint32_t operations = uring_operations_max(settings);
     const uint32_t submissions = entries_for(operations, 1, URING_SUBMISSIONS);
@@ -387,20 +423,16 @@ static void cancel_all(struct uring_loop *loop) {
     }
 }
 
-static void uring_close_own(struct transport *transport) {
-    struct uring_loop *loop = uring_loop_of(transport);
-    close_descriptor(&loop->ring.ring_fd);
-    close_descriptor(&loop->wake_descriptor);
-    close_descriptor(&loop->signal_descriptor);
-}
-
 static void uring_destroy(struct transport *transport) {
     struct uring_loop *loop = uring_loop_of(transport);
     struct memory *memory = transport->memory;
     const struct transport_settings *settings = &transport->settings;
     if (loop->ring.ring_fd >= 0) {
         cancel_all(loop);
+        parent_only_lock();
+        parent_only_remove(loop->ring.ring_fd);
         io_uring_queue_exit(&loop->ring);
+        parent_only_unlock();
     }
     close_descriptor(&loop->wake_descriptor);
     close_descriptor(&loop->signal_descriptor);
@@ -421,7 +453,6 @@ const struct proactor_driver uring_driver = {
     .create = uring_create,
     .destroy = uring_destroy,
     .adopt = uring_adopt,
-    .close_own = uring_close_own,
     .endpoint_open = uring_endpoint_open,
     .endpoint_start = uring_endpoint_start,
     .endpoint_stop = uring_endpoint_stop,

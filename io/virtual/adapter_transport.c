@@ -318,16 +318,11 @@ static void adapter_stream_release(struct transport *transport, uint32_t slot) {
     }
 }
 
-/* The adapter's own descriptors belong to the application, even in a forked child. */
-static void adapter_close_own(struct transport *transport) {
-    event_set_close(&adapter_loop_of(transport)->events);
-}
-
 static void adapter_destroy(struct transport *transport) {
     struct adapter_loop *loop = adapter_loop_of(transport);
     const struct transport_settings *settings = &transport->settings;
     proactor_close_all(transport);
-    adapter_close_own(transport);
+    event_set_close(&loop->events);
     pthread_mutex_destroy(&loop->lock);
     buffer_pool_deinit(&loop->received, transport->memory);
     map_deinit(&loop->slots);
@@ -420,7 +415,6 @@ const struct proactor_driver adapter_driver = {
     .sockets = SOCKETS_NONE,
     .create = adapter_create,
     .destroy = adapter_destroy,
-    .close_own = adapter_close_own,
     .endpoint_open = adapter_endpoint_open,
     .endpoint_start = adapter_endpoint_start,
     .endpoint_release = adapter_endpoint_release,

@@ -231,10 +231,6 @@ static uint64_t memory_due(struct transport *transport) {
     return is_deliverable(memory_loop_of(transport)) ? 0 : TIME_NEVER;
 }
 
-static void memory_close_own(struct transport *transport) {
-    event_set_close(&memory_loop_of(transport)->events);
-}
-
 /* There is no external input, so only a wakeup or the timeout ends a sleep. It does not sleep while
  * a datagram is deliverable. */
 static void memory_driver_wait(struct transport *transport, uint64_t timeout_ns) {
@@ -370,7 +366,7 @@ static void memory_destroy(struct transport *transport) {
     struct memory_loop *loop = memory_loop_of(transport);
     const struct transport_settings *settings = &transport->settings;
     proactor_close_all(transport);
-    memory_close_own(transport);
+    event_set_close(&loop->events);
     buffer_pool_deinit(&loop->pool, transport->memory);
     map_deinit(&loop->attached);
     pthread_mutex_destroy(&loop->opening_lock);
@@ -420,7 +416,6 @@ const struct proactor_driver memory_driver = {
     .bytes = sizeof(struct memory_loop),
     .create = memory_create,
     .destroy = memory_destroy,
-    .close_own = memory_close_own,
     .endpoint_open = memory_endpoint_open,
     .endpoint_start = memory_endpoint_start,
     .endpoint_release = memory_endpoint_release,

@@ -244,11 +244,9 @@ enum henge_status henge_messenger_create(struct henge_node *node,
     return status;
 }
 
-/* In a forked child, the connections belong to the parent, which keeps using them. */
+/* In a forked child, the fork has closed the sockets, and their numbers may have been reused. */
 void henge_messenger_destroy(struct henge_messenger *messenger) {
     if (messenger->forks == registry_forks()) {
         messenger_free(messenger);
-    } else if (!messenger->shares_transport) {
-        transport_close_in_child(messenger->transport);
     }
 }

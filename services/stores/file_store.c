@@ -2,6 +2,7 @@
  * hold an flock on PATH.lock and rename PATH.tmp into place. Readers take no lock, so a writer that
  * stalls delays only other writers. */
 #include "base/file_replace.h"
+#include "base/parent_only.h"
 #include "services/stores/envelope.h"
 #include "services/stores/store_worker.h"
 
@@ -101,30 +102,31 @@ static bool is_linked_at(int fd, const char *path) {
            opened.st_ino == named.st_ino;
 }
 
-/* Returns the locked descriptor, or -1. Polls, because a blocking flock has no timeout. */
-static int lock(const struct file_store *store, struct store_call *call) {
+/* Polls, because a blocking flock has no timeout. */
+static bool lock(const struct file_store *store, struct store_call *call,
+                 struct lock_file *file_out) {
     while (store_call_remaining_ms(call) > 0) {
-        const int fd = open(store->lock_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0660);
-        if (fd < 0) {
+        *file_out = lock_file_open(store->lock_path, O_RDWR | O_CREAT | O_NOFOLLOW, 0660);
+        if (file_out->fd < 0) {
             (void)fail_system(call, "open", store->lock_path);
-            return -1;
+            return false;
         }
-        const int error = flock(fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
-        if (error == 0 && is_linked_at(fd, store->lock_path)) {
-            return fd;
+        const int error = flock(file_out->fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+        if (error == 0 && is_linked_at(file_out->fd, store->lock_path)) {
+            return true;
         }
-        (void)close(fd);
+        lock_file_close(file_out);
         if (error != 0 && error != EWOULDBLOCK) {
             errno = error;
             (void)fail_system(call, "lock", store->lock_path);
-            return -1;
+            return false;
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = LOCK_RETRY_NS}, NULL);
     }
     store_call_fail(call, HENGE_TIMEOUT,
                     "another process holds the lock on %s; check whether it has stalled",
                     store->lock_path);
-    return -1;
+    return false;
 }
 
 static bool write_record(struct file_store *store, struct store_call *call, int lock_fd) {
@@ -154,19 +156,18 @@ static bool write_record(struct file_store *store, struct store_call *call, int 
 }
 
 static void swap_record(struct file_store *store, struct store_call *call) {
-    const int lock_fd = lock(store, call);
-    if (lock_fd < 0) {
+    struct lock_file locked;
+    if (!lock(store, call, &locked)) {
         return;
     }
     if (load(store, call)) {
         if (strcmp(call->revision, call->result.revision) == 0) {
-            (void)write_record(store, call, lock_fd);
+            (void)write_record(store, call, locked.fd);
         } else {
             store_call_fail_stale(call);
         }
     }
-    (void)flock(lock_fd, LOCK_UN); /* a child process may have inherited the descriptor */
-    (void)close(lock_fd);
+    lock_file_close(&locked);
 }
 
 static void run(void *state, struct store_call *call) {

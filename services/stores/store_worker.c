@@ -1,5 +1,6 @@
 #include "services/stores/store_worker.h"
 
+#include "base/detached.h"
 #include "services/stores/envelope.h"
 
 #include <errno.h>
@@ -26,6 +27,7 @@ struct store_worker {
     int timer_fd; /* expires at the deadline, or as soon as there is a result */
     pthread_t thread;
     bool has_thread;
+    pid_t process; /* which has that thread */
     uint64_t deadline_ms;
 
     pthread_mutex_t mutex; /* guards the fields below; never held across I/O */
@@ -206,6 +208,7 @@ static int start_thread(struct store_worker *worker) {
     const int error = pthread_create(&worker->thread, NULL, worker_main, worker);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     worker->has_thread = error == 0;
+    worker->process = getpid();
     return error;
 }
 
@@ -259,6 +262,10 @@ static bool worker_take_result(void *context, struct henge_store_result *result_
  * on a hung disk, is left to free the worker itself. */
 static void worker_close(void *context) {
     struct store_worker *worker = context;
+    /* In a forked child, the thread may have been holding the mutex or changing the backend. */
+    if (worker->has_thread && worker->process != getpid()) {
+        return;
+    }
     struct timespec limit;
     (void)clock_gettime(CLOCK_MONOTONIC, &limit);
     limit.tv_sec += CLOSE_WAIT_S;
@@ -272,8 +279,9 @@ static void worker_close(void *context) {
         if (pthread_cond_timedwait(&worker->changed, &worker->mutex, &limit) != 0 &&
             !worker->has_stopped) {
             worker->is_detached = true;
-            pthread_detach(worker->thread);
+            const pthread_t thread = worker->thread;
             pthread_mutex_unlock(&worker->mutex);
+            detached_abandon(thread);
             return;
         }
     }
@@ -284,6 +292,7 @@ static void worker_close(void *context) {
         worker->backend.destroy(worker->backend.state);
     }
     worker_free(worker);
+    detached_settle();
 }
 
 enum henge_status store_worker_open(const struct store_backend *backend, const char *name,

@@ -161,7 +161,7 @@ static enum henge_status create(struct henge_node *node, const struct henge_topo
                 .fd = -1,
                 .existing.state = hash != NULL ? EXISTING_UNKNOWN : EXISTING_ACCEPTED,
                 .placement.hash = hash != NULL ? *hash : (struct key_hash){0},
-                .readiness = {.directory_fd = -1},
+                .readiness = {.directory = {.fd = -1}},
                 .steering = {.store = store, .census_fd = -1}};
             memory_init(&topology->memory, &first.allocator);
             status = attach(topology, reason);

@@ -1,5 +1,6 @@
 #include "services/stores/network/http.h"
 
+#include "base/parent_only.h"
 #include "services/stores/network/libcurl.h"
 #include "services/stores/network/resolver.h"
 
@@ -64,6 +65,19 @@ static int on_trace(CURL *easy, curl_infotype type, char *bytes, size_t size, vo
     return 0;
 }
 
+static curl_socket_t on_open_socket(void *context, curlsocktype purpose,
+                                    struct curl_sockaddr *address) {
+    (void)context;
+    (void)purpose;
+    return parent_only_socket(address->family, address->socktype, address->protocol);
+}
+
+static int on_close_socket(void *context, curl_socket_t fd) {
+    (void)context;
+    parent_only_close(fd);
+    return 0;
+}
+
 static bool configure(struct http_client *client, const struct network_store *store) {
 #define SET(option, value) (client->curl->easy_setopt(client->easy, option, value) == CURLE_OK)
     /* An empty proxy overrides http_proxy and the like, which are rarely meant for the store. */
@@ -73,7 +87,8 @@ static bool configure(struct http_client *client, const struct network_store *st
         SET(CURLOPT_USERAGENT, "henge") && SET(CURLOPT_ERRORBUFFER, client->exchange.error) &&
         SET(CURLOPT_WRITEFUNCTION, on_body) && SET(CURLOPT_WRITEDATA, &client->exchange) &&
         SET(CURLOPT_DEBUGFUNCTION, on_trace) && SET(CURLOPT_DEBUGDATA, &client->exchange) &&
-        SET(CURLOPT_VERBOSE, 1L);
+        SET(CURLOPT_OPENSOCKETFUNCTION, on_open_socket) &&
+        SET(CURLOPT_CLOSESOCKETFUNCTION, on_close_socket) && SET(CURLOPT_VERBOSE, 1L);
     if (store->url.scheme->uses_tls) {
         /* A resumed session would keep the certificates of the original one. */
         is_set = is_set && SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&

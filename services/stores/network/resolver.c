@@ -1,8 +1,8 @@
 #include "services/stores/network/resolver.h"
+#include "base/detached.h"
 
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,16 +55,14 @@ static void *lookup_main(void *context) {
 
 static struct name_lookup *lookup_begin(const char host[NI_MAXHOST]) {
     struct name_lookup *lookup = calloc(1, sizeof(*lookup));
-    pthread_t thread;
     if (lookup == NULL) {
         return NULL;
     }
     memcpy(lookup->host, host, NI_MAXHOST);
-    if (pthread_create(&thread, NULL, lookup_main, lookup) != 0) {
+    if (!detached_start(NULL, lookup_main, lookup)) {
         free(lookup);
         return NULL;
     }
-    pthread_detach(thread);
     return lookup;
 }
 

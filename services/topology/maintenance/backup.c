@@ -11,6 +11,7 @@
  * later one. */
 #include "henge/backup.h"
 #include "base/hash.h"
+#include "base/parent_only.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/member/topology_internal.h"
 #include <errno.h>
@@ -287,18 +288,18 @@ static enum henge_status import_decoded(struct import *import, unsigned flags) {
         return fail(import, HENGE_CONFLICT,
                     "the export was made with another ring_salt; use the cluster's key file");
     }
-    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
+    struct lock_file lock = lock_file_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    if (lock.fd < 0) {
         return fail_system(import, "open", directory);
     }
-    const bool is_in_use =
-        (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) || member_directory_is_held(fd);
+    const bool is_in_use = (flock(lock.fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
+                           member_directory_is_held(lock.fd);
     const enum henge_status status =
         is_in_use
             ? fail(import, HENGE_BUSY,
                    "%s is in use; an import is for a backup, not for a running member", directory)
             : import_locked(import, flags);
-    (void)close(fd);
+    lock_file_close(&lock);
     return status;
 }
 

@@ -130,15 +130,16 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
 }
 
 /* A record lock, because applications use flock on their directory, and the two do not interact. */
-int member_directory_hold(const struct data_file *file) {
+struct lock_file member_directory_hold(const struct data_file *file) {
     const struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
-    const int fd =
-        file->directory[0] != '\0' ? open(file->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (fd >= 0 && fcntl(fd, F_OFD_SETLK, &lock) != 0) {
-        (void)close(fd);
-        return -1;
+    if (file->directory[0] == '\0') {
+        return (struct lock_file){.fd = -1};
     }
-    return fd;
+    struct lock_file directory = lock_file_open(file->directory, O_RDONLY | O_DIRECTORY, 0);
+    if (directory.fd >= 0 && fcntl(directory.fd, F_OFD_SETLK, &lock) != 0) {
+        lock_file_close(&directory);
+    }
+    return directory;
 }
 
 bool member_directory_is_held(int directory_fd) {

@@ -6,6 +6,7 @@
 #define SERVICES_TOPOLOGY_MEMBER_MEMBER_FILE_H
 
 #include "base/memory.h"
+#include "base/parent_only.h"
 #include "core/storage/data_file.h"
 
 enum { MEMBER_RUNS_MAX = 32 };
@@ -39,9 +40,9 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
                       const struct disk_identity *identity, const void *record,
                       size_t record_bytes);
 
-/* Marks the file's directory as in use until the returned descriptor is closed. Any number of
- * members may do so. Returns -1 if there is no data_dir, or if it cannot be locked. */
-int member_directory_hold(const struct data_file *file);
+/* Marks the file's directory as in use until the result is closed. Any number of
+ * members may do so. It is not open if there is no data_dir, or if that cannot be locked. */
+struct lock_file member_directory_hold(const struct data_file *file);
 bool member_directory_is_held(int directory_fd);
 
 #endif

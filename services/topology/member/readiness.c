@@ -129,7 +129,7 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
     char path[DATA_PATH_BYTES];
     char cause[128];
     (void)data_file_path(&file, path);
-    readiness->directory_fd = member_directory_hold(&file);
+    readiness->directory = member_directory_hold(&file);
     enum henge_status status =
         explain_file(member_file_load(&topology->memory, &file, &content), path, reason);
     if (status == HENGE_OK || status == HENGE_NOT_FOUND) {
@@ -244,9 +244,7 @@ void readiness_close(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     (void)offload_close(&readiness->save.offload);
     member_file_release(&topology->memory, &readiness->save.content);
-    if (readiness->directory_fd >= 0) {
-        (void)close(readiness->directory_fd);
-    }
+    lock_file_close(&readiness->directory);
 }
 
 enum henge_status readiness_ask_node(struct henge_topology *topology) {

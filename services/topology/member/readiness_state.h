@@ -63,7 +63,7 @@ struct readiness {
     struct save_job save;
     uint64_t failed_ns, save_ns; /* while it is failing: since when, and when to retry */
     struct log_pace save_log;
-    int directory_fd; /* from member_directory_hold */
+    struct lock_file directory; /* from member_directory_hold */
 
     /* identity.c */
     struct disk_identity identity;
