@@ -11,6 +11,8 @@ install(TARGETS henge_shared henge_static EXPORT hengeTargets
 install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
     ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+install(FILES ${PROJECT_SOURCE_DIR}/packaging/tsan.supp DESTINATION ${CMAKE_INSTALL_DATADIR}/henge
+    COMPONENT development)
 
 # The .pc files find their prefix from where they lie, so `cmake --install --prefix` may choose it late.
 file(RELATIVE_PATH HENGE_PREFIX_FROM_PC

@@ -4,9 +4,8 @@
 #include "io/transport/proactor.h"
 #include "io/transport/reason.h"
 #include "io/transport/tcp_datagrams.h"
+#include "io/transport/valgrind.h"
 #include <fcntl.h>
-#include <stdlib.h>
-#include <string.h>
 
 enum {
     ENDPOINTS_LIMIT = 65535,
@@ -100,13 +99,6 @@ static enum henge_status create_with(const struct proactor_driver *driver,
     return status;
 }
 
-/* Valgrind runs one thread at a time, and does not switch while one waits in io_uring_enter. Nor
- * does it see the kernel fill buffers. All of its tools preload this library. */
-static bool is_under_valgrind(void) {
-    const char *preloaded = getenv("LD_PRELOAD");
-    return preloaded != NULL && strstr(preloaded, "/vgpreload_core-") != NULL;
-}
-
 enum henge_status transport_create(const struct transport_settings *settings, struct memory *memory,
                                    struct transport **transport_out, char *reason_out,
                                    size_t reason_bytes) {
@@ -127,6 +119,8 @@ enum henge_status transport_create(const struct transport_settings *settings, st
         return create_with(&adapter_driver, settings, memory, transport_out, reason_out,
                            reason_bytes);
     }
+    /* Valgrind runs one thread at a time, and does not switch while one waits in io_uring_enter.
+     * Nor does it see the kernel fill buffers. */
     if (settings->kind == HENGE_TRANSPORT_AUTO && is_under_valgrind()) {
         reason_write(reason_out, reason_bytes, "io_uring does not work under Valgrind");
         return create_with(&epoll_driver, settings, memory, transport_out, reason_out,

@@ -84,7 +84,12 @@ static bool thread_create(struct offload *offload) {
         pthread_create(&offload->thread, &attributes, thread_main, offload) == 0;
     pthread_attr_destroy(&attributes);
     if (is_created) {
-        (void)pthread_setaffinity_np(offload->thread, sizeof(*cpus), cpus);
+        /* Only if necessary, because a sandbox may kill the process for this system call. */
+        cpu_set_t inherited;
+        if (sched_getaffinity(0, sizeof(inherited), &inherited) != 0 ||
+            (CPU_COUNT(cpus) > 0 && !CPU_EQUAL(&inherited, cpus))) {
+            (void)pthread_setaffinity_np(offload->thread, sizeof(*cpus), cpus);
+        }
         atomic_store(&offload->is_placed, 1);
         futex_wake_all(&offload->is_placed);
     }

@@ -158,9 +158,9 @@ static const struct setting settings[] = {
      .max = 32768,
      ALWAYS(1024)},
     NUMBER("live_views_max", live_views_max, 2, 64, ALWAYS(8),
-           "Maximum number of pinned views, counting the current one; at the limit, no new view "
-           "is published. Stalled readers may hold more, within the memory bound. Raise it if "
-           "views stay pinned for long; each view has its own copy of the member list."),
+           "Memory for views, as a number of views of the largest possible size. Far more views of "
+           "typical size fit. Once pins and stalled readers hold all of it, no new view is "
+           "published. Raise it if views_blocked is reported; that raises the memory bound."),
     {.shown = {"random_seed", "0..18446744073709551615",
                "Makes random choices reproducible, for tests. 0 seeds from the operating system."},
      .type = &type_number,

@@ -54,6 +54,7 @@
     NODE(STORAGE_DAMAGED, storage_damaged, WARNING) \
     NODE(DATA_DIR_MISSING, data_dir_missing, WARNING) \
     NODE(READER_STALLED, reader_stalled, WARNING, .hold_ms = READER_HOLD_MS) \
+    NODE(VIEWS_BLOCKED, views_blocked, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(MEMBERS_STALLED, members_stalled, WARNING) \
     NODE(LINKS_FAILING, links_failing, WARNING) \
     NODE(LINKS_LOSSY, links_lossy, WARNING) \

@@ -48,3 +48,27 @@ void reader_stalled_describe(const struct henge_node *node, struct henge_conditi
     CONDITION_REMEDY(out, "find out why the application does not call henge_reader_end; for long "
                           "work, it should pin the view and end the section");
 }
+
+/* Only a failure sets not_before_ns, and every failed retry advances it. The margin covers a retry
+ * that is late. */
+bool views_blocked_holds(const struct henge_node *node, uint64_t now_ns) {
+    const uint64_t retry_ns = node->gossip->publication.not_before_ns;
+    return retry_ns != 0 && now_ns < retry_ns + NS_PER_S;
+}
+
+void views_blocked_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const struct view_set *views = &node->gossip->views;
+    if (!view_set_is_full(views)) {
+        CONDITION_CAUSE(out, "lookups use an outdated view, because there is no memory or no free "
+                             "member slot for a new one");
+        CONDITION_REMEDY(out, "release old views, and check the memory limits of the process and "
+                              "of its allocator");
+        return;
+    }
+    CONDITION_CAUSE(out,
+                    "lookups use an outdated view, because the memory for views is used up; "
+                    "the application holds %u older %s",
+                    views->retired_count, views->retired_count == 1 ? "one" : "ones");
+    CONDITION_REMEDY(out, "look for a missing henge_view_unpin or henge_reader_end; if the "
+                          "application needs that many views, raise live_views_max");
+}

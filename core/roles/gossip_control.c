@@ -28,7 +28,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* While the application pins live_views_max views, no new view can show the members found by a
+/* While the application holds too many views, no new view can show the members found by a
  * join. The join waits at most this long for one. */
 #define JOIN_SHOW_NS (200 * NS_PER_MS)
 

@@ -2,7 +2,8 @@
  *
  * The other main mutexes protect the key set, which each thread that encrypts takes once after a
  * rotation; a node's seeds and files; every call into a custom transport; and the endpoints of the
- * in-memory transport. Lookups and the queues between roles take none.
+ * in-memory transport. Opening or closing a socket takes that of base/parent_only.h. Lookups and
+ * the queues between roles take none.
  *
  * When one runtime hosts a thousand nodes, their readers are best created after the cluster has
  * converged, because ring builds are rate-limited. Its nodes can know at most 65,534 member names

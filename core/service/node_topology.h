@@ -15,7 +15,7 @@ void node_topology_release(struct henge_node *node);
 enum henge_status node_topology_draw_seed(struct henge_node *node, uint64_t *seed_out);
 
 /* Adopts and spreads a record that was read from the store. The caller has entered the node. After
- * HENGE_OK the view has the epoch, or will have it once fewer than live_views_max views are pinned.
+ * HENGE_OK the view has the epoch, or will have it once a view can be published.
  *
  *   HENGE_CORRUPT, HENGE_UNSUPPORTED  As topology_record_decode.
  *   HENGE_FULL                        It exceeds ring.installed_bytes_max or ring.points_max.

@@ -6,6 +6,7 @@
 #include "core/threads/priority.h"
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 
 enum { START_PENDING = 0, START_OK, START_FAILED };
 
@@ -93,6 +94,13 @@ bool thread_adopt(struct runtime_thread *thread) {
     return role == NULL || role->begin(role->context);
 }
 
+/* A seccomp filter that forbids pinning, such as systemd's ~@resources, also forbids sched_setattr,
+ * and may kill the process for it. `affinity = none` has to be safe there. */
+static bool may_tune_scheduling(const struct thread_affinity *affinity) {
+    const bool is_placed = affinity->cpu >= 0 || CPU_COUNT(&affinity->allowed) > 0;
+    return is_placed || prctl(PR_GET_SECCOMP) <= 0;
+}
+
 static bool thread_begin(struct runtime_thread *thread) {
     const struct thread_group *group = thread->group;
     pthread_setname_np(pthread_self(), thread->name); /* naming another thread would need /proc */
@@ -100,7 +108,9 @@ static bool thread_begin(struct runtime_thread *thread) {
         log_write(group->log, HENGE_LOG_WARN, "%s: cannot be pinned to CPU %d", thread->name,
                   thread->affinity.cpu);
     }
-    time_slice_shorten();
+    if (may_tune_scheduling(&thread->affinity)) {
+        time_slice_shorten();
+    }
     if (group->realtime_priority > 0 && !priority_set_realtime(group->realtime_priority)) {
         log_write(group->log, HENGE_LOG_WARN,
                   "%s: cannot apply realtime_priority, so the thread runs at normal priority; the "

@@ -138,8 +138,8 @@ struct henge_config {
     /* receive_buffers: 64..32768 (1024), a power of two, with a minimum of 16 for each of
      * nodes_max. Raise it if bursts are dropped; it costs memory. */
     uint32_t receive_buffers;
-    /* live_views_max: 2..64 (8). While this many views are pinned, no new one is published. Raise
-     * it if views stay pinned for long; each view costs memory. */
+    /* live_views_max: 2..64 (8). The memory for views, as a number of views of the largest
+     * possible size. Raise it if `views_blocked` is reported; that raises henge_memory_bound. */
     uint32_t live_views_max;
     uint64_t random_seed; /* random_seed: for reproducible runs; 0 seeds from the system */
 

@@ -44,9 +44,9 @@
  *
  * Runtimes are independent of each other, but the library does keep some global state: a
  * mutex-protected registry of runtimes, which detects stale handles and forks, the CPUs that the
- * process had at load time, and counters that spread pinned threads across them. It lists its sockets
- * and locks, which a pthread_atfork handler closes in a child. Creating a runtime also registers
- * the process for membarrier(2) and initializes libsodium.
+ * process had at load time, and counters that spread pinned threads across them. It lists its
+ * sockets and locks, which a pthread_atfork handler closes in a child. Creating a runtime also
+ * registers the process for membarrier(2) and initializes libsodium.
  *
  * ABI compatibility. An application runs with any older or newer libhenge that has the SONAME it
  * was linked against, provided that the library has the functions it calls. Caller-allocated

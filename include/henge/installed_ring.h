@@ -53,7 +53,7 @@ extern "C" {
  * A `count` of 0 returns all nodes to membership-derived rings. This change also needs a version.
  *
  * After HENGE_OK, the ring is visible in this node's next read-side critical section or, if the
- * application pins live_views_max views, as soon as one is released. With a data_dir, it has also
+ * memory for views is used up, as soon as old ones are released. With a data_dir, it has also
  * been written to disk; a write failure is logged, and the write is retried later.
  *
  *   HENGE_OK       The ring was installed, or this version already had the same members.

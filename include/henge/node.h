@@ -57,7 +57,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_check(struct henge_ru
  * accept the node completes the join.
  *
  *   HENGE_OK       The node has joined, and its view lists all members (or will as soon as a view
- *                  is released, if the application pins live_views_max of them).
+ *                  is released, if the memory for views is used up: see henge_view_pin).
  *   HENGE_INVALID  There are no seeds, more than HENGE_SEEDS_MAX, or a malformed one. No attempt
  *                  was made.
  *   HENGE_REFUSED  All seeds rejected the node.
@@ -125,7 +125,7 @@ HENGE_PUBLIC void henge_node_destroy(struct henge_node *node);
  * HENGE_METADATA_BYTES or would not fit in one datagram.
  *
  * After HENGE_OK, the next read-side critical section sees the change in both the member list and
- * the ring. If the application pins live_views_max views, the change becomes visible once one is
+ * the ring. If the memory for views is used up, the change becomes visible once old ones are
  * released. The same applies to all mutating calls below. [may block, about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_set_metadata(struct henge_node *node, const char *key, const char *value);

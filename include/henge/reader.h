@@ -62,8 +62,10 @@ HENGE_PUBLIC void henge_reader_end(struct henge_reader *reader);
  * scanning the ranges that move. Pin a view inside a section or while it is already pinned. Pins
  * are counted: release each one, from any thread, before henge_node_destroy.
  *
- * No new view is published while live_views_max - 1 outdated views are pinned. henge_view_is_up
- * continues to report current liveness for a pinned view. [wait-free] */
+ * Pinned views count against the same memory as those of stalled readers. It suffices for at least
+ * live_views_max views, and normally for far more. While it is used up, no new view is published,
+ * and the node raises the warning `views_blocked`. henge_view_is_up continues to report current
+ * liveness for a pinned view. [wait-free] */
 HENGE_PUBLIC void henge_view_pin(const struct henge_view *view);
 HENGE_PUBLIC void henge_view_unpin(const struct henge_view *view);
 

@@ -81,7 +81,7 @@ struct henge_stats {
     uint64_t events_lost;     /* dropped because a subscription's queue was full */
 
     /* Runtime. */
-    uint64_t views_published, views_reclaimed, views_delayed; /* delayed: live_views_max reached */
+    uint64_t views_published, views_reclaimed, views_delayed; /* delayed: see henge_view_pin */
     uint64_t oldest_section_ms;     /* age of the oldest section that holds a replaced view */
     char oldest_section_reader[32]; /* its reader's name; "(pinned)" if a pin holds the view */
     uint64_t memory_bytes[8];       /* indexed by enum henge_memory_tag */

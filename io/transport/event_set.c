@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "io/transport/socket.h"
+#include "io/transport/valgrind.h"
 #include <errno.h>
 #include <limits.h>
 #include <sys/eventfd.h>
@@ -35,10 +36,11 @@ bool event_set_open(struct event_set *set, const struct transport_settings *sett
         (settings->has_wake_descriptor && !watch_wakes(set, settings->wake_descriptor))) {
         return false;
     }
-    /* Test by calling it: Linux 5.11 has epoll_pwait2, but a seccomp filter may block it. */
+    /* Test by calling it: Linux 5.11 has epoll_pwait2, but a seccomp filter may block it.
+     * Valgrind may not know it, and would print a warning. */
     struct epoll_event event;
     const struct timespec zero_timeout = {0};
-    set->has_pwait2 = wait_exactly(set, &event, 1, &zero_timeout) >= 0;
+    set->has_pwait2 = !is_under_valgrind() && wait_exactly(set, &event, 1, &zero_timeout) >= 0;
     return true;
 }
 

@@ -17,7 +17,7 @@ enum { EVENTS_CAPACITY = 64, EVENTS_READ_MAX = 2 * EVENTS_CAPACITY };
      1u << HENGE_MEMBER_LEFT | 1u << HENGE_MEMBER_FAILED | 1u << HENGE_MEMBER_EVICTED)
 
 /* Not every new view is followed by an event. A change of the next ring alone has none, and events
- * overtake their view while readers pin live_views_max views. So the view is also checked on a
+ * overtake their view while the memory for views is used up. So the view is also checked on a
  * timer, and more often while a new ring is pending. */
 #define RECHECK_NS (1 * NS_PER_S)
 #define RECHECK_PENDING_NS (50 * NS_PER_MS)

@@ -173,6 +173,17 @@ henge_waits(5 test_server)
 if(HENGE_SANITIZE STREQUAL "")
     henge_integration_test(server_cpp TIER ci SCRIPT server_cpp.sh)
     henge_waits(5 server_cpp)
+    henge_integration_test(host_server TIER ci
+        SOURCES test_server.c LINK henge_admin_shared henge_stores_shared ARGUMENTS host)
+    foreach(kind static shared)
+        add_library(plugin_${kind} MODULE host/plugin.c)
+        target_link_libraries(plugin_${kind} PRIVATE henge_${kind})
+        add_dependencies(integration_tests plugin_${kind})
+    endforeach()
+    henge_integration_test(host_unload TIER ci SCRIPT host/unload.py
+        ARGUMENTS $<TARGET_FILE:plugin_static> $<TARGET_FILE:plugin_shared>)
+    henge_integration_test(host_checkers TIER ci SCRIPT host/checkers.sh
+        ARGUMENTS $<TARGET_FILE:henge_shared>)
 endif()
 
 if(TARGET example_replica)

@@ -1,18 +1,25 @@
 /* henge/server.h with a storage that keeps nothing: threads, failures to start, shutdown, and
- * which disks are measured. */
+ * which disks are measured. With an argument: a host that forks, or filters system calls. */
+#include "tests/support/held.h"
 #include <fcntl.h>
 #include <ftw.h>
 #include <henge/henge.h>
 #include <henge/server.h>
 #include <henge/topology_store.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -293,8 +300,111 @@ static void an_application_from_before_measure_space_has_no_limits(void) {
             0);
 }
 
-int main(void) {
+static void require_success(pid_t child) {
+    int status;
+    REQUIRE(waitpid(child, &status, 0) == child && status == 0);
+}
+
+/* A server runs with all of its listeners, forks, and exits without closing anything. Its child
+ * then has to be able to start the same server. */
+static void a_child_does_not_keep_a_server_from_restarting(void) {
+    struct henge_server_options options = options_for("1");
+    char control[64], http[32] = "127.0.0.1:0";
+    const struct henge_admin_options admin = {sizeof(admin), control, .http = http};
+    const int before = held_count();
+    int alive[2], status;
+    snprintf(control, sizeof(control), "%s/control", root);
+    options.admin = &admin;
+    REQUIRE(pipe2(alive, O_CLOEXEC) == 0);
+    const pid_t parent = fork();
+    if (parent != 0) {
+        close(alive[1]);
+        require_success(parent);
+        REQUIRE(read(alive[0], &status, 1) == 1 && close(alive[0]) == 0);
+        return;
+    }
+    start(&options);
+    REQUIRE(henge_server_wait_ready(server, PATIENCE_MS) == HENGE_OK);
+    const struct henge_address address = henge_node_address(henge_server_node(server));
+    henge_address_format(&address, config.bind);
+    REQUIRE(sscanf(henge_server_url(server), "http://%31[^/]", http) == 1);
+    REQUIRE(held_count() >= before + 4 + 1 + SHARDS); /* sockets, and locked directories */
+    if (fork() != 0) {
+        _exit(0);
+    }
+    REQUIRE(held_count() == before);
+    struct henge_server *inherited = server;
+    const time_t deadline = time(NULL) + PATIENCE_MS / 1000;
+    while (henge_server_open(&options, &server, reason, sizeof(reason)) != HENGE_OK) {
+        REQUIRE(time(NULL) < deadline && usleep(10000) == 0);
+    }
+    henge_server_close(inherited);
+    REQUIRE(henge_server_wait_ready(server, PATIENCE_MS) == HENGE_OK);
+    henge_server_close(server);
+    _exit(write(alive[1], "", 1) != 1);
+}
+
+static void a_child_has_no_connection_to_the_topology_store(void) {
+    struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t bytes = sizeof(name);
+    struct henge_topology_store store;
+    char url[64];
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    REQUIRE(bind(listener, (struct sockaddr *)&name, bytes) == 0 && listen(listener, 1) == 0 &&
+            getsockname(listener, (struct sockaddr *)&name, &bytes) == 0);
+    snprintf(url, sizeof(url), "etcd://127.0.0.1:%d/test", ntohs(name.sin_port));
+    const int before = held_count();
+    const enum henge_status status = henge_store_open(url, NULL, &store, reason, sizeof(reason));
+    if (status == HENGE_UNSUPPORTED) { /* built without libcurl */
+        close(listener);
+        return;
+    }
+    REQUIRE(status == HENGE_OK);
+    store.begin(store.context,
+                &(struct henge_store_request){.revision = "", .timeout_ms = PATIENCE_MS});
+    const int accepted = accept(listener, NULL, NULL);
+    REQUIRE(held_count() == before + 2);
+    const pid_t child = fork();
+    if (child == 0) {
+        store.close(store.context);
+        _exit(held_count() != before + 1);
+    }
+    require_success(child);
+    store.close(store.context);
+    REQUIRE(close(accepted) == 0 && close(listener) == 0);
+}
+
+/* As systemd's SystemCallFilter=~@resources does. This lasts for the rest of the process. */
+static void affinity_none_survives_a_filter_that_kills(void) {
+    static const unsigned forbidden[] = {
+        SYS_sched_setaffinity, SYS_sched_setattr, SYS_sched_setparam, SYS_sched_setscheduler,
+        SYS_setpriority,       SYS_ioprio_set,    SYS_mbind,          SYS_set_mempolicy};
+    REQUIRE(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
+    for (size_t i = 0; i < sizeof(forbidden) / sizeof(forbidden[0]); i++) {
+        struct sock_filter rules[] = {
+            BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+            BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, forbidden[i], 0, 1),
+            BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
+            BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+        const struct sock_fprog filter = {sizeof(rules) / sizeof(rules[0]), rules};
+        REQUIRE(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
+    }
+    struct henge_server_options options = options_for("1");
+    options.cpus = (const int[SHARDS]){-1, -1};
+    REQUIRE(henge_config_set(&config, "affinity", "none", NULL, 0) == HENGE_OK);
+    start(&options);
+    REQUIRE(henge_server_wait_ready(server, PATIENCE_MS) == HENGE_OK);
+    henge_server_close(server);
+}
+
+int main(int argc, char **argv) {
     REQUIRE(mkdtemp(root) != NULL && signal(SIGTERM, SIG_IGN) != SIG_ERR);
+    if (argc > 1 && strcmp(argv[1], "host") == 0) {
+        a_child_does_not_keep_a_server_from_restarting();
+        a_child_has_no_connection_to_the_topology_store();
+        affinity_none_survives_a_filter_that_kills();
+        return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    }
     a_failed_start_closes_everything();
     a_stop_completes_what_waits_for_the_cluster();
     the_disks_of_the_shards_are_measured();

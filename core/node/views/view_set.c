@@ -60,17 +60,9 @@ static uint64_t used_bytes(const struct memory *memory) {
            atomic_load_explicit(&memory->held_bytes[HENGE_MEMORY_RING], memory_order_relaxed);
 }
 
-/* As of the last epoch_poll. */
-static bool is_at_limit(const struct view_set *set) {
+bool view_set_is_full(const struct view_set *set) {
     const uint32_t retired_max = set->limits.live_views_max - 1;
-    if (set->retired_count < retired_max) {
-        return false;
-    }
-    uint32_t outside_sections = 0;
-    for (uint32_t i = 0; i < set->retired_count; i++) {
-        outside_sections += !set->retired[i]->entry.is_held;
-    }
-    return outside_sections >= retired_max ||
+    return set->retired_count >= retired_max &&
            used_bytes(set->pools.memory) > retired_max * reserved_bytes(&set->limits);
 }
 
@@ -79,7 +71,7 @@ bool view_set_reserve(struct view_set *set) {
         return true; /* view_set_open has allocated that many entries */
     }
     (void)epoch_poll(set->epochs); /* retired views may only be awaiting reclamation */
-    if (is_at_limit(set)) {
+    if (view_set_is_full(set)) {
         increment(&set->counters->delayed);
         return false;
     }

@@ -7,10 +7,8 @@
  * The writer never waits.
  *
  * henge_memory_bound reserves memory for live_views_max views of the largest possible size, so that
- * many are always allowed. Pins cannot exceed that number.
- *
- * Stalled readers can, because they must not stop publication. Each retains one view, which is
- * normally a tiny fraction of the largest possible one. Their views are therefore limited in bytes:
+ * many are always allowed. A real view is normally a tiny fraction of that size, and neither a pin
+ * nor a stalled reader should stop publication. Further views are therefore limited in bytes:
  * publication continues as long as they fit into the same reservation.
  *
  * Gossip thread only, except that any thread may load `current` and the counters. */
@@ -67,6 +65,8 @@ bool view_set_open(struct view_set *set);
 /* Frees the current view and all memory. No view may be retired. The set can be opened again. */
 void view_set_close(struct view_set *set);
 
+/* Returns true if a view has to be freed before the next is built, as of the last epoch_poll. */
+bool view_set_is_full(const struct view_set *set);
 /* Prepares for one swap and one retirement, which then cannot fail. Returns false if out of memory,
  * or if a view has to be freed first. */
 bool view_set_reserve(struct view_set *set);

@@ -152,11 +152,12 @@ static void begin(uint32_t members, uint16_t vnodes_of_each) {
 TestSuite(memory_bound, .fini = hosts_end, .timeout = 120);
 
 static void fill_everything(void) {
+    enum { ROUNDS = 3 * VIEWS }; /* more views than fit */
     struct henge_reader *reader;
-    const struct henge_view *views[VIEWS];
+    const struct henge_view *views[ROUNDS];
     cr_assert_eq(host_start(0), HENGE_OK);
     cr_assert_eq(henge_reader_create(hosts[0].node, "test", &reader), HENGE_OK);
-    for (uint32_t round = 0; round < 2 * VIEWS; round++) {
+    for (uint32_t round = 0; round < ROUNDS; round++) {
         for (uint32_t number = 1; number < 2 * members_max; number++) {
             hear_largest(number, round);
             hear(&(struct update){.name_hash = hash64_pair(round, number),
@@ -164,14 +165,12 @@ static void fill_everything(void) {
         }
         cr_assert_eq(henge_node_set_weight(hosts[0].node, 1), HENGE_OK); /* wakes the node */
         hosts_run(2500);
-        if (round < VIEWS) {
-            henge_reader_begin(reader, &views[round]);
-            henge_view_pin(views[round]);
-            henge_reader_end(reader);
-            cr_assert_eq(henge_members_count(views[round]), members_max);
-            cr_assert_gt(henge_ring_points_count(henge_view_ring(views[round], HENGE_RING_NEXT)),
-                         members_max * vnodes * 9 / 10);
-        }
+        henge_reader_begin(reader, &views[round]);
+        henge_view_pin(views[round]);
+        henge_reader_end(reader);
+        cr_assert_eq(henge_members_count(views[round]), members_max);
+        cr_assert_gt(henge_ring_points_count(henge_view_ring(views[round], HENGE_RING_NEXT)),
+                     members_max * vnodes * 9 / 10);
     }
     ask_for_tables();
     cr_assert_eq(install(0, 1, (LIST_BYTES - 5) / 15), HENGE_OK);
@@ -182,7 +181,7 @@ static void fill_everything(void) {
     cr_log_info("peak %zu, bound %zu", (size_t)peak_bytes, (size_t)bound);
     cr_assert_leq(peak_bytes, bound);
     cr_assert_gt(peak_bytes, bound / 3, "a bound far above the peak would show nothing");
-    for (int i = 0; i < VIEWS; i++) {
+    for (int i = 0; i < ROUNDS; i++) {
         henge_view_unpin(views[i]);
     }
     henge_reader_destroy(reader);

@@ -4,6 +4,7 @@
 #include "henge/inline.h"
 #include "tests/support/hosts.h"
 #include "tests/support/tier.h"
+#include "tests/support/view_budget.h"
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdio.h>
@@ -110,6 +111,62 @@ Test(stalled_readers, are_named_in_a_warning_unless_they_pin_the_view) {
     hosts_run(2000);
     cr_assert_not(henge_condition_is_active(node, "reader_stalled"));
     henge_view_unpin(view);
+}
+
+static const struct henge_view *pin(void) {
+    const struct henge_view *view;
+    henge_reader_begin(worker, &view);
+    henge_view_pin(view);
+    henge_reader_end(worker);
+    return view;
+}
+
+static void expect_blocked(const char *cause) {
+    struct henge_condition_state state = {.size_bytes = sizeof(state)};
+    size_t count;
+    hosts_run(5000);
+    cr_assert(henge_condition_is_active(node, "views_blocked"));
+    cr_assert_eq(henge_conditions_get(node, &state, 1, &count), HENGE_OK);
+    cr_assert_not_null(strstr(state.cause, cause), "%s", state.cause);
+}
+
+Test(stalled_readers, pins_stop_publication_only_at_the_memory_limit_and_with_a_warning) {
+    enum { PINS = 100 };
+    const struct henge_view *views[PINS];
+    for (uint32_t i = 0; i < PINS; i++) {
+        views[i] = pin();
+        cr_assert_eq(publish(1), i + 1);
+    }
+    view_budget_exhaust(node->gossip);
+    hosts_run(5000);
+    cr_assert_not(henge_condition_is_active(node, "views_blocked"), "no view is due");
+    const uint64_t number = node->gossip->views.number;
+    cr_assert_eq(henge_node_set_weight(node, 5), HENGE_OK);
+    expect_blocked("holds 100 older ones");
+    cr_assert_eq(node->gossip->views.number, number);
+    for (uint32_t i = 0; i < PINS; i++) {
+        henge_view_unpin(views[i]);
+    }
+    hosts_run(3000);
+    cr_assert_gt(node->gossip->views.number, number);
+    cr_assert_not(henge_condition_is_active(node, "views_blocked"));
+}
+
+static struct henge_allocator allocator;
+
+static void *alloc_no_rings(void *context, size_t bytes, size_t alignment,
+                            enum henge_memory_tag tag) {
+    return tag == HENGE_MEMORY_RING ? NULL : allocator.alloc(context, bytes, alignment, tag);
+}
+
+Test(stalled_readers, a_ring_that_cannot_be_allocated_raises_the_same_warning) {
+    allocator = node->runtime->memory.allocator;
+    node->runtime->memory.allocator.alloc = alloc_no_rings;
+    cr_assert_eq(henge_node_set_weight(node, 5), HENGE_OK);
+    expect_blocked("no memory");
+    node->runtime->memory.allocator = allocator;
+    hosts_run(3000);
+    cr_assert_not(henge_condition_is_active(node, "views_blocked"));
 }
 
 /* The trap flag raises SIGTRAP after every instruction, and the handler runs the writer. A debug

@@ -49,7 +49,10 @@ Test(view_set, a_stalled_reader_keeps_only_its_own_view) {
     cr_assert_eq(parts.counters.oldest_address, 0);
 }
 
-Test(view_set, pinned_views_are_limited_in_number) {
+enum { BALLAST_BYTES = 16 << 20 };
+
+Test(view_set, pinned_views_are_limited_in_bytes_beyond_the_guaranteed_number) {
+    void *ballast = memory_alloc(&parts.memory, BALLAST_BYTES, HENGE_MEMORY_RING);
     struct henge_view *views[LIVE_VIEWS_MAX];
     for (int i = 0; i < LIVE_VIEWS_MAX; i++) {
         views[i] = publish_with_ring();
@@ -57,6 +60,8 @@ Test(view_set, pinned_views_are_limited_in_number) {
     }
     cr_expect_not(view_set_reserve(&parts.views));
     cr_expect_eq(parts.counters.delayed, 1);
+    memory_release(&parts.memory, ballast, BALLAST_BYTES, HENGE_MEMORY_RING);
+    cr_expect(view_set_reserve(&parts.views));
     for (int i = 0; i < LIVE_VIEWS_MAX; i++) {
         views[i]->pins--;
         cr_expect(view_set_reserve(&parts.views));
@@ -64,7 +69,6 @@ Test(view_set, pinned_views_are_limited_in_number) {
 }
 
 Test(view_set, the_views_of_stalled_readers_are_limited_in_bytes) {
-    enum { BALLAST_BYTES = 16 << 20 };
     for (uint32_t reader = 0; reader < READERS; reader++) {
         publish_with_ring();
         begin_section(reader);

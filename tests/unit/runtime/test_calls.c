@@ -2,6 +2,7 @@
  * progress hinders nobody. A call that would wait has ten minutes; each case has two. */
 #include "tests/support/nodes.h"
 #include "tests/support/fake_resolver.h"
+#include "tests/support/view_budget.h"
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -124,6 +125,7 @@ Test(calls, a_join_succeeds_while_the_program_holds_all_views, .timeout = CASE_L
     struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
     struct henge_reader *reader;
     const struct henge_view *views[2];
+    view_budget_exhaust(node->gossip);
     cr_assert_eq(henge_reader_create(node, "holder", &reader), HENGE_OK);
     for (int i = 0; i < 2; i++) {
         henge_reader_begin(reader, &views[i]);

@@ -1,7 +1,9 @@
 /* A forked child has its parent's runtimes, but not their threads. Its calls return, and whatever
  * it does the parent's node goes on. */
 #include "core/background/seed_names.h"
+#include "tests/support/held.h"
 #include "tests/support/nodes.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdio.h>
@@ -120,6 +122,71 @@ static void try_transport(enum henge_transport transport) {
 Test(fork, calls_in_the_child_return_and_do_not_disturb_the_parent, .timeout = CASE_LIMIT_S) {
     try_transport(HENGE_TRANSPORT_EPOLL);
     try_transport(HENGE_TRANSPORT_AUTO);
+}
+
+/* Takes every descriptor number for itself before it closes the node. */
+static int child_with_own_descriptors(struct henge_node *node) {
+    int closed = 0;
+    for (int fd = STDERR_FILENO + 1; fd < HELD_DESCRIPTORS_MAX; fd++) {
+        (void)dup2(STDERR_FILENO, fd);
+    }
+    henge_close(node, 0);
+    for (int fd = STDERR_FILENO + 1; fd < HELD_DESCRIPTORS_MAX; fd++) {
+        closed += fcntl(fd, F_GETFD) < 0;
+    }
+    return closed;
+}
+
+Test(fork, a_child_has_no_sockets_and_keeps_its_own_descriptors, .timeout = CASE_LIMIT_S, TIER_CI) {
+    const enum henge_transport transports[] = {HENGE_TRANSPORT_AUTO, HENGE_TRANSPORT_EPOLL,
+                                               HENGE_TRANSPORT_TCP};
+    const int before = held_count();
+    for (size_t i = 0; i < sizeof(transports) / sizeof(transports[0]); i++) {
+        struct henge_config config = nodes_config("a", 1);
+        int status;
+        config.transport = transports[i];
+        struct henge_runtime *runtime = nodes_runtime(&config);
+        struct henge_node *node =
+            nodes_start(runtime, &config, "a", nodes_start(runtime, &config, "b", NULL));
+        cr_assert_geq(held_count(), before + 4);
+        const pid_t child = fork_bound();
+        if (child == 0) {
+            _exit(held_count() != before ? 255 : child_with_own_descriptors(node));
+        }
+        cr_assert_eq(waitpid(child, &status, 0), child);
+        cr_assert_eq(status, 0, "transport %d: %x", transports[i], (unsigned)status);
+        henge_runtime_destroy(runtime);
+    }
+}
+
+/* This process created the runtime, like a supervisor, and must not share the ring that its killed
+ * child has used. */
+Test(fork, an_unstarted_copy_of_a_runtime_holds_no_port, .timeout = CASE_LIMIT_S, TIER_CI) {
+    struct henge_config config = nodes_config("a", 3);
+    struct henge_runtime *runtime;
+    struct henge_address address;
+    struct henge_node *node;
+    int ends[2];
+    config.transport = HENGE_TRANSPORT_AUTO;
+    cr_assert(pipe(ends) == 0 &&
+              henge_runtime_create(&config, NULL, &runtime, NULL, 0) == HENGE_OK);
+    const pid_t child = fork_bound();
+    if (child == 0) {
+        if (henge_runtime_start(runtime) == HENGE_OK) {
+            address = henge_node_address(nodes_start(runtime, &config, "a", NULL));
+            (void)!write(ends[1], &address, sizeof(address));
+        }
+        raise(SIGKILL);
+    }
+    cr_assert(waitpid(child, NULL, 0) == child && close(ends[1]) == 0);
+    cr_assert_eq(read(ends[0], &address, sizeof(address)), (ssize_t)sizeof(address));
+    henge_address_format(&address, config.bind);
+    for (int tries = 0; henge_open(&config, NULL, 0, &node, NULL, 0) != HENGE_OK; tries++) {
+        cr_assert_lt(tries, 30);
+        nodes_sleep_ms(500);
+    }
+    henge_close(node, 0);
+    henge_runtime_destroy(runtime);
 }
 
 /* As a program does that first reads its settings and then becomes a daemon. */

@@ -1,6 +1,7 @@
 /* One gossip half without threads: what a reader of an older view is told when a member's next life
  * takes over its slot. */
 #include "tests/unit/runtime/gossip_world.h"
+#include "tests/support/view_budget.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -48,6 +49,7 @@ Test(gossip_node, a_new_generation_is_not_up_until_a_view_has_its_address) {
     uint32_t slot = member_b(held).slot;
     uint64_t number = 0;
     const struct henge_view *pinned[5];
+    view_budget_exhaust(world.node);
     epoch_end(world.reader);
     for (uint64_t life = 1; life < 6; life++) { /* live_views_max is reached on the way */
         pinned[life - 1] = view();

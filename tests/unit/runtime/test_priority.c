@@ -5,6 +5,7 @@
 #include <sched.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 static _Atomic uint64_t longest_ns;
 static _Atomic unsigned threads;
@@ -25,9 +26,12 @@ Test(priority, threads_of_a_runtime_have_short_ones, .timeout = 120) {
     const struct henge_thread_hooks hooks = {.size_bytes = sizeof(hooks), .start = read_slice};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .thread_hooks = &hooks};
-    const struct henge_config config = nodes_config("a", 3);
+    struct henge_config config = nodes_config("a", 3);
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_node *node = NULL;
+    if (prctl(PR_GET_SECCOMP) > 0) { /* under a filter, `none` leaves the scheduler alone */
+        cr_assert_eq(henge_config_set(&config, "affinity", "auto", NULL, 0), HENGE_OK);
+    }
     if (own_ns == 0) {
         cr_skip_test("needs Linux 6.12"); /* which reports time slices */
     }

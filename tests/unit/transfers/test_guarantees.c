@@ -3,6 +3,7 @@
 #include "base/random.h"
 #include "services/transfers/transfers_internal.h"
 #include "tests/support/hooked_allocator.h"
+#include "tests/support/view_budget.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -283,6 +284,7 @@ Test(guarantees, nothing_is_deleted_while_no_view_can_be_published) {
     hosts[0].config.live_views_max = 2;
     stores_options.keep_ms = 30000;
     stores_start_all(2);
+    view_budget_exhaust(hosts[0].node->gossip);
     cr_assert_eq(henge_reader_create(hosts[0].node, "slow", &reader), HENGE_OK);
     henge_reader_begin(reader, &view);
     henge_view_pin(view);
