@@ -73,12 +73,20 @@ const char *topology_member_discrepancy(const json_t *member) {
     return NULL;
 }
 
+/* Returns NULL unless the member is behind. */
+static const char *lag_note(const json_t *member, char text_out[NOTES_BYTES]) {
+    const long long seconds = json_number(member, "lag_seconds", 0);
+    const long long keys = json_number(member, "lag_keys", 0);
+    snprintf(text_out, NOTES_BYTES, "%lld s behind (%lld+ keys)", seconds, keys > 0 ? keys : 1);
+    return seconds > 0 ? text_out : NULL;
+}
+
 const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTES]) {
     const char *tokens_of = json_text(member, "tokens_of", "");
     const bool has_own_tokens =
         tokens_of[0] == '\0' || strcmp(tokens_of, json_text(member, "name", "")) == 0;
     const int64_t bytes = json_number(member, "fetched_bytes", 0);
-    char size[QUANTITY_BYTES], fetching[2 * QUANTITY_BYTES], tokens[96];
+    char size[QUANTITY_BYTES], fetching[2 * QUANTITY_BYTES], tokens[96], lag[NOTES_BYTES];
     if (bytes > 0) {
         snprintf(fetching, sizeof(fetching), "fetching %d%% (%s)", topology_percent(member),
                  quantity_bytes((double)bytes, size));
@@ -91,6 +99,7 @@ const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTE
                                  topology_member_discrepancy(member),
                                  json_flag(member, "is_in_other_zone") ? "in another zone" : NULL,
                                  json_flag(member, "is_fetching") ? fetching : NULL,
+                                 lag_note(member, lag),
                                  json_flag(member, "is_empty") ? "empty disk" : NULL,
                                  json_flag(member, "is_lost") ? "declared lost" : NULL,
                                  has_own_tokens ? NULL : tokens};

@@ -52,6 +52,8 @@ static json_t *member_json(const struct henge_roster_member *member) {
     json_put_text(object, "presence", presences[member->presence]);
     json_put_bool(object, "is_in_other_zone", member->is_in_other_zone);
     json_put(object, "fetched_bytes", known_or_null(member->fetched_bytes));
+    json_put_u64(object, "lag_seconds", member->lag_seconds);
+    json_put_u64(object, "lag_keys", member->lag_keys);
     json_put_text(object, "notes", topology_member_notes(object, notes));
     return object;
 }

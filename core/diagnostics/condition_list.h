@@ -75,6 +75,7 @@
     NODE(MEMBERS_FAILING, members_failing, WARNING) \
     NODE(MEMBERS_DEGRADED, members_degraded, WARNING) \
     NODE(MEMBERS_SLOW, members_slow, WARNING) \
+    SERVICE(COPIES_BEHIND, copies_behind, WARNING, BY_TOPOLOGY, .hold_ms = BEHIND_HOLD_MS) \
     NODE(OPERATIONS_FAILING, operations_failing, WARNING, BY_REPLICA, \
          .hold_ms = OPERATIONS_HOLD_MS) \
     NODE(VIEWS_DIFFER, views_differ, WARNING, UNSTABLE, .hold_ms = CONVERGENCE_MS) \

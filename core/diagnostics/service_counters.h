@@ -16,7 +16,8 @@ struct topology_counters {
     /* The thread that polls the node's struct henge_topology. */
     counter store; /* enum henge_store_health */
     counter progress_percent, unavailable_ppm, unrecorded;
-    counter faults; /* enum fault_flag */
+    counter lag_seconds, lag_keys; /* of this member's copy */
+    counter faults;                /* enum fault_flag */
     /* The gossip thread raises epoch_not_synced from these, since a stall is one of its causes. */
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed;

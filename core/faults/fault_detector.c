@@ -2,6 +2,7 @@
 #include "core/faults/fault_detector.h"
 #include "core/faults/observations.h"
 #include "core/node/own_record.h"
+#include "core/record/copy_report.h"
 #include "core/record/space_report.h"
 #include <string.h>
 
@@ -42,12 +43,15 @@ static uint32_t operations_fault(struct henge_node *node, const struct fault_rep
                : 0u;
 }
 
-static bool put_report(struct membership *membership, const char *text, bool drops_space,
+static bool put_report(struct membership *membership, const char *text, bool drops_optional,
                        uint64_t now_ns) {
     struct record_fields fields;
     membership_own_fields(membership, &fields);
-    return (!drops_space || own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL) == HENGE_OK) &&
-           own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
+    if (drops_optional) {
+        (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
+        (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
+    }
+    return own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
                HENGE_OK &&
            record_fields_check(&fields) == NULL &&
            membership_set_payload(membership, &fields, now_ns) == HENGE_OK;

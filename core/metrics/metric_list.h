@@ -274,7 +274,13 @@
       "Shards that slow writes down, because their garbage is accumulating.") \
     X(TOMBSTONE_WAIT, replica_tombstone_wait_ms, \
       replica_stats.tombstone_wait_ms, \
-      "Age of the oldest tombstone that is due, but cannot be collected yet.")
+      "Age of the oldest tombstone that is due, but cannot be collected yet.") \
+    X(GAUGE_NO_JSON, replica_peer_lag_seconds, replica_stats.peer_lag_seconds, \
+      "Age of the oldest write of this primary that an owner lacks, although it is up.") \
+    X(GAUGE_NO_JSON, topology_lag_seconds, counter_get(&topology->lag_seconds), \
+      "Age of the oldest write that this member lacks although it is up; 0 below 10 s.") \
+    X(GAUGE_NO_JSON, topology_lag_keys, counter_get(&topology->lag_keys), \
+      "Keys that this member is known to lack while it is 10 s or more behind.")
 
 /* clang-format on */
 

@@ -33,8 +33,7 @@ void fault_report_write(const struct fault_report *report, char text_out[FAULT_R
     }
 }
 
-/* Reads one field and the space after it. */
-static bool number_read(const char **text, uint32_t *value_out) {
+bool report_field_read(const char **text, uint32_t *value_out) {
     const size_t digits = strspn(*text, "0123456789abcdef");
     const char after = (*text)[digits];
     if (digits == 0 || digits > DIGITS_MAX || (after != ' ' && after != '\0')) {
@@ -48,14 +47,14 @@ static bool number_read(const char **text, uint32_t *value_out) {
 struct fault_report fault_report_read(const char *text) {
     struct fault_report report = {0};
     uint32_t peer_id;
-    if (text != NULL && number_read(&text, &report.flags)) {
-        while (report.peers_count < FAULT_PEERS_MAX && number_read(&text, &peer_id)) {
+    if (text != NULL && report_field_read(&text, &report.flags)) {
+        while (report.peers_count < FAULT_PEERS_MAX && report_field_read(&text, &peer_id)) {
             if (!fault_report_names(&report, peer_id)) {
                 report.peers[report.peers_count++] = peer_id;
             }
         }
         if (*text++ == 's') {
-            (void)number_read(&text, &report.silent_peer);
+            (void)report_field_read(&text, &report.silent_peer);
         }
     }
     return report;

@@ -70,5 +70,7 @@ bool fault_report_names(const struct fault_report *report, uint32_t peer_id);
 void fault_report_write(const struct fault_report *report, char text_out[FAULT_REPORT_BYTES]);
 /* Reads as many fields as are well-formed. NULL is an empty report. */
 struct fault_report fault_report_read(const char *text);
+/* Reads one hexadecimal field and the space after it. */
+bool report_field_read(const char **text, uint32_t *value_out);
 
 #endif

@@ -24,6 +24,7 @@
 #include "core/roles/store_link.h"
 #include "core/roles/topology_link.h"
 #include "core/events/subscriptions.h"
+#include "core/record/copy_report.h"
 #include "core/record/space_report.h"
 #include <stdio.h>
 #include <string.h>
@@ -259,10 +260,11 @@ static enum henge_status set_pair(const struct control *control, uint64_t now_ns
     const char *problem;
     membership_own_fields(node->gossip->membership, &fields);
     enum henge_status status = put_pair(control, &fields, &problem, now_ns);
-    /* Other metadata takes precedence over the space report, and over the markers of stores. */
+    /* Other metadata takes precedence over these reports, and over the markers of stores. */
     if ((status == HENGE_FULL || problem != NULL) && strcmp(control->key, SPACE_REPORT_KEY) != 0) {
         membership_own_fields(node->gossip->membership, &fields);
         (void)own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL);
+        (void)own_record_set_pair(&fields, COPY_REPORT_KEY, NULL);
         store_links_unlist(node, &fields);
         status = put_pair(control, &fields, &problem, now_ns);
     }

@@ -86,10 +86,10 @@ struct henge_stop_report {
 };
 
 /* Checks whether every key would keep a quorum and could fail over if the members stopped now. An
- * owner counts only if it is up, has caught up, is not suspected, has no gray failure, and has just
- * answered. Set *ticket to 0 for the first call, and pass it back unchanged. After HENGE_OK,
- * `reason_out`, which may be NULL, explains any result other than HENGE_STOP_SAFE. It needs no
- * store, and changes nothing. O(members + virtual nodes).
+ * owner counts only if it is up, has caught up, has not fallen behind (lag_seconds), is not
+ * suspected, has no gray failure, and has just answered. Set *ticket to 0 for the first call, and
+ * pass it back unchanged. After HENGE_OK, `reason_out`, which may be NULL, explains any result
+ * other than HENGE_STOP_SAFE. It needs no store, and changes nothing. O(members + virtual nodes).
  *
  *   HENGE_BUSY         The members are being asked. Poll the topology, and call it again.
  *   HENGE_NOT_FOUND    A member or a zone is unknown.

@@ -479,6 +479,8 @@ struct henge_replica_stats {
     uint64_t garbage_lag_ms;
     uint64_t shards_limiting_writes; /* at present: because that garbage is accumulating */
     uint64_t tombstone_wait_ms; /* at present: the age of the oldest that cannot be collected yet */
+    /* At present, as a primary: the age of the oldest write that a running owner lacks. */
+    uint64_t peer_lag_seconds;
 };
 typedef struct henge_replica_stats henge_replica_stats_t;
 

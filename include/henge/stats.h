@@ -151,6 +151,8 @@ struct henge_stats {
     uint64_t replica_keys_unsettled, replica_drops_pending, replica_scans_pending;
     uint64_t replica_garbage_lag_ms, replica_shards_limiting_writes, replica_tombstone_wait_ms;
     uint64_t members_not_serving, is_serving; /* see henge_node_set_serving */
+    uint64_t replica_peer_lag_seconds;
+    uint64_t topology_lag_seconds, topology_lag_keys; /* of this member; see henge_roster_member */
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -335,10 +335,10 @@ struct henge_topology_status {
     uint32_t waiting_for;  /* members that keep it from switching */
     bool is_held;
     bool is_ready; /* this member has synced the epoch, and the epoch knows this process */
-    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, none reports a stall, a
-     * failing link or damaged ranges that it has yet to restore, no change is pending, and the
-     * store is HENGE_STORE_OK. If a coordinator cannot use the store, two others can. It is then
-     * safe to stop one member. */
+    /* All members are up, have caught up, have no lag_seconds and are HENGE_PRESENCE_RECORDED, none
+     * reports a stall, a failing link or damaged ranges that it has yet to restore, no change is
+     * pending, and the store is HENGE_STORE_OK. If a coordinator cannot use the store, two others
+     * can. It is then safe to stop one member. */
     bool is_settled;
     enum henge_store_health store;
     const char *store_reason; /* "" if there is no problem, or only another member knows it */
@@ -400,6 +400,10 @@ struct henge_roster_member {
      * holds data from its first step on. */
     bool owns_keys;
     uint8_t unused[7];
+    /* How far its copy is behind although it is up: the age of the oldest write that it lacks, and
+     * a lower bound on the number of such keys. Both are 0 until that age is 10 s. Only
+     * henge/replica.h measures them. */
+    uint32_t lag_seconds, lag_keys;
 };
 
 struct henge_history_entry {

@@ -49,6 +49,15 @@ groups:
           summary: "A topology change has stalled, and later ones are waiting for it"
           description: "'henge status' has the safest next step"
 
+      # A member that is only catching up raises HengeWarningCondition, which waits longer.
+      - alert: HengeCopyBehind
+        expr: max by (job) (henge_replica_peer_lag_seconds) >= 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A member is {{ $value | humanizeDuration }} behind, so some keys have fewer copies"
+          description: "'henge status' names it. Keep the other members running"
+
       - alert: HengeHoldForgotten
         expr: max by (job) (henge_topology_is_held) == 1
         for: 6h

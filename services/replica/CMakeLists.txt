@@ -9,6 +9,7 @@ henge_room(replica
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c
         load/hot_keys.c load/key_count.c load/latency.c load/load.c
+        member/behind.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         memory/blocks.c
@@ -16,7 +17,8 @@ henge_room(replica
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/witness.c
-        recovery/notices.c recovery/outage.c recovery/track.c recovery/trust.c recovery/watch.c
+        recovery/missed.c recovery/notices.c recovery/outage.c
+        recovery/track.c recovery/trust.c recovery/watch.c
         requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c
         requests/primary.c requests/queue.c requests/round.c requests/serve.c requests/waiting.c

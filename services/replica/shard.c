@@ -8,6 +8,7 @@
 #include "services/replica/network/relay.h"
 #include "services/replica/recovery/list_file.h"
 #include "services/replica/recovery/outage.h"
+#include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/watch.h"
 #include "services/replica/scans/gather.h"
 #include "services/replica/scans/read_part.h"
@@ -47,6 +48,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
 
     unsettled_init(&shard->unsettled, &shard->blocks, shard_has_groups(shard));
     watches_init(shard);
+    missed_init(shard);
     notices_init(shard);
     collect_init(shard);
     catch_up_init(shard);

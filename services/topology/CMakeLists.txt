@@ -4,7 +4,7 @@ henge_room(topology
         calls.c poll.c topology.c
         advice/advice.c advice/advice_text.c
         health/assessment.c health/availability.c health/conditions.c health/health.c
-        health/journal.c health/partition_health.c health/status.c
+        health/copies.c health/journal.c health/partition_health.c health/status.c
         maintenance/backup.c maintenance/stop_batch.c maintenance/stop_check.c
         maintenance/stop_set.c
         member/existing.c member/fetches.c member/holdings.c member/identity.c member/member_file.c

@@ -18,6 +18,21 @@ tests:
               summary: The topology has been on hold for 6 hours, so failed members are not re-replicated
               description: If the maintenance is over, run 'henge topology release'
 
+  # A busy cluster is always a few seconds behind, and once further. Another one stays behind.
+  - interval: 5m
+    input_series:
+      - {series: 'henge_replica_peer_lag_seconds{job="busy",node="a"}', values: 4 4 30 4}
+      - {series: 'henge_replica_peer_lag_seconds{job="lossy",node="a"}', values: 0 20 45 0}
+    alert_rule_test:
+      - alertname: HengeCopyBehind
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: lossy, severity: warning}
+            exp_annotations:
+              summary: A member is 45s behind, so some keys have fewer copies
+              description: "'henge status' names it. Keep the other members running"
+      - {alertname: HengeCopyBehind, eval_time: 15m}
+
   # The clock starts at 0. The certificate of a expires after 14 days and an hour, and is renewed.
   - interval: 5m
     input_series:

@@ -13,6 +13,7 @@
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
 #include "services/replica/network/relay.h"
+#include "services/replica/recovery/missed.h"
 
 enum { REVIEWS_PER_STEP = 4096, TURNS_MAX = 256, CHECK_MS = 3000 };
 #define BACKOFF_NS (3 * NS_PER_S)
@@ -129,6 +130,7 @@ static void checked(struct henge_shard *shard, void *owner, struct round_result 
         }
         attempt_end(shard, attempt, false);
     } else if (entry != NULL && !henge_record_version_is_newer(entry->newest, attempt->newest)) {
+        missed_note_check(shard, entry, record.version, &attempt->quorum, result->differing);
         rewrite(shard, attempt);
     } else { /* a later write explains the difference */
         attempt_end(shard, attempt, false);

@@ -6,6 +6,7 @@
 #include "henge/health.h"
 #include "core/record/fault_report.h"
 #include "services/replica/background/background.h"
+#include "services/replica/member/behind.h"
 #include "services/replica/member/conditions.h"
 #include <stdlib.h>
 
@@ -22,6 +23,7 @@ void henge_replica_stats(const struct henge_replica *replica,
     struct henge_replica_stats stats;
     uint64_t passes = UINT64_MAX;
     uint64_t pending = 0;
+    uint64_t peer_lag_s = 0;
     uint64_t memory_bytes = 0, garbage_lag_ms = 0, tombstone_wait_ms = 0;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
@@ -31,6 +33,7 @@ void henge_replica_stats(const struct henge_replica *replica,
         passes = min_of(passes, counter_get(STAT(shard, repair_passes)));
         garbage_lag_ms = max_of(garbage_lag_ms, counter_get(STAT(shard, garbage_lag_ms)));
         tombstone_wait_ms = max_of(tombstone_wait_ms, counter_get(STAT(shard, tombstone_wait_ms)));
+        peer_lag_s = max_of(peer_lag_s, counter_get(STAT(shard, peer_lag_seconds)));
         pending += scrub_is_pending(shard);
         memory_bytes += blocks_held(&shard->blocks);
     }
@@ -40,6 +43,7 @@ void henge_replica_stats(const struct henge_replica *replica,
     stats.memory_bytes = memory_bytes;
     stats.garbage_lag_ms = garbage_lag_ms;
     stats.tombstone_wait_ms = tombstone_wait_ms;
+    stats.peer_lag_seconds = peer_lag_s;
     stats.stream_bytes_per_s = counter_get(&replica->stream_bytes_per_s);
     caller_struct_write(stats_out,
                         CALLER_STRUCT_FIRST_BYTES(struct henge_replica_stats, memory_bytes), &stats,
@@ -155,6 +159,7 @@ void monitor_step(struct henge_shard *shard) {
     counter_set(&counters->shards, replica->options.shards);
     counter_set(&counters->faults, faults);
     replica_conditions_post(replica->node, &health);
+    behind_advertise(shard);
     /* A member whose storage fails reports HENGE_FAILING, so that others take over as primaries. */
     const bool is_failing = (faults & FAULTS_STORAGE) != 0;
     if (!is_failing) {
@@ -168,5 +173,6 @@ void monitor_close(struct henge_replica *replica) {
     counter_set(&counters->shards, 0);
     counter_set(&counters->faults, 0);
     replica_conditions_post(replica->node, NULL);
+    behind_withdraw(replica);
     report_health(replica, false);
 }

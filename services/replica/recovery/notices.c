@@ -2,6 +2,7 @@
  *
  * Both are a series of records without values. Neither is fenced or repeated: an entry that remains
  * is reviewed again (settle.c). */
+#include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/recovery.h"
 
 /* A key that was written this shortly before its primary failed is rewritten by its next read. */
@@ -123,6 +124,9 @@ static void tally_free(struct henge_shard *shard, struct tally *tally) {
 /* If the entry has been evicted, the owners will report theirs. */
 static void tally_update(struct henge_shard *shard, const struct tally *tally) {
     struct entry *entry = unsettled_find_id(&shard->unsettled, tally->entry_id);
+    if (tally->awaited == 0 && (tally->missed != 0 || (entry != NULL && entry->missed_by != 0))) {
+        missed_note_write(shard, entry, tally->version, tally->owners, tally->missed);
+    }
     if (entry == NULL) {
         return;
     }
@@ -148,12 +152,16 @@ struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields)
 }
 
 void tally_count(struct henge_shard *shard, void *owner, const struct answer *answer) {
-    struct tally *tally = owner;
+    uint8_t *index = owner;
+    struct tally *tally = (void *)(index - *index - offsetof(struct tally, indexes));
+    tally->awaited--;
     if (answer->status == ANSWER_DONE) {
         tally->acks++;
-        tally_update(shard, tally);
+    } else if (!MUTANT(LATE_FAILURE_NOT_MISSED)) {
+        tally->missed |= (uint16_t)(1U << *index);
     }
-    if (--tally->awaited == 0) {
+    tally_update(shard, tally);
+    if (tally->awaited == 0) {
         tally_free(shard, tally);
     }
 }

@@ -135,7 +135,9 @@ struct tally {
     struct henge_record_version version;
     uint8_t count, acks, awaited; /* owners; `awaited` are those whose calls are in flight */
     bool may_settle;
+    uint16_t missed; /* a bit for each owner that will not acknowledge it */
     uint16_t owners[HENGE_QUORUM_SLOTS_MAX];
+    uint8_t indexes[HENGE_QUORUM_SLOTS_MAX]; /* see tally_await */
 };
 
 void notices_init(struct henge_shard *shard);
@@ -149,10 +151,16 @@ void notices_receive(struct henge_shard *shard, const struct request *request, u
 /* Rule 3: returns false while an owner runs on a new disk and its former one may yet return. That
  * disk would count as intact, without the writes that the new one has acknowledged. */
 bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quorum);
-/* Settles the version once all owners have acknowledged it. Returns the owner for the awaited
- * calls, whose callback is tally_count, or NULL if there are none or if out of memory. */
+/* Settles the version once all owners have acknowledged it. Returns NULL if no calls are
+ * awaited, or if out of memory. */
 struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields);
 void tally_count(struct henge_shard *shard, void *owner, const struct answer *answer);
+/* Takes over the call to owners[index]. Its pointer identifies both the tally and that owner. */
+static inline void tally_await(struct tally *tally, uint32_t index, struct call *call) {
+    tally->indexes[index] = (uint8_t)index;
+    call->ended = tally_count;
+    call->owner = &tally->indexes[index];
+}
 void notices_free(struct henge_shard *shard);
 
 /* --- collect.c --- */

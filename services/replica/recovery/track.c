@@ -1,5 +1,6 @@
 /* track.c - lists and settles versions, and reports each entry that leaves the list to whatever
  * has relied on it: the scans in progress and, after an eviction, the gap and the readiness. */
+#include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/outage.h"
 #include "services/replica/recovery/recovery.h"
 #include "services/replica/recovery/watch.h"
@@ -14,6 +15,7 @@ static void note_eviction(struct henge_shard *shard, const struct entry *entry) 
         unsettled_note_doubt(&shard->unsettled, entry->newest);
         trust_forget(shard);
     }
+    missed_note_eviction(shard, entry);
     gap_extend(&shard->gap, entry->oldest, entry->newest);
 }
 

@@ -42,6 +42,7 @@ struct round_result {
     enum henge_status status;
     bool is_same;                /* READ, CHECK: every owner that voted has the request's version */
     bool is_own_same;            /* READ: this shard has that version too */
+    uint16_t differing;          /* CHECK: a bit for each slot of the quorum that has another */
     uint32_t fenced;             /* the other owners that have not admitted the request */
     const struct call *own_call; /* NULL once this shard's own request has been answered */
     /* READ: the newest version above the request's, if any. The caller may take the buffer. */

@@ -127,6 +127,7 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
         !is_own && !round->was_repeated && answer->status == ANSWER_REJECTED && answer->next == 1;
     ballot->state = BALLOT_FAILED;
     if (round->is_decided) {
+        ballot->state = answer->status == ANSWER_DONE ? BALLOT_VOTED : BALLOT_FAILED;
         return;
     }
     if (round->request.kind == REQUEST_READ
@@ -134,8 +135,12 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
                            (uint32_t)(ballot - round->ballots), answer, &round->result)
             : answer->status == ANSWER_DONE) {
         ballot->state = BALLOT_VOTED;
-        round->result.is_same &= answer->next == 0;
-        round->result.is_own_same |= is_own && answer->next == 0;
+        if (answer->next == 0) {
+            round->result.is_own_same |= is_own;
+        } else {
+            round->result.is_same = false;
+            round->result.differing |= (uint16_t)(1U << (ballot - round->ballots));
+        }
         if (henge_quorum_add(&round->quorum, ballot->slot) && round->stalled_ns == 0) {
             round->stalled_ns = shard->now_ns + STALLED_NS;
         }
@@ -475,14 +480,15 @@ static void tally_write(struct henge_shard *shard, struct round *round) {
     for (uint32_t i = 0; i < round->quorum.count; i++) {
         if (round->ballots[i].call != NULL) {
             fields.awaited++;
+        } else if (round->ballots[i].state != BALLOT_VOTED && !MUTANT(UNSENT_WRITE_NOT_MISSED)) {
+            fields.missed |= (uint16_t)(1U << i);
         }
     }
     struct tally *tally = tally_begin(shard, &fields);
     for (uint32_t i = 0; tally != NULL && i < round->quorum.count; i++) {
         struct call *call = round->ballots[i].call;
         if (call != NULL) {
-            call->ended = tally_count;
-            call->owner = tally;
+            tally_await(tally, i, call);
             round->ballots[i].call = NULL;
         }
     }

@@ -6,14 +6,13 @@
 #include "services/replica/rules/unsettled.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/min_max.h"
 #include "base/mutant.h"
 #include "services/replica/memory/lists.h"
 #include <limits.h>
 
 enum { MEMORY_DIVISOR = 16, BITS_MIN = 6, SPARE_BITS = 2 };
 /* After this many attempts in an epoch, an entry is parked between attempts. */
-enum { PROMPT_ATTEMPTS = 3 };
+enum { PROMPT_ATTEMPTS = 3 }; /* must fit in entry.attempts */
 
 /* --- The table --- */
 
@@ -288,12 +287,16 @@ void unsettled_postpone(struct unsettled *list, struct entry *entry, uint64_t no
 void unsettled_note_review(struct unsettled *list, struct entry *entry, uint64_t epoch,
                            uint64_t now_ns) {
     unsettled_postpone(list, entry, now_ns);
-    entry->attempts = entry->epoch == (uint8_t)epoch ? entry->attempts : 0;
+    if (entry->epoch != (uint8_t)epoch) {
+        entry->attempts = 0;
+    }
     entry->epoch = (uint8_t)epoch;
 }
 
 bool unsettled_note_attempt(struct unsettled *list, struct entry *entry) {
-    entry->attempts = (uint8_t)min_of(entry->attempts + 1U, PROMPT_ATTEMPTS);
+    if (entry->attempts < PROMPT_ATTEMPTS) {
+        entry->attempts++;
+    }
     if (entry->attempts < PROMPT_ATTEMPTS) {
         return false;
     }

@@ -34,10 +34,12 @@ struct entry {
     uint64_t id; /* see entry_id */
     uint64_t due_ns;
     uint32_t key_bytes;
-    uint8_t epoch, attempts; /* the low bits of an epoch, and the attempts to settle it in that */
-    uint8_t acks;            /* of the last write that this shard has sent */
-    bool is_sent : 1;        /* this shard has sent a write since the entry was last parked */
-    bool has_turn : 1;       /* settle.c is working on it */
+    uint8_t acks;          /* of the last write that this shard has sent */
+    uint8_t missed_by;     /* the owners that have missed it: see missed.c */
+    uint8_t epoch;         /* its low bits */
+    unsigned attempts : 2; /* to settle it in that epoch */
+    bool is_sent : 1;      /* this shard has sent a write since the entry was last parked */
+    bool has_turn : 1;     /* settle.c is working on it */
     uint8_t key[];
 };
 

@@ -27,6 +27,7 @@
  *   recovery/     trust.c             when a primary may rely on its own copy
  *                 outage.c            which writes may need an owner that is marked down
  *                 watch.c             which keys are listed during a scan
+ *                 missed.c            how far each owner is behind
  *                 track.c             lists the versions that may be unsettled
  *                 notices.c           settles acknowledged writes, and notifies the other owners
  *                 list_file.c         keeps the list across a graceful stop
@@ -71,6 +72,7 @@
  *                 stamp.c             voids the floors after a downgrade
  *                 identity.c          ties the storages to the member's disk
  *                 stop.c              the graceful stop
+ *                 behind.c            advertises the owners that are behind
  *                 monitor.c           statistics, metrics and conditions
  *                 member.c            drives the topology
  *   Simulations   verify.c            checks the shard after each poll
@@ -91,6 +93,7 @@
 #include "base/mutant.h"
 #include "core/node/counters.h"
 #include "core/node/views/view.h"
+#include "core/record/copy_report.h"
 #include "core/service/service.h"
 #include "henge/health.h"
 #include "henge/members.h"
@@ -120,6 +123,7 @@
 #include "services/replica/state/leases.h"
 #include "services/replica/state/list_state.h"
 #include "services/replica/state/load_state.h"
+#include "services/replica/state/missed_state.h"
 #include "services/replica/state/recovery_state.h"
 #include "services/replica/state/scan_state.h"
 #include "services/replica/state/space_state.h"
@@ -327,6 +331,7 @@ struct henge_shard {
     struct queues queues;
     struct shard_load load;
     struct garbage garbage;
+    struct missed missed;
 
     _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
@@ -339,7 +344,9 @@ struct monitor {
     uint64_t sample_ns;
     struct last_change pages, storage_errors, in_doubt, not_executed, rejected;
     uint64_t damage_reports;
-    bool is_failing; /* as reported to the node */
+    bool is_failing;           /* as reported to the node */
+    struct copy_report behind; /* as last advertised */
+    uint64_t behind_refresh_ns;
 };
 
 /* Writes one of the member's small files in data_dir. */

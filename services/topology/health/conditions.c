@@ -278,6 +278,31 @@ static void ring_unbalanced_describe(const struct henge_topology *topology,
     }
 }
 
+/* --- Copies --- */
+
+static bool copies_behind_holds(const struct henge_topology *topology) {
+    return topology->health.lagging.members.count > 0 || topology->health.catching_up.count > 0;
+}
+
+static void copies_behind_describe(const struct henge_topology *topology,
+                                   struct henge_condition_state *out) {
+    const struct lagging_copies *lagging = &topology->health.lagging;
+    const struct name_list *returned = &topology->health.catching_up;
+    if (lagging->members.count == 0) {
+        CONDITION_CAUSE(out, "%s %s still catching up, so some keys have fewer copies",
+                        returned->text, returned->count > 1 ? "are" : "is");
+        CONDITION_REMEDY(out,
+                         "keep the other members running; 'henge topology show' has the progress");
+        return;
+    }
+    CONDITION_CAUSE(out, "%s %s %u s behind, so %u or more keys have fewer copies",
+                    lagging->members.text, lagging->members.count > 1 ? "are up to" : "is",
+                    lagging->total.seconds, lagging->total.keys > 0 ? lagging->total.keys : 1);
+    CONDITION_REMEDY(
+        out,
+        "keep the other members running while henge repairs the missed writes; if the number of keys does not fall, check the network and the disks of the members that are behind, or write less");
+}
+
 /* --- Changes --- */
 
 static bool change_stalled_holds(const struct henge_topology *topology) {
@@ -342,6 +367,7 @@ const struct topology_rule topology_rules[CONDITION_COUNT] = {
     [CONDITION_MEMBERS_OUTDATED] = {members_outdated_holds, members_outdated_describe},
     [CONDITION_ZONE_MISMATCH] = {zone_mismatch_holds, zone_mismatch_describe},
     [CONDITION_RING_UNBALANCED] = {ring_unbalanced_holds, ring_unbalanced_describe},
+    [CONDITION_COPIES_BEHIND] = {copies_behind_holds, copies_behind_describe},
     [CONDITION_CHANGE_STALLED] = {change_stalled_holds, change_stalled_describe},
     [CONDITION_TOPOLOGY_FULL] = {topology_full_holds, topology_full_describe},
     [CONDITION_DISK_SPACE_LOW] = {disk_space_low_holds, disk_space_low_describe},

@@ -2,6 +2,7 @@
  * the node's metrics and conditions. */
 #include "core/health/condition_posts.h"
 #include "core/record/change_phase.h"
+#include "services/topology/health/copies.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
 
@@ -75,7 +76,7 @@ static void space_sample(struct henge_topology *topology) {
 static void roster_sample(struct henge_topology *topology, uint64_t peers_version) {
     struct topology_health *health = &topology->health;
     struct availability availability;
-    if (!availability_measure(topology, &availability)) {
+    if (!availability_measure(topology, &availability) || !copies_sample_lags(topology)) {
         return;
     }
     health->availability = availability;
@@ -156,6 +157,8 @@ static void counters_publish(struct henge_topology *topology) {
     counter_set(&counters->progress_percent, health->progress_percent);
     counter_set(&counters->unavailable_ppm, health->availability.unavailable_ppm);
     counter_set(&counters->unrecorded, health->availability.unrecorded);
+    counter_set(&counters->lag_seconds, health->lagging.own.seconds);
+    counter_set(&counters->lag_keys, health->lagging.own.keys);
 }
 
 static void conditions_post(struct henge_topology *topology, bool is_withdrawn) {
@@ -183,6 +186,7 @@ void health_publish(struct henge_topology *topology) {
     /* Advice that an epoch has made obsolete is worse than none. */
     if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {
         counter_set(&counters->faults, identity_lacks_data_dir(topology) ? FAULT_NO_DATA_DIR : 0);
+        copies_sample_catching_up(topology);
         topology->advice.epoch = topology->record->epoch;
         topology->advice.text[0] = '\0';
         health->peers_version = 0;

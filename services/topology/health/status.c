@@ -3,8 +3,10 @@
  * Holding a view between polls would delay readiness, so these work on a copy of the record. A
  * member makes the copy only when it is queried. */
 #include "base/caller_struct.h"
+#include "base/mutant.h"
 #include "core/record/change_phase.h"
 #include "services/topology/member/extensions.h"
+#include "services/topology/health/copies.h"
 #include "services/topology/member/topology_internal.h"
 #include <stdio.h>
 
@@ -196,6 +198,21 @@ static void roster_survey(const struct henge_topology *topology,
                          availability_unanswered_client(topology) == NULL;
 }
 
+static void lags_survey(struct henge_topology *topology) {
+    struct survey *survey = &topology->survey;
+    struct copy_lags lags;
+    if (!copy_lags_collect(topology, &lags)) {
+        survey->status.is_settled = false;
+        survey->peers_version = 0; /* the next call tries again */
+    }
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        survey->members[i].lag = copy_lag_of(&lags, &topology->record->members[i]);
+        survey->status.is_settled &=
+            survey->members[i].lag.seconds == 0 || MUTANT(SETTLED_IGNORES_LAG);
+    }
+    copy_lags_release(&lags);
+}
+
 void survey_refresh(struct henge_topology *topology) {
     struct survey *survey = &topology->survey;
     const struct coordinator_cluster cluster = steering_cluster(topology);
@@ -209,6 +226,7 @@ void survey_refresh(struct henge_topology *topology) {
     survey->status = (struct henge_topology_status){.size_bytes = sizeof(survey->status)};
     if (topology->record != NULL) {
         roster_survey(topology, &survey->status);
+        lags_survey(topology);
         transfer_survey(survey);
     }
     const char *coordinator = coordinator_find(&cluster, &report);
@@ -283,7 +301,9 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .fetched_bytes = surveyed->is_fetching && !is_in_steps
                              ? surveyed->gained_bytes + surveyed->recovered_bytes
                              : 0,
-        .owns_keys = recorded->weight != 0};
+        .owns_keys = recorded->weight != 0,
+        .lag_seconds = surveyed->lag.seconds,
+        .lag_keys = surveyed->lag.keys};
     caller_struct_write(member_out, CALLER_STRUCT_FIRST_BYTES(struct henge_roster_member, progress),
                         &member, sizeof(member));
     return HENGE_OK;

@@ -1,6 +1,8 @@
 /* services/topology/maintenance/stop_set.c - see stop_set.h. */
 #include "services/topology/maintenance/stop_set.h"
 #include "base/hash.h"
+#include "base/mutant.h"
+#include "services/topology/health/copies.h"
 #include <stdio.h>
 
 /* --- The survey --- */
@@ -52,7 +54,7 @@ static bool peers_survey(struct stop_set *set, struct map *blamed) {
 
 static const char *problem_of(const struct stop_member *member,
                               const struct topology_member *recorded,
-                              const struct presence *presence) {
+                              const struct presence *presence, struct copy_lag lag) {
     static const char *const unrecorded[] = {
         [HENGE_PRESENCE_SUSPECT] = "suspected",
         [HENGE_PRESENCE_GONE] = "unreachable, but not marked down yet",
@@ -71,6 +73,9 @@ static const char *problem_of(const struct stop_member *member,
     if (member->has_gray_failure) {
         return "slow, stalled, failing or behind a failing link";
     }
+    if (lag.seconds > 0 && !MUTANT(STOP_IGNORES_LAG)) {
+        return "behind on writes";
+    }
     return member->is_present ? NULL : "did not confirm the current epoch";
 }
 
@@ -87,7 +92,7 @@ static bool reports_owner_in_service(const struct topology_record *record,
 }
 
 static void roster_survey(struct stop_set *set, const struct henge_topology *topology,
-                          const struct map *blamed) {
+                          const struct map *blamed, const struct copy_lags *lags) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *recorded = &topology->record->members[i];
         struct stop_member *member = stop_set_member(set, i);
@@ -108,7 +113,7 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
                  reports_owner_in_service(topology->record, &presence.faults) ||
                  (presence.faults.flags & (FAULT_LOSSY_LINKS | FAULT_DISK_SLOW | FAULT_DAMAGED)) !=
                      0);
-            member->problem = problem_of(member, recorded, &presence);
+            member->problem = problem_of(member, recorded, &presence, copy_lag_of(lags, recorded));
         }
     }
 }
@@ -143,8 +148,10 @@ bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
         return false;
     }
     struct map blamed = map_of(set->memory, HENGE_MEMORY_CORE);
-    const bool has_memory = peers_survey(set, &blamed);
-    roster_survey(set, topology, &blamed);
+    struct copy_lags lags;
+    const bool has_memory = copy_lags_collect(topology, &lags) && peers_survey(set, &blamed);
+    roster_survey(set, topology, &blamed, &lags);
+    copy_lags_release(&lags);
     map_deinit(&blamed);
     set->has_older_coordinator = has_older_coordinator(topology, set);
     return has_memory;

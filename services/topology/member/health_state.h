@@ -6,8 +6,15 @@
 
 #include "core/health/condition_text.h"
 #include "core/diagnostics/condition_list.h"
+#include "core/record/copy_report.h"
 #include "services/topology/member/outage.h"
 #include "services/topology/coordinator/interface.h"
+
+/* The members that are up, but behind. */
+struct lagging_copies {
+    struct name_list members;
+    struct copy_lag total, own;
+};
 
 /* The observations that are too costly for every poll. */
 struct topology_health {
@@ -17,6 +24,7 @@ struct topology_health {
     bool lacks_space;
     /* By roster index, and only during a sample, which reads each several times. */
     struct presence *presences;
+    struct name_list catching_up; /* the owners, as of the current epoch */
 
     /* Of the change in progress, if this member watches it. */
     uint64_t change_epoch; /* 0: it watches none */
@@ -26,6 +34,7 @@ struct topology_health {
     /* Sampled only after the members have changed. */
     uint64_t availability_ns, peers_version;
     struct availability availability;
+    struct lagging_copies lagging;
     char next_step[HENGE_CONDITION_TEXT_BYTES];           /* "" if none is needed */
     char access_failure[HENGE_CONDITION_TEXT_BYTES - 64]; /* of some coordinators, or "" */
     struct name_list low_on_space;                        /* only while lacks_space is set */

@@ -231,6 +231,7 @@ struct survey {
     size_t size;
     struct topology_record record; /* epoch 0: there is none */
     struct survey_member {
+        struct copy_lag lag;
         double gain; /* its pending ranges, as a fraction of all hashes */
         double progress;
         uint64_t gained_bytes, recovered_bytes; /* as in its report, if that is current */

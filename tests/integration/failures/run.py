@@ -195,7 +195,7 @@ def main():
         return run_inside(options.inside[0], int(options.inside[1]), options)
     untested = set(alerts.ALERTS).difference(*(case.alerts for case in SCENARIOS.values()))
     untested -= {"HengeHoldForgotten", "HengeCertificateExpiring"}  # in tests/checks/alerts.yml
-    untested -= {"HengeClientCertificateExpiring"}  # likewise
+    untested -= {"HengeClientCertificateExpiring", "HengeCopyBehind"}  # likewise
     if untested:
         sys.exit(f"no scenario expects these alerts: {', '.join(sorted(untested))}")
     require_namespaces()

@@ -1,7 +1,7 @@
 add_subdirectory(rules)
 
 henge_unit_test(test_replica TIER quick SANITIZED long
-    SOURCES test_conditions.c test_create.c test_damage.c test_tombstones.c
+    SOURCES test_behind.c test_conditions.c test_create.c test_damage.c test_tombstones.c
         test_hash.c test_large_values.c test_leases.c test_name_conflict.c test_operations.c
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
@@ -21,8 +21,11 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
-        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        test_behind.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
+    foreach(source health/copies.c health/status.c maintenance/stop_set.c)
+        target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/topology/${source})
+    endforeach()
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     set_target_properties(replica_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
@@ -41,6 +44,19 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(FLOWS_NOT_SUMMED flow/overload_from_many_flows)
     replica_finds(LOADS_UNLIMITED flow/an_engine_that_is_overloaded_with_reads)
     replica_finds(SYNCS_UNLIMITED flow/an_engine_that_is_overloaded_with_writes)
+
+    replica_finds(UNSENT_WRITE_NOT_MISSED behind/each_missed_key)
+    replica_finds(LATE_FAILURE_NOT_MISSED behind/each_missed_key)
+    replica_finds(ACK_KEEPS_MISS behind/a_repair_counts)
+    replica_finds(EVICTION_FORGETS_MISS behind/an_overflow)
+    replica_finds(CHECK_SHOWS_NO_MISS behind/a_new_primary_learns)
+    replica_finds(FAILED_WRITE_IS_MISSED behind/writes_that_never_committed)
+    replica_finds(MISSES_SURVIVE_CATCH_UP behind/a_rolling_restart)
+    replica_finds(LAG_SINCE_FIRST_MISS behind/misses_that_are_soon_repaired)
+    replica_finds(ANY_LAG_REPORTED behind/misses_that_are_soon_repaired)
+    replica_finds(STOP_IGNORES_LAG behind/every_member_reports)
+    replica_finds(SETTLED_IGNORES_LAG behind/every_member_reports)
+    replica_finds(CATCH_UP_IS_HEALTHY behind/a_slow_catch_up)
 
     replica_finds(RESTORE_WITHOUT_SOURCE rebuild/a_settled_key_waits_if_the_remaining_owner)
     replica_finds(SHORTFALL_KEEPS_PIECE rebuild/only_a_key_whose_last_write_is_missing_waits)

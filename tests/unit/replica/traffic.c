@@ -222,8 +222,9 @@ static void tick(void) {
     replicas_run(TICK_MS);
     watch_requests();
     for (uint32_t i = 0; i < members_count; i++) {
-        replicas_require(replicas_stats(i).memory_bytes <=
-                             replicas.members[i].shards * memory_limit(),
+        replicas_require(replicas.members[i].replica == NULL ||
+                             replicas_stats(i).memory_bytes <=
+                                 replicas.members[i].shards * memory_limit(),
                          "the memory is bounded");
     }
 }

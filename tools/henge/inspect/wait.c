@@ -109,7 +109,7 @@ static const char *topology_unsettled(const json_t *info) {
         return "the topology store is unavailable, so the topology is frozen";
     }
     if (!json_flag(topology, "is_settled")) {
-        return "members are suspected, are not serving, have damaged ranges or cannot use the topology store";
+        return "members are suspected, are not serving, are behind, have damaged ranges or cannot use the topology store";
     }
     const bool is_draining = strcmp(json_text(info, "ring_state", ""), "draining") == 0;
     return is_draining && json_number(json_object_get(topology, "self"), "weight", 0) > 0

@@ -29,6 +29,7 @@ function rosterStatus(member) {
   if (member.presence === 'suspect') return ['suspected', 'warn'];
   if (member.presence !== 'recorded') return ['not serving', 'bad'];
   if (member.status === 'CATCHING_UP') return [member.is_empty ? 'refilling' : 'catching up', 'warn'];
+  if (member.lag_seconds > 0) return ['behind', 'warn'];
   if (member.weight === 0) return ['joining', 'busy'];
   return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
 }
