@@ -30,6 +30,8 @@ endfunction()
 henge_bench(ring/lookup LINK runtime)
 target_sources(bench_lookup PRIVATE ring/ketama.c ring/lookup_cold.c ring/lookup_peers.c
     ring/lookup_view.c ring/lookup_ways.c)
+henge_bench(ring/follower LINK runtime)
+target_sources(bench_follower PRIVATE ring/follower_delay.c ring/route_node.c)
 henge_bench(ring/route LINK runtime)
 target_sources(bench_route PRIVATE ring/ketama.c ring/lookup_peers.c ring/route_methods.c ring/route_node.c)
 pkg_check_modules(MEMCACHED IMPORTED_TARGET libmemcached)
@@ -99,7 +101,7 @@ target_sources(bench_store PRIVATE
     scale/process.c scale/results.c scale/run.c scale/wakeups.c)
 # The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance ring_change sessions swap queue seal wire cluster single daemon
-        topology failover placement route store ${uring_benchmarks})
+        topology failover placement route follower store ${uring_benchmarks})
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree

@@ -10,15 +10,17 @@ henge_room(runtime
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
-        health/application_conditions.c health/condition_readers.c
+        health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c health/majority.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c
         events/broadcasts.c events/node_event.c events/subscriptions.c
-        background/maintenance.c background/offload.c background/seed_names.c
+        background/maintenance.c background/offload.c background/seed_names.c background/view_publisher.c
         runtime/node_random.c runtime/registry.c runtime/versions.c runtime/view_holders.c
+        view_file/disk.c view_file/follower.c view_file/format.c view_file/image.c
+        view_file/section.c view_file/snapshot.c view_file/takeover.c view_file/writer.c
         queues/control.c queues/inbox.c queues/role_queues.c
         admission/io_admission.c
         evidence/evidence.c evidence/link_table.c

@@ -14,6 +14,9 @@ if(TARGET henge_static)
     add_executable(example_workers workers.c) # tools/demo runs it
     target_link_libraries(example_workers PRIVATE henge_static)
 
+    add_executable(example_prefork prefork.c) # tested by tests/integration/prefork_example.py
+    target_link_libraries(example_prefork PRIVATE henge_static)
+
     henge_example_test(example_network_check TIER quick PROGRAM example_network ARGUMENTS --check)
 
     if(HENGE_PROGRAMS AND TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
@@ -25,6 +28,7 @@ endif()
 # The guides start from these single-file examples.
 if(HENGE_INSTALL)
     install(FILES cluster.c embed.c embed.cpp loop.c network.c ping.c plan.c replica.c replica.cpp
-        sessions.c simulate.c watch.c workers.c
+        prefork.c sessions.c simulate.c watch.c workers.c
         DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
+    install(PROGRAMS check-redis DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/examples COMPONENT development)
 endif()

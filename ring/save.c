@@ -4,6 +4,7 @@
  * with equal tokens are ordered by name, so the saved (token, rank) points are sorted as integers.
  *
  * Invariant: the encoding is canonical. Loading and saving again gives the same bytes. */
+#include "ring/save.h"
 #include "ring/ring_internal.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -103,6 +104,7 @@ static void write_partitions(const struct henge_ring *ring, const struct order *
 
 static void write_ring(const struct henge_ring *ring, const struct order *order,
                        struct bytes_writer *writer) {
+    const size_t start = bytes_written(writer);
     bytes_put(writer, MAGIC, sizeof(MAGIC));
     bytes_put_u32(writer, ring->partitions != 0  ? FORMAT_PARTITIONS
                           : ring->has_even_zones ? FORMAT_EVEN_ZONES
@@ -124,7 +126,7 @@ static void write_ring(const struct henge_ring *ring, const struct order *order,
         const uint64_t point = ring->points[i];
         bytes_put_u64(writer, (point & POINT_TOKEN_MASK) | order->rank_of_slot[point_slot(point)]);
     }
-    bytes_put_u64(writer, hash64(writer->start, bytes_written(writer)));
+    bytes_put_u64(writer, hash64(writer->start + start, bytes_written(writer) - start));
 }
 
 enum henge_status henge_ring_save(const struct henge_ring *ring,
@@ -146,12 +148,45 @@ enum henge_status henge_ring_save(const struct henge_ring *ring,
     return HENGE_OK;
 }
 
+uint64_t ring_fingerprint_with_slots(const struct henge_ring *ring) {
+    return hash64_seeded(ring->names, (size_t)ring->slots_count * ring->name_bytes,
+                         ring->fingerprint);
+}
+
+size_t ring_saved_with_slots_bytes(const struct henge_ring *ring) {
+    return (1 + (size_t)ring->members_count) * sizeof(uint16_t) + henge_ring_saved_bytes(ring);
+}
+
+void ring_save_with_slots(struct memory *memory, const struct henge_ring *ring,
+                          struct bytes_writer *writer) {
+    struct order *order =
+        writer->failed ? NULL : memory_alloc(memory, sizeof(*order), HENGE_MEMORY_RING);
+    if (order == NULL) {
+        writer->failed = true;
+        return;
+    }
+    order_members(ring, order);
+    bytes_put_u16(writer, (uint16_t)order->count);
+    for (uint32_t rank = 0; rank < order->count; rank++) {
+        bytes_put_u16(writer, order->slots[rank]);
+    }
+    write_ring(ring, order, writer);
+    memory_release(memory, order, sizeof(*order), HENGE_MEMORY_RING);
+}
+
 struct header {
     uint64_t fingerprint;
     uint32_t members_count;
     uint32_t points_count; /* or that of the partitions */
     bool has_partitions, has_even_zones;
+    const uint8_t *slots; /* a u16 for each rank; NULL: a member's slot is its rank */
+    uint32_t slots_count; /* highest slot + 1 */
 };
+
+static uint16_t slot_of(const struct header *header, size_t rank) {
+    const uint8_t *slots = header->slots;
+    return slots != NULL ? (uint16_t)(slots[2 * rank] | slots[2 * rank + 1] << 8) : (uint16_t)rank;
+}
 
 /* Reads the header and verifies the checksum. On success the reader is at the first member, with at
  * least enough bytes left for the members and points. */
@@ -171,6 +206,8 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     header_out->fingerprint = bytes_get_u64(reader);
     header_out->members_count = bytes_get_u32(reader);
     header_out->points_count = bytes_get_u32(reader);
+    header_out->slots = NULL;
+    header_out->slots_count = header_out->members_count;
     if (reader->failed || bytes_left(reader) < CHECKSUM_BYTES) {
         return HENGE_CORRUPT;
     }
@@ -187,41 +224,60 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     return is_valid ? HENGE_OK : HENGE_CORRUPT;
 }
 
-/* Returns false unless the names are sorted and each zone is numbered by its lowest rank. */
-static bool read_members(struct bytes_reader *reader, struct henge_ring *ring) {
-    for (uint32_t rank = 0; rank < ring->slots_count; rank++) {
+/* On entry, each zone is numbered by any one of its slots. A ring requires the lowest. */
+static void renumber_zones(struct henge_ring *ring) {
+    uint16_t *zones = ring->zone_of_slot;
+    for (uint32_t slot = 0; slot < ring->slots_count; slot++) {
+        if (owns(ring, slot)) {
+            uint16_t *lowest = &zones[zones[slot]];
+            *lowest = *lowest < slot ? *lowest : (uint16_t)slot;
+            zones[slot] = *lowest;
+        }
+    }
+}
+
+/* Returns false unless the names are sorted, the slots are distinct, and each zone is numbered by
+ * its lowest rank. */
+static bool read_members(const struct header *header, struct bytes_reader *reader,
+                         struct henge_ring *ring) {
+    const char *previous = "";
+    for (uint32_t rank = 0; rank < header->members_count; rank++) {
+        const uint16_t slot = slot_of(header, rank);
         const uint8_t length = bytes_get_u8(reader);
         const uint8_t *text = bytes_get(reader, length);
         const uint16_t zone = bytes_get_u16(reader);
         if (reader->failed || length == 0 || length >= HENGE_NAME_BYTES ||
-            memchr(text, '\0', length) != NULL || zone > rank) {
+            memchr(text, '\0', length) != NULL || zone > rank || owns(ring, slot)) {
             return false;
         }
-        memcpy(ring_name(ring, rank), text, length);
-        if (rank > 0 && strcmp(ring_name(ring, rank - 1), ring_name(ring, rank)) >= 0) {
+        const char *name = memcpy(ring_name(ring, slot), text, length);
+        const uint16_t zone_slot = slot_of(header, zone);
+        ring->zone_of_slot[slot] = zone_slot;
+        if (strcmp(previous, name) >= 0 || ring->zone_of_slot[zone_slot] != zone_slot) {
             return false;
         }
-        ring->zone_of_slot[rank] = zone;
-        if (ring->zone_of_slot[zone] != zone) {
-            return false;
-        }
+        previous = name;
         ring->zones_count += zone == rank;
         ring->members_count++;
     }
+    renumber_zones(ring);
     return true;
 }
 
 /* Returns false unless the points are sorted, each belongs to a member, and each member has one.
  * `is_owner` must have a zeroed entry per member. */
-static bool read_points(struct bytes_reader *reader, struct henge_ring *ring, uint8_t *is_owner) {
-    uint64_t *points = ring->points;
+static bool read_points(const struct header *header, struct bytes_reader *reader,
+                        struct henge_ring *ring, uint8_t *is_owner) {
+    uint64_t previous = 0;
     uint32_t owners = 0;
     for (uint32_t i = 0; i < ring->points_count; i++) {
-        points[i] = bytes_get_u64(reader);
-        const uint32_t rank = point_slot(points[i]);
-        if (rank >= ring->members_count || (i > 0 && points[i - 1] > points[i])) {
+        const uint64_t point = bytes_get_u64(reader);
+        const uint32_t rank = point_slot(point);
+        if (rank >= ring->members_count || previous > point) {
             return false;
         }
+        previous = point;
+        ring->points[i] = (point & POINT_TOKEN_MASK) | slot_of(header, rank);
         owners += is_owner[rank] == 0;
         is_owner[rank] = 1;
     }
@@ -231,11 +287,12 @@ static bool read_points(struct bytes_reader *reader, struct henge_ring *ring, ui
 static enum henge_status read_body(struct memory *memory, const struct header *header,
                                    struct bytes_reader *reader, struct henge_ring **ring_out) {
     struct henge_ring *ring =
-        ring_allocate(memory, header->members_count, header->points_count, HENGE_NAME_BYTES, false);
+        ring_allocate(memory, header->slots_count, header->points_count, HENGE_NAME_BYTES, false);
     uint8_t *is_owner = memory_alloc_zeroed(memory, header->members_count, HENGE_MEMORY_RING);
     enum henge_status status = HENGE_NO_MEMORY;
     if (ring != NULL && is_owner != NULL) {
-        const bool is_valid = read_members(reader, ring) && read_points(reader, ring, is_owner);
+        const bool is_valid =
+            read_members(header, reader, ring) && read_points(header, reader, ring, is_owner);
         status = is_valid ? HENGE_OK : HENGE_CORRUPT;
     }
     if (status == HENGE_OK) {
@@ -252,19 +309,20 @@ static enum henge_status read_body(struct memory *memory, const struct header *h
 
 /* Returns false unless each partition has distinct owners, and each member is one of them.
  * `last_seen` must have a zeroed entry per member. */
-static bool read_rows(struct bytes_reader *reader, const struct ring_partitions *table,
-                      uint32_t members_count, uint32_t *last_seen) {
+static bool read_rows(const struct header *header, struct bytes_reader *reader,
+                      const struct ring_partitions *table, uint32_t *last_seen) {
     uint32_t owners = 0;
     for (uint32_t i = 0; i < table->count * table->width; i++) {
         const uint32_t row = 1 + i / table->width;
-        const uint16_t rank = table->slots[i] = bytes_get_u16(reader);
-        if (rank >= members_count || last_seen[rank] == row) {
+        const uint16_t rank = bytes_get_u16(reader);
+        if (rank >= header->members_count || last_seen[rank] == row) {
             return false;
         }
         owners += last_seen[rank] == 0;
         last_seen[rank] = row;
+        table->slots[i] = slot_of(header, rank);
     }
-    return owners == members_count;
+    return owners == header->members_count;
 }
 
 static enum henge_status read_partitioned(struct memory *memory, const struct header *header,
@@ -288,14 +346,13 @@ static enum henge_status read_partitioned(struct memory *memory, const struct he
     struct henge_ring *ring = NULL;
     enum henge_status status = HENGE_NO_MEMORY;
     if (last_seen != NULL && table.slots != NULL) {
-        status =
-            read_rows(&rows, &table, header->members_count, last_seen) ? HENGE_OK : HENGE_CORRUPT;
+        status = read_rows(header, &rows, &table, last_seen) ? HENGE_OK : HENGE_CORRUPT;
     }
     if (status == HENGE_OK) {
-        ring = partitioned_allocate(memory, &table, header->members_count, HENGE_NAME_BYTES);
-        status = ring == NULL                 ? HENGE_NO_MEMORY
-                 : read_members(reader, ring) ? HENGE_OK
-                                              : HENGE_CORRUPT;
+        ring = partitioned_allocate(memory, &table, header->slots_count, HENGE_NAME_BYTES);
+        status = ring == NULL                         ? HENGE_NO_MEMORY
+                 : read_members(header, reader, ring) ? HENGE_OK
+                                                      : HENGE_CORRUPT;
     }
     if (status == HENGE_OK) {
         ring->fingerprint = header->fingerprint;
@@ -331,4 +388,25 @@ enum henge_status henge_ring_load(const struct henge_allocator *allocator, const
     ring->own_memory = memory;
     *ring_out = ring;
     return HENGE_OK;
+}
+
+enum henge_status ring_load_with_slots(struct memory *memory, struct bytes_reader *reader,
+                                       struct henge_ring **ring_out) {
+    const uint16_t count = bytes_get_u16(reader);
+    const uint8_t *slots = bytes_get(reader, count * sizeof(uint16_t));
+    struct header header;
+    const enum henge_status status = read_header(reader, bytes_left(reader), &header);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    header.slots = slots;
+    for (size_t rank = 0; rank < count; rank++) {
+        const uint32_t end = slot_of(&header, rank) + 1U;
+        header.slots_count = end > header.slots_count ? end : header.slots_count;
+    }
+    if (count != header.members_count || header.slots_count > SLOTS_MAX) {
+        return HENGE_CORRUPT;
+    }
+    return header.has_partitions ? read_partitioned(memory, &header, reader, ring_out)
+                                 : read_body(memory, &header, reader, ring_out);
 }

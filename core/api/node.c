@@ -18,6 +18,7 @@
 #include "core/runtime/node_random.h"
 #include "core/runtime/registry.h"
 #include "core/background/seed_names.h"
+#include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"
 #include <stdio.h>
 #include <string.h>
@@ -47,6 +48,7 @@ void node_free(struct henge_node *node) {
                      "henge_messenger_destroy first",
                      node->config.name);
     }
+    view_publisher_free(node);
     node_join_forget(node);
     health_report_free(node);
     condition_posts_free(node);
@@ -141,7 +143,10 @@ static enum henge_status node_start(struct henge_node *node, char *reason, size_
     struct henge_address former[PEERS_FILE_MAX];
     node->former_count = maintenance_peers(node, former);
     node->former = former;
-    const enum henge_status status = node_attach(node, reason, capacity);
+    enum henge_status status = view_publisher_start(node, reason, capacity);
+    if (status == HENGE_OK) {
+        status = node_attach(node, reason, capacity);
+    }
     node->former = NULL;
     if (status != HENGE_OK && status != HENGE_STOPPED) {
         endpoint_discard(node->runtime->transport, node->endpoint);
@@ -238,6 +243,7 @@ void henge_node_destroy(struct henge_node *node) {
     struct henge_runtime *runtime = node->runtime;
     node_readers_disable(node);
     maintenance_finish(node);
+    view_publisher_stop(node);
     enum henge_status status = node_detach(node);
     node_await_calls(node);
     if (status == HENGE_OK) {

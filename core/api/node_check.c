@@ -11,23 +11,34 @@
 #include "henge/node.h"
 #include "membership/rules/limits.h"
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 /* Other problems, such as a read-only disk, do not prevent a start: see node_files.h. */
-static bool check_data_dir(const char *directory, char *reason, size_t reason_bytes) {
+static bool check_directory(const char *setting, const char *directory, char *reason,
+                            size_t reason_bytes) {
     struct stat info;
     const int error = stat(directory, &info) == 0 ? 0 : errno;
     if (error == ENOENT) {
-        snprintf(reason, reason_bytes, "data_dir: '%s' does not exist: create it", directory);
+        snprintf(reason, reason_bytes, "%s: '%s' does not exist: create it", setting, directory);
         return false;
     }
     if (error == ENOTDIR || (error == 0 && !S_ISDIR(info.st_mode))) {
-        snprintf(reason, reason_bytes, "data_dir: '%s' is not a directory", directory);
+        snprintf(reason, reason_bytes, "%s: '%s' is not a directory", setting, directory);
         return false;
     }
     return true;
+}
+
+static bool check_paths(const struct henge_config *config, char *reason, size_t reason_bytes) {
+    char view_file[HENGE_PATH_BYTES];
+    memcpy(view_file, config->view_file, sizeof(view_file));
+    return (config->data_dir[0] == '\0' ||
+            check_directory("data_dir", config->data_dir, reason, reason_bytes)) &&
+           (view_file[0] == '\0' ||
+            check_directory("view_file", dirname(view_file), reason, reason_bytes));
 }
 
 /* A member's record is gossiped in a single datagram. */
@@ -95,7 +106,7 @@ enum henge_status node_check(const struct henge_runtime *runtime, const struct h
                              size_t reason_bytes) {
     if (!own_addresses_resolve(config, addresses_out, reason, reason_bytes) ||
         !check_record(config, &addresses_out->advertised, reason, reason_bytes) ||
-        (config->data_dir[0] != '\0' && !check_data_dir(config->data_dir, reason, reason_bytes))) {
+        !check_paths(config, reason, reason_bytes)) {
         return HENGE_INVALID;
     }
     warn_of_malformed_seeds(runtime, config);

@@ -16,6 +16,7 @@
 #include "core/api/node_maintain.h"
 #include "core/runtime/registry.h"
 #include "core/api/runtime_parts.h"
+#include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"
 #include <stdio.h>
 #include <string.h>
@@ -182,6 +183,15 @@ static struct henge_node *node_held(const struct henge_runtime *runtime) {
     return NULL;
 }
 
+static void publishers_stop(struct henge_runtime *runtime) {
+    for (uint32_t id = 0; id < runtime->sizes.nodes; id++) {
+        struct henge_node *node = runtime_node(runtime, id);
+        if (node != NULL) {
+            view_publisher_stop(node);
+        }
+    }
+}
+
 /* See DESTROY_WAIT_NS. */
 static void views_await(struct henge_runtime *runtime) {
     const uint64_t begun_ns = clock_monotonic_ns();
@@ -224,6 +234,7 @@ void henge_runtime_destroy(struct henge_runtime *runtime) {
         return;
     }
     runtime_await_calls(runtime);
+    publishers_stop(runtime);
     views_await(runtime);
     registry_forget(runtime);
     runtime_await_calls(runtime); /* henge_reader_destroy could enter until now */

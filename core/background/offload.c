@@ -68,30 +68,32 @@ static void *thread_main(void *argument) {
 }
 
 /* A shard is often pinned, and may have a real-time priority. The thread must inherit neither, or
- * it would compete with that very shard. */
-static bool thread_create(struct offload *offload) {
-    const cpu_set_t *cpus = &offload->owner.runtime->maintainer.cpus;
+ * it would compete with that very shard. Signals belong to the application. */
+bool offload_thread_create(const struct henge_runtime *runtime, pthread_t *thread_out,
+                           void *(*run)(void *argument), void *argument) {
+    const cpu_set_t *cpus = &runtime->maintainer.cpus;
+    sigset_t all, before;
     pthread_attr_t attributes;
     if (pthread_attr_init(&attributes) != 0) {
         return false;
     }
-    atomic_store(&offload->is_placed, 0);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
     const int policy = sched_getscheduler(0) & ~SCHED_RESET_ON_FORK;
     const bool is_created =
         ((policy != SCHED_FIFO && policy != SCHED_RR) ||
          (pthread_attr_setinheritsched(&attributes, PTHREAD_EXPLICIT_SCHED) == 0 &&
           pthread_attr_setschedpolicy(&attributes, SCHED_OTHER) == 0)) &&
-        pthread_create(&offload->thread, &attributes, thread_main, offload) == 0;
+        pthread_create(thread_out, &attributes, run, argument) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
     pthread_attr_destroy(&attributes);
     if (is_created) {
         /* Only if necessary, because a sandbox may kill the process for this system call. */
         cpu_set_t inherited;
         if (sched_getaffinity(0, sizeof(inherited), &inherited) != 0 ||
             (CPU_COUNT(cpus) > 0 && !CPU_EQUAL(&inherited, cpus))) {
-            (void)pthread_setaffinity_np(offload->thread, sizeof(*cpus), cpus);
+            (void)pthread_setaffinity_np(*thread_out, sizeof(*cpus), cpus);
         }
-        atomic_store(&offload->is_placed, 1);
-        futex_wake_all(&offload->is_placed);
     }
     return is_created;
 }
@@ -104,15 +106,14 @@ static void thread_join(struct offload *offload) {
     offload->has_thread = false;
 }
 
-/* The thread blocks all signals, because they belong to the application. */
 static bool thread_start(struct offload *offload) {
-    sigset_t all, before;
     thread_join(offload);
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
+    atomic_store(&offload->is_placed, 0);
     offload->forks = registry_forks();
-    offload->has_thread = thread_create(offload);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    offload->has_thread =
+        offload_thread_create(offload->owner.runtime, &offload->thread, thread_main, offload);
+    atomic_store(&offload->is_placed, 1);
+    futex_wake_all(&offload->is_placed);
     return offload->has_thread;
 }
 

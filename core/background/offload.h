@@ -52,6 +52,11 @@ void offload_allow_allocator(struct offload *offload, const struct henge_runtime
 /* What a job uses in place of the runtime's log. */
 const struct henge_log *offload_log(struct henge_runtime *runtime);
 
+/* Starts a thread like that of a job: with normal priority, the maintenance thread's CPUs, and all
+ * signals blocked. Any thread. */
+bool offload_thread_create(const struct henge_runtime *runtime, pthread_t *thread_out,
+                           void *(*run)(void *argument), void *argument);
+
 /* Set by the threads that run no thread hooks. */
 extern _Thread_local bool is_unhooked_thread;
 

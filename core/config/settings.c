@@ -258,6 +258,9 @@ static const struct setting settings[] = {
         "Maximum size of an installed ring, in which each member takes 10 bytes plus its "
         "strings. Lower it, on all nodes, to bound memory; larger rings are rejected. "
         "It also limits the record of a managed topology, which needs 2 KB plus about 100 bytes per member."),
+    SETTING("view_file", view_file, path, "path, or empty", UNSET,
+            "File in which the node publishes its view, preferably on a tmpfs. Set it so that "
+            "other processes on this host can route without being members; it costs one thread."),
     TIME("publish.window_ms", publish_window_ms, 1, 0, 60000, CHANGES(PRESET(250, 250, 250)),
          "How long membership changes are batched before a new ring is built. Raise it to "
          "build fewer rings; readers then see changes later."),

@@ -52,6 +52,7 @@
     NODE(DISK_SPACE_LOW, disk_space_low, WARNING, BY_TOPOLOGY) \
     NODE(STORAGE_FAILING, storage_failing, WARNING) \
     NODE(STORAGE_DAMAGED, storage_damaged, WARNING) \
+    NODE(VIEW_FILE_STALE, view_file_stale, WARNING) \
     NODE(DATA_DIR_MISSING, data_dir_missing, WARNING) \
     NODE(READER_STALLED, reader_stalled, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(VIEWS_BLOCKED, views_blocked, WARNING, .hold_ms = READER_HOLD_MS) \

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/min_max.h"
+#include "core/background/view_publisher.h"
 #include "core/health/conditions.h"
 #include "core/faults/fault_detector.h"
 #include "core/faults/serving.h"
@@ -261,6 +262,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         fault_detector_step(node, now_ns);
         serving_step(node, now_ns);
         step_node(role, node, now_ns);
+        const uint64_t publisher_ns = view_publisher_step(node, now_ns);
         conditions_step(node, now_ns, &loop->outbox);
         loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);
@@ -270,6 +272,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         timer.deadline_ns = time_earlier(timer.deadline_ns, conditions_deadline(node));
         timer.deadline_ns = time_earlier(timer.deadline_ns, fault_detector_deadline(node));
         timer.deadline_ns = time_earlier(timer.deadline_ns, serving_deadline(node));
+        timer.deadline_ns = time_earlier(timer.deadline_ns, publisher_ns);
         role_loop_timer(loop, node->id, timer, now_ns);
     }
     loop->touched_count -= i;

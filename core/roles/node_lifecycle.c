@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "core/config/config.h"
 #include "core/background/maintenance.h"
+#include "core/background/view_publisher.h"
 #include "core/events/subscriptions.h"
 #include <string.h>
 
@@ -65,6 +66,7 @@ static void on_change(void *context, const struct member_change *change) {
     condition_inputs_note(node, change);
     fault_detector_member_changed(node, change);
     store_links_member_changed(node, change);
+    view_publisher_member_changed(node);
 }
 
 /* Reads the clock again, because the loop's timestamp predates building the view and the ring. */

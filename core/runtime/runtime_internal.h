@@ -40,6 +40,7 @@ struct detector_role;
 struct seed_names;
 struct store_link;
 struct subscriptions;
+struct view_publisher;
 
 enum role_id { ROLE_IO = 0, ROLE_GOSSIP, ROLE_DETECTOR, ROLE_COUNT };
 
@@ -172,6 +173,7 @@ struct henge_node {
     uint64_t first_generation;
     const struct henge_address *former; /* borrowed while the node is being created */
     uint32_t former_count;
+    struct view_publisher *view_publisher; /* NULL without a view_file */
 
     struct live_status live_status; /* live_status.h: one writer for each field */
 

@@ -315,6 +315,8 @@ struct henge_config {
     /* health.stall_ms: 0..600000 (0). The node is not serving while one of its watchdogs
      * (henge/watchdog.h) has been stalled for this long. 0 turns that off. */
     uint32_t health_stall_ms;
+    /* view_file: where the node publishes its view for other processes: see henge/follower.h. */
+    char view_file[HENGE_PATH_BYTES];
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -71,6 +71,7 @@
 #include <henge/config.h>
 #include <henge/connections.h>
 #include <henge/events.h>
+#include <henge/follower.h>
 #include <henge/health.h>
 #include <henge/installed_ring.h>
 #include <henge/keys.h>

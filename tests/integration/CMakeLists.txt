@@ -186,6 +186,16 @@ if(HENGE_SANITIZE STREQUAL "")
         ARGUMENTS $<TARGET_FILE:henge_shared>)
 endif()
 
+henge_integration_test(view_file_vectors TIER ci SCRIPT ../vectors/view_file/route.py)
+henge_integration_test(publisher_kills TIER ci PROGRAM bench_follower
+    ARGUMENTS --members 10 --rounds 1 --followers 4 --changes 10)
+if(TARGET example_prefork)
+    henge_integration_test(prefork_example TIER ci SCRIPT prefork_example.py
+        ARGUMENTS $<TARGET_FILE:example_prefork>)
+    add_dependencies(integration_tests example_prefork)
+    henge_waits(10 prefork_example)
+endif()
+
 if(TARGET example_replica)
     henge_integration_test(replica_example TIER ci SCRIPT replica_example.py
         ARGUMENTS $<TARGET_FILE:example_replica>)

@@ -90,6 +90,7 @@ static int bench_run(int argc, char **argv) {
 static const struct verb benches[] = {
     {"lookup", "", "time to look up the owner of a key", bench_run},
     {"route", "", "time from a key to the address of a live owner", bench_run},
+    {"follower", "", "cost and delay of following a view file", bench_run},
     {"ring_change", "", "time to update the ring after a membership change", bench_run},
     {"balance", "", "key distribution, and keys moved by a change", bench_run},
     {"placement", "", "partitions and the ring: peers, load and data movement", bench_run},

@@ -44,9 +44,17 @@ henge_unit_test(test_runtime TIER quick
 
 henge_unit_test(test_primary TIER quick
     SOURCES gossip_world.c test_gossip_topology.c test_node_topology.c test_primary.c test_routing.c
-        topology_world.c
+        followed_view.c topology_world.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
     LINK runtime)
+
+henge_unit_test(test_view_file TIER ci
+    SOURCES followed_view.c gossip_world.c test_follower.c test_view_publisher.c topology_world.c
+        ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
+    LINK runtime)
+set_property(SOURCE test_follower.c PROPERTY COMPILE_DEFINITIONS
+    VIEW_FILE_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors/view_file")
+henge_waits(20 test_view_file)
 
 henge_unit_test(test_program_loop TIER quick
     SOURCES test_begun_calls.c test_program_loop.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c

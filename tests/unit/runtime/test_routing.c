@@ -2,6 +2,8 @@
  * and an endpoint's ID must change exactly when a connection to it becomes invalid. */
 #include "henge/routing.h"
 #include "ring/member_list.h"
+#include "tests/support/tier.h"
+#include "tests/unit/runtime/followed_view.h"
 #include "tests/unit/runtime/topology_world.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -253,6 +255,31 @@ Test(routing, agrees_with_routes_in_a_managed_token_ring) {
 
 Test(routing, agrees_with_routes_in_partitions) {
     check_seeds(place_by_partitions);
+}
+
+Test(routing, is_the_same_in_a_follower_for_every_kind_of_ring, TIER_CI) {
+    static void (*const placements[])(struct topology_record *) = {
+        NULL, place_by_installing, place_by_tokens, place_by_partitions};
+    for (seed = 0; seed < SEEDS; seed++) {
+        void (*place)(struct topology_record *) = placements[seed * 4 / SEEDS];
+        draws = random_of_seed(seed);
+        topology_world_begin();
+        followed_begin();
+        followed_check(view());
+        struct topology_record roster = draw_roster();
+        for (uint64_t generation = 2000; generation <= 4000; generation += 1000) {
+            if (place != NULL && generation == 3000) {
+                place(&roster);
+            }
+            gossip_about(&roster, generation);
+            publish();
+            followed_check(view());
+            check_view(followed_view());
+        }
+        followed_end();
+        topology_world_end();
+    }
+    cr_expect(seen.later_owner > 0 && seen.no_owner > 0 && seen.pending > 0);
 }
 
 Test(routing, reports_an_empty_ring) {
