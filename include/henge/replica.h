@@ -74,9 +74,9 @@ struct henge_key_info {
     struct henge_record_version version;
     uint64_t expires_ms; /* the key is deleted once now_ms exceeds this; 0: never */
     /* The primary's wall clock, or the time of the co-owners that outvote it, in milliseconds since
-     * 1970. Only operations that meet or set an expiry time wait for that comparison. If only two
-     * clocks are known and they disagree, a read gets the earlier one and a write the later one.
-     * A key that has expired by that one alone appears to a write to have no time left. */
+     * 1970. An operation waits until the clocks have been compared before it shows this. If only
+     * two clocks are known and they disagree, a read gets the earlier one and a write the later
+     * one. A key that has expired by that one alone appears to a write to have no time left. */
     uint64_t now_ms;
 };
 
@@ -114,6 +114,9 @@ HENGE_PUBLIC void henge_update_reject(struct henge_update *update);
 HENGE_PUBLIC void henge_update_expire(struct henge_update *update, uint64_t expires_ms);
 /* Returns the key's state before the update. An expired key is absent. [non-blocking] */
 HENGE_PUBLIC struct henge_key_info henge_update_info(struct henge_update *update);
+/* Returns whether a key with this expiry time would be deleted. Prefer it to a comparison with
+ * now_ms, which is the later time while two clocks disagree. [non-blocking] */
+HENGE_PUBLIC bool henge_update_has_passed(struct henge_update *update, uint64_t expires_ms);
 /* Returns the version that the key gets if the update changes it. [non-blocking] */
 HENGE_PUBLIC struct henge_record_version henge_update_next_version(struct henge_update *update);
 

@@ -42,7 +42,9 @@ inline const char *bytes(std::string_view text) {
 /* Whether a storage may still be written. Any thread. */
 class write_guard {
   public:
-    bool is_stopped() const noexcept { return stopped; }
+    bool is_stopped() const noexcept {
+        return stopped;
+    }
     void stop(const char *cause) noexcept {
         if (!stopped.exchange(true)) {
             std::fprintf(stderr, "storage: %s. It accepts no more writes; restart the member\n",
@@ -50,7 +52,9 @@ class write_guard {
         }
     }
     /* A call that is abandoned from now on is no failure. */
-    void close() noexcept { stopped = true; }
+    void close() noexcept {
+        stopped = true;
+    }
 
   private:
     std::atomic<bool> stopped = false;
@@ -92,7 +96,9 @@ class persistence {
   private:
     enum class evidence { none, silent_save, silent_sync, may_persist };
 
-    bool is_watching() const noexcept { return seen < evidence::silent_sync; }
+    bool is_watching() const noexcept {
+        return seen < evidence::silent_sync;
+    }
 
     /* The number of its write system calls so far, or -1 if the kernel does not say. */
     static long long writes_of_thread() noexcept {
@@ -127,9 +133,11 @@ struct record {
  * any thread, move it away and call `done`. It fails if it is destroyed before that. */
 class call {
   public:
-    explicit call(henge_storage_call *raw) noexcept : self(raw) {}
+    explicit call(henge_storage_call *raw) noexcept : self(raw) {
+    }
     call(call &&other) noexcept
-        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync) {}
+        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync) {
+    }
     call &operator=(call other) noexcept {
         std::swap(self, other.self);
         std::swap(guard, other.guard);
@@ -170,7 +178,9 @@ class call {
     }
     /* Fails the call without stopping later writes. Use it only once the storage has recovered, so
      * that the next sync keeps its promise. */
-    void recovered() noexcept { complete(HENGE_SYSTEM); }
+    void recovered() noexcept {
+        complete(HENGE_SYSTEM);
+    }
 
   private:
     friend class detail::storage_adapter;
@@ -213,12 +223,17 @@ class storage {
     virtual void sync(call &result) = 0;
 
     /* These are optional, and used only if they have a public override. */
-    virtual void discard(call &, uint64_t /* first */, uint64_t /* last */) {}
-    virtual void scan_group(call &, const henge_group_range &) {}
+    virtual void discard(call &, uint64_t /* first */, uint64_t /* last */) {
+    }
+    virtual void scan_group(call &, const henge_group_range &) {
+    }
     /* For the tests: loses what a power failure could. The destructor follows. */
-    virtual void crash() {}
+    virtual void crash() {
+    }
 
-    virtual bool allows_expiry() const { return false; }
+    virtual bool allows_expiry() const {
+        return false;
+    }
 };
 
 /* How to open a storage, and which optional callbacks it has. */
@@ -240,21 +255,41 @@ template <class Storage, class... Arguments> engine engine_of(Arguments... argum
 /* The input and the effects of an update function, as in struct henge_update. */
 class update {
   public:
-    explicit update(henge_update *raw) noexcept : self(raw) {}
+    explicit update(henge_update *raw) noexcept : self(raw) {
+    }
 
-    uint32_t command() const { return self->command; }
-    std::string_view key() const { return detail::view(self->key, self->key_bytes); }
-    std::string_view argument() const { return detail::view(self->argument, self->argument_bytes); }
+    uint32_t command() const {
+        return self->command;
+    }
+    std::string_view key() const {
+        return detail::view(self->key, self->key_bytes);
+    }
+    std::string_view argument() const {
+        return detail::view(self->argument, self->argument_bytes);
+    }
     std::optional<std::string_view> value() const {
         return self->value != nullptr ? std::optional(detail::view(self->value, self->value_bytes))
                                       : std::nullopt;
     }
-    henge_key_info info() const { return henge_update_info(self); }
-    version next_version() { return henge_update_next_version(self); }
+    henge_key_info info() const {
+        return henge_update_info(self);
+    }
+    bool has_passed(uint64_t expires_ms) const {
+        return henge_update_has_passed(self, expires_ms);
+    }
+    version next_version() {
+        return henge_update_next_version(self);
+    }
 
-    void set(std::string_view to) { henge_update_set(self, detail::bytes(to), to.size()); }
-    void remove() { henge_update_delete(self); }
-    void expire(uint64_t expires_ms) { henge_update_expire(self, expires_ms); }
+    void set(std::string_view to) {
+        henge_update_set(self, detail::bytes(to), to.size());
+    }
+    void remove() {
+        henge_update_delete(self);
+    }
+    void expire(uint64_t expires_ms) {
+        henge_update_expire(self, expires_ms);
+    }
     void reply(std::string_view text) {
         henge_update_reply(self, detail::bytes(text), text.size());
     }

@@ -28,11 +28,24 @@ static bool begin_block(struct session *session, const struct slice *key, unsign
     return true;
 }
 
+static void start_without_key(struct session *session) {
+    static const struct slice empty_key = {"", 0};
+    const struct slice block = contents_of(&session->argument);
+    struct buffer reply = {0};
+    if (block_run_locally(block, &reply)) {
+        buffer_append(replies_now(&session->replies), buffer_bytes(&reply), buffer_size(&reply));
+    } else {
+        buffer_bytes(&session->argument)[0] |= BLOCK_ONLY_READS;
+        operations_start_block(session, &empty_key, block, false, 0);
+    }
+    buffer_free(&reply);
+}
+
 static void start_block(struct session *session, const struct slice *key, size_t result_bytes) {
     struct buffer *argument = &session->argument;
     const size_t size = buffer_size(argument);
     if (key == NULL) {
-        block_run_locally(contents_of(argument), replies_now(&session->replies));
+        start_without_key(session);
         return;
     }
     buffer_append(argument, key->bytes, key->size); /* the job may outlive the original */

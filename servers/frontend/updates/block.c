@@ -13,7 +13,8 @@
 
 struct block {
     struct draft *draft; /* NULL if it has no key */
-    uint64_t now_ms;     /* of a block without a key, once it has been asked for */
+    bool hides_key;      /* from the running script: see block_run_locally */
+    bool needs_time;     /* and has no draft to read it from */
     uint32_t seed;
     bool is_resp3;
 };
@@ -85,7 +86,7 @@ static const char *run_plan(struct draft *draft, const struct key_command *defin
 
 static const char *check_keys(const struct block *block, const struct signature *signature,
                               const struct command *command) {
-    if (block->draft == NULL) {
+    if (block->draft == NULL || block->hides_key) {
         return "-ERR a script can access only the key in KEYS[1], and this one has none; nothing was changed";
     }
     const struct slice key = {block->draft->update->key, block->draft->update->key_bytes};
@@ -98,14 +99,10 @@ static const char *check_keys(const struct block *block, const struct signature 
     return NULL;
 }
 
-/* Whether an absolute expiry time has passed is normally left to henge, which compares the members'
- * clocks. But a later command has to know, so then the primary's time decides. */
+/* henge deletes a key whose new expiry time has passed, but a later command has to know now. */
 static void expire_if_due(struct draft *draft) {
-    if (draft->is_expiry_changed && draft->expires_ms != 0) {
-        draft_read_times(draft);
-        if (draft->expires_ms < draft->now_ms) {
-            draft_delete(draft);
-        }
+    if (draft->is_expiry_changed && henge_update_has_passed(draft->update, draft->expires_ms)) {
+        draft_delete(draft);
     }
 }
 
@@ -128,14 +125,10 @@ static const char *run_on_key(const struct block *block, const struct key_comman
 
 /* --- Other commands --- */
 /* It does not advance during a block. */
-static void write_time(struct block *block, struct buffer *out) {
+static void write_time(struct draft *draft, struct buffer *out) {
     char digits[RESP_INTEGER_BYTES];
-    if (block->draft != NULL) {
-        draft_read_times(block->draft);
-    } else if (block->now_ms == 0) {
-        block->now_ms = wall_ns() / 1000000;
-    }
-    const int64_t ms = (int64_t)(block->draft != NULL ? block->draft->now_ms : block->now_ms);
+    draft_read_times(draft);
+    const int64_t ms = (int64_t)draft->now_ms;
     const int64_t parts[] = {ms / 1000, ms % 1000 * 1000};
     resp_write_number(out, '*', 2);
     for (size_t i = 0; i < 2; i++) {
@@ -153,7 +146,11 @@ static const char *run_plain(struct block *block, const struct command *command,
         return run_on_key(block, definition, command, is_resp3, out);
     }
     if (command->count == 1 && resp_is_word(name, "time")) {
-        write_time(block, out);
+        block->needs_time = block->draft == NULL;
+        if (block->needs_time) {
+            return "-ERR only a primary knows the time";
+        }
+        write_time(block->draft, out);
     } else if (command->count == 1 && resp_is_word(name, "ping")) {
         resp_write_text(out, "+PONG");
     } else if (command->count == 2 && (resp_is_word(name, "ping") || resp_is_word(name, "echo"))) {
@@ -219,7 +216,11 @@ static const char *run_script(struct block *block, const struct command *command
         return NULL;
     }
     call.argument_count = command->count - 3 - call.key_count;
-    return script_run(&call, out);
+    block->hides_key =
+        call.key_count == 0 && block->draft != NULL && block->draft->update->key_bytes == 0;
+    const char *failure = script_run(&call, out);
+    block->hides_key = false;
+    return failure;
 }
 
 /* --- The block --- */
@@ -261,20 +262,20 @@ static const char *run_commands(struct block *block, struct slice rest, size_t *
 }
 
 /* Leaves the reply in `out`, which must be empty. */
-static const char *run(struct draft *draft, struct slice encoded, struct buffer *out) {
+static const char *run(struct block *block, struct slice encoded, struct buffer *out) {
     if (encoded.size < BLOCK_HEADER_BYTES || (uint8_t)encoded.bytes[0] >= BLOCK_FLAGS_END) {
         return not_understood;
     }
     const unsigned flags = (uint8_t)encoded.bytes[0];
-    struct block block = {.draft = draft, .is_resp3 = (flags & BLOCK_IS_RESP3) != 0};
-    memcpy(&block.seed, encoded.bytes + 1, sizeof(block.seed));
-    block.seed = le32toh(block.seed);
+    block->is_resp3 = (flags & BLOCK_IS_RESP3) != 0;
+    memcpy(&block->seed, encoded.bytes + 1, sizeof(block->seed));
+    block->seed = le32toh(block->seed);
     /* The array's header is written last, into this space. */
     (void)buffer_reserve(out, RESP_FRAME_MAX);
     out->end = RESP_FRAME_MAX;
     size_t count;
     const char *failure = run_commands(
-        &block,
+        block,
         (struct slice){encoded.bytes + BLOCK_HEADER_BYTES, encoded.size - BLOCK_HEADER_BYTES},
         &count, out);
     out->begin = RESP_FRAME_MAX;
@@ -291,8 +292,8 @@ enum update_code block_update(struct henge_update *update) {
     static _Thread_local struct buffer reply;
     struct draft draft;
     draft_open(&draft, update);
-    const char *failure =
-        run(&draft, (struct slice){update->argument, update->argument_bytes}, &reply);
+    const char *failure = run(&(struct block){.draft = &draft},
+                              (struct slice){update->argument, update->argument_bytes}, &reply);
     if (failure == NULL) {
         draft_commit(&draft);
     } else {
@@ -305,13 +306,12 @@ enum update_code block_update(struct henge_update *update) {
     return failure == not_understood ? CODE_UNKNOWN_COMMAND : CODE_OK;
 }
 
-void block_run_locally(struct slice block, struct buffer *out) {
-    struct buffer reply = {0};
-    const char *failure = run(NULL, block, &reply);
+bool block_run_locally(struct slice encoded, struct buffer *reply_out) {
+    struct block block = {0};
+    const char *failure = run(&block, encoded, reply_out);
     if (failure != NULL) {
-        resp_write_text(out, failure);
-    } else {
-        buffer_append(out, buffer_bytes(&reply), buffer_size(&reply));
+        buffer_take(reply_out, buffer_size(reply_out));
+        resp_write_text(reply_out, failure);
     }
-    buffer_free(&reply);
+    return !block.needs_time;
 }

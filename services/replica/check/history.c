@@ -70,6 +70,10 @@ static struct henge_key_info info(struct update_call *call) {
     return ((struct step *)call)->execution->info;
 }
 
+static bool has_passed(struct update_call *call, uint64_t expires_ms) {
+    return is_expired(expires_ms, info(call).now_ms);
+}
+
 static struct henge_record_version next_version(struct update_call *call) {
     return ((struct step *)call)->execution->next_version;
 }
@@ -117,6 +121,7 @@ static bool apply_update(struct arena *arena, const struct entry *entry, struct 
         struct step step = {.call = {.input = execution->input,
                                      .act = act,
                                      .info = info,
+                                     .has_passed = has_passed,
                                      .next_version = next_version},
                             .arena = arena,
                             .execution = execution,

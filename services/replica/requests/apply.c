@@ -4,7 +4,8 @@
  * An expired base counts as absent, but the batch then has to write a version, even under a lease.
  * So no result shows an expiry that a primary with a slower clock could undo.
  *
- * Only a batch that meets or sets an expiry time depends on the clocks (clocks.h). */
+ * Only a batch that meets or sets an expiry time, or shows the time, depends on the clocks
+ * (clocks.h). */
 #include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 #include "services/replica/storage/call_handler.h"
@@ -31,10 +32,12 @@ struct application {
     struct judged_time time;
 };
 
+/* Every time that the batch uses or shows comes from here. */
 static const struct judged_time *time_of(struct application *batch) {
     if (!batch->has_time) {
         batch->time = shard_time(batch->shard);
         batch->has_time = true;
+        batch->lacks_time = batch->time.certainty == TIME_UNKNOWN && !MUTANT(CLOCK_NOT_AWAITED);
     }
     return &batch->time;
 }
@@ -46,18 +49,15 @@ static uint64_t now_ms_of(struct application *batch) {
 
 /* Every expiry time that the batch meets or sets passes through here. */
 static bool has_expired(struct application *batch, uint64_t expires_ms) {
-    if (expires_ms == 0) {
-        return false;
-    }
-    const struct judged_time *time = time_of(batch);
-    batch->lacks_time = time->certainty == TIME_UNKNOWN && !MUTANT(CLOCK_NOT_AWAITED);
-    return is_expired(expires_ms, time->earliest_ms);
+    return expires_ms != 0 && is_expired(expires_ms, time_of(batch)->earliest_ms);
+}
+
+static struct henge_record_version version_of(const struct application *batch) {
+    return batch->value.bytes != NULL ? batch->value.version : (struct henge_record_version){0};
 }
 
 static struct henge_key_info info_of(struct application *batch) {
-    const struct henge_record_version absent = {0};
-    return (struct henge_key_info){batch->value.bytes != NULL ? batch->value.version : absent,
-                                   batch->value.expires_ms, now_ms_of(batch)};
+    return (struct henge_key_info){version_of(batch), batch->value.expires_ms, now_ms_of(batch)};
 }
 
 /* While the time is disputed, a read shows how long the key will live if it stays so. A write shows
@@ -150,9 +150,17 @@ static void update_act(struct update_call *call, enum update_action action, cons
 /* The function counts lifetimes from now_ms, so that stays. If it is disputed and exceeds the
  * expiry time, the key appears to be in its last millisecond. */
 static struct henge_key_info update_info(struct update_call *call) {
-    struct henge_key_info info = info_of(((struct update *)call)->batch);
+    struct application *batch = ((struct update *)call)->batch;
+    struct henge_key_info info = info_of(batch);
+    batch->lacks_time &= !MUTANT(CLOCK_SHOWN_UNJUDGED);
     info.expires_ms = info.expires_ms != 0 ? time_later(info.expires_ms, info.now_ms) : 0;
     return info;
+}
+
+static bool update_has_passed(struct update_call *call, uint64_t expires_ms) {
+    struct application *batch = ((struct update *)call)->batch;
+    return MUTANT(CLOCK_PASSED_BY_LATEST) ? is_expired(expires_ms, now_ms_of(batch))
+                                          : has_expired(batch, expires_ms);
 }
 
 static struct henge_record_version update_next_version(struct update_call *call) {
@@ -194,6 +202,11 @@ struct henge_key_info henge_update_info(struct henge_update *update) {
     return call->info(call);
 }
 
+bool henge_update_has_passed(struct henge_update *update, uint64_t expires_ms) {
+    struct update_call *call = (struct update_call *)update;
+    return call->has_passed(call, expires_ms);
+}
+
 struct henge_record_version henge_update_next_version(struct henge_update *update) {
     struct update_call *call = (struct update_call *)update;
     return call->next_version(call);
@@ -205,7 +218,8 @@ static enum henge_status apply_effect(struct update *update) {
     const struct value *value = &batch->value;
     struct value *next = &update->next;
     const bool sets_expiry = update->call.sets_expiry &&
-                             update->call.expires_ms != update_info(&update->call).expires_ms;
+                             (value->expires_ms == 0 ||
+                              update->call.expires_ms != update_info(&update->call).expires_ms);
     next->expires_ms = sets_expiry ? update->call.expires_ms : value->expires_ms;
     if (update->effect == UPDATE_SETS) {
         next->bytes = operation->value.bytes;
@@ -236,6 +250,7 @@ static enum henge_status run_update(struct application *batch, struct operation 
                                                .value_bytes = batch->value.size},
                                      .act = update_act,
                                      .info = update_info,
+                                     .has_passed = update_has_passed,
                                      .next_version = update_next_version},
                             .batch = batch,
                             .operation = operation};
@@ -315,7 +330,7 @@ static bool meets_condition(struct application *batch, const struct terms *terms
     if (terms == NULL || !terms->given.is_conditional) {
         return true;
     }
-    const struct henge_record_version version = info_of(batch).version;
+    const struct henge_record_version version = version_of(batch);
     return version.high == terms->given.if_version.high &&
            version.low == terms->given.if_version.low;
 }
@@ -327,7 +342,7 @@ static enum henge_status apply_one(struct application *batch, struct operation *
         status =
             meets_condition(batch, operation->terms) ? apply_kind(batch, operation) : HENGE_STALE;
     }
-    if (operation->terms != NULL) {
+    if (operation->terms != NULL && operation->terms->given.info_out != NULL) {
         operation->terms->info = result_info_of(batch, operation);
     }
     return status;

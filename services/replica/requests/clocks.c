@@ -82,8 +82,10 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     struct clocks *clocks = &shard->clocks;
     if (answer->status == ANSWER_DONE) {
         struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+        const uint64_t wall_ms = bytes_get_u64(&reader);
+        const struct clock_answer times = {wall_ms, bytes_get_u64(&reader)};
         /* Do not use the time of the poll, because it may precede the answer. */
-        clock_judge_note_answer(&clocks->judge, witness->slot, bytes_get_u64(&reader),
+        clock_judge_note_answer(&clocks->judge, witness->slot, times,
                                 env_now_ns(shard->replica->env));
     }
     if (--clocks->awaited == 0) {
@@ -100,7 +102,8 @@ static void ask(struct henge_shard *shard, uint32_t slot) {
         return;
     }
     if (!peer_understands(shard, slot, request.kind)) {
-        clock_judge_note_answer(&shard->clocks.judge, slot, 0, shard->polled_ns);
+        clock_judge_note_answer(&shard->clocks.judge, slot, (struct clock_answer){0},
+                                shard->polled_ns);
     } else if (relay_send(shard, witness, &request, answered, witness) != NULL) {
         shard->clocks.awaited++;
     }
@@ -140,9 +143,11 @@ void clocks_end_epoch(struct henge_shard *shard) {
 }
 
 void clocks_receive(struct henge_shard *shard, uint64_t id) {
-    const uint64_t body = htole64(max_of(read_local_time(shard).wall_ms, 1));
+    const struct clock_answer times =
+        clock_judge_answer(&shard->clocks.judge, read_local_time(shard));
+    const uint64_t body[] = {htole64(times.wall_ms), htole64(times.ruling_ms)};
     respond(shard, (struct respondent){.id = id},
-            &(struct answer){.body = (const uint8_t *)&body, .body_bytes = sizeof(body)});
+            &(struct answer){.body = (const uint8_t *)body, .body_bytes = sizeof(body)});
 }
 
 struct judged_time shard_time(struct henge_shard *shard) {

@@ -3,6 +3,7 @@
  *
  *     request  a BARRIER with REQUEST_WANTS_TIME
  *     answer   u64 the wall clock in milliseconds; earlier releases send no body
+ *              u64 the time by the ruling, or 0 without one; earlier releases omit it
  *
  * A member whose engine does not allow expiry only answers. Only the shard's thread may call these
  * functions, during a poll. */

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
-#include <stddef.h>
+#include <stdlib.h>
 
 /* Later times are clamped to this, so that no difference overflows. */
 #define WALL_MS_MAX (UINT64_C(1) << 60)
@@ -90,34 +90,30 @@ void clock_judge_begin_round(struct clock_judge *judge, const uint32_t *ids, uin
     update_range(judge);
 }
 
-void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wall_ms,
+static struct clock_range bounds_of(uint64_t wall_ms, uint64_t asked_ns, uint64_t answered_ns) {
+    return (struct clock_range){minus_monotonic_ms(wall_ms, answered_ns),
+                                minus_monotonic_ms(wall_ms, asked_ns)};
+}
+
+void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, struct clock_answer answer,
                              uint64_t now_ns) {
     struct clock_witness *witness = find_witness(judge, id);
     const uint64_t asked_ns = judge->round_began.monotonic_ns;
     /* The bounds of a late answer are so wide that they would cover a wrong clock. */
-    if (witness == NULL || (wall_ms != 0 && now_ns > asked_ns + CLOCK_TRIP_MS_MAX * NS_PER_MS &&
-                            !MUTANT(CLOCK_LATE_ANSWER_COUNTS))) {
+    if (witness == NULL ||
+        (answer.wall_ms != 0 && now_ns > asked_ns + CLOCK_TRIP_MS_MAX * NS_PER_MS &&
+         !MUTANT(CLOCK_LATE_ANSWER_COUNTS))) {
         return;
     }
-    witness->state = wall_ms != 0                       ? WITNESS_HAS_TIME
+    witness->state = answer.wall_ms != 0                ? WITNESS_HAS_TIME
                      : MUTANT(CLOCK_AWAITS_OLD_RELEASE) ? WITNESS_SILENT
                                                         : WITNESS_ABSTAINS;
     judge->has_answer |= witness->state != WITNESS_SILENT;
     witness->round = judge->round;
-    witness->range = (struct clock_range){minus_monotonic_ms(wall_ms, now_ns),
-                                          minus_monotonic_ms(wall_ms, asked_ns)};
+    witness->range = bounds_of(answer.wall_ms, asked_ns, now_ns);
+    witness->ruling =
+        (struct clock_ruling){answer.ruling_ms != 0, bounds_of(answer.ruling_ms, asked_ns, now_ns)};
     update_range(judge);
-}
-
-bool clock_judge_end_round(struct clock_judge *judge) {
-    if (judge->has_answer || (MUTANT(CLOCK_JUDGED_FROM_MEMORY) && has_any_answer(judge))) {
-        judge->has_verdict = true;
-        judge->answered_round = judge->round;
-        judge->judged_ms =
-            minus_monotonic_ms(judge->round_began.wall_ms, judge->round_began.monotonic_ns);
-        update_range(judge);
-    }
-    return judge->has_answer;
 }
 
 /* The local clock is `offset_ms` ahead of one time, and `other_ms` ahead of another. */
@@ -128,7 +124,7 @@ static struct judged_time time_between(struct local_time now, int64_t offset_ms,
                                 one == other ? TIME_AGREED : TIME_DISPUTED};
 }
 
-struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now) {
+static struct judged_time time_by_vote(const struct clock_judge *judge, struct local_time now) {
     const struct judged_time unknown = {now.wall_ms, now.wall_ms, 0, TIME_UNKNOWN};
     if (judge->times_count == 0) {
         return judge->has_verdict || MUTANT(CLOCK_TRUSTED_AT_START) ? time_between(now, 0, 0)
@@ -154,4 +150,82 @@ struct judged_time clock_judge_time(const struct clock_judge *judge, struct loca
         return time_between(now, 0, offset_ms);
     }
     return time_between(now, correction_ms, correction_ms + (is_supported ? 0 : recent_ms));
+}
+
+/* --- Rulings --- */
+
+/* Decides a dispute if either the local clock or the other one matches the ruling. */
+static struct judged_time apply_ruling(struct clock_ruling ruling, struct judged_time time,
+                                       struct local_time now) {
+    if (time.certainty != TIME_DISPUTED || !ruling.exists) {
+        return time;
+    }
+    const int64_t own_ms = minus_monotonic_ms(now.wall_ms, now.monotonic_ns);
+    const bool is_for_own = clock_offset_is_tolerable(offset_from(ruling.range, own_ms));
+    const bool is_for_other =
+        clock_offset_is_tolerable(offset_from(ruling.range, own_ms - time.offset_ms));
+    const int64_t correction_ms = is_for_own ? 0 : time.offset_ms;
+    return is_for_own == is_for_other ? time : time_between(now, correction_ms, correction_ms);
+}
+
+static bool is_recent(const struct clock_judge *judge, const struct clock_witness *witness) {
+    return witness->state == WITNESS_HAS_TIME && witness->round >= judge->answered_round;
+}
+
+struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now) {
+    struct judged_time time = apply_ruling(judge->ruling, time_by_vote(judge, now), now);
+    for (uint32_t i = 0; time.certainty == TIME_DISPUTED && i < judge->witnesses_count; i++) {
+        if (is_recent(judge, &judge->witnesses[i]) && !MUTANT(CLOCK_RULING_NOT_SHARED)) {
+            time = apply_ruling(judge->witnesses[i].ruling, time, now);
+        }
+    }
+    return time;
+}
+
+/* Each agreed time renews the ruling, so it does not drift with the monotonic clock. */
+static void update_ruling(struct clock_judge *judge) {
+    const struct judged_time time = clock_judge_time(judge, judge->round_began);
+    if (time.certainty != TIME_AGREED || MUTANT(CLOCK_RULING_FORGOTTEN)) {
+        return;
+    }
+    const bool existed = judge->ruling.exists;
+    const int64_t agreed_ms = minus_monotonic_ms(time.earliest_ms, judge->round_began.monotonic_ns);
+    const int64_t limit_ms =
+        existed || MUTANT(CLOCK_RULING_ON_NOISE) ? CLOCK_TOLERANCE_MS : CLOCK_RULING_MS;
+    bool has_dissent = llabs(judge->judged_ms - agreed_ms) > limit_ms;
+    bool has_support = false;
+    for (uint32_t i = 0; i < judge->witnesses_count; i++) {
+        const struct clock_witness *witness = &judge->witnesses[i];
+        const int64_t offset_ms = offset_from(witness->range, agreed_ms);
+        /* A clock stays outvoted while it is down, but is not outvoted in its absence. */
+        if (is_recent(judge, witness) ||
+            (witness->state == WITNESS_HAS_TIME && (existed || MUTANT(CLOCK_RULING_FROM_MEMORY)))) {
+            has_dissent |= llabs(offset_ms) > limit_ms;
+            has_support |= clock_offset_is_tolerable(offset_ms);
+        }
+    }
+    /* The middle one of three different clocks is used, but is no majority, so it changes
+     * nothing. */
+    if (has_support || !has_dissent ||
+        time_by_vote(judge, judge->round_began).certainty == TIME_DISPUTED) {
+        judge->ruling = (struct clock_ruling){
+            has_dissent || (existed && MUTANT(CLOCK_RULING_NEVER_ENDS)), {agreed_ms, agreed_ms}};
+    }
+}
+
+bool clock_judge_end_round(struct clock_judge *judge) {
+    if (judge->has_answer || (MUTANT(CLOCK_JUDGED_FROM_MEMORY) && has_any_answer(judge))) {
+        judge->has_verdict = true;
+        judge->answered_round = judge->round;
+        judge->judged_ms =
+            minus_monotonic_ms(judge->round_began.wall_ms, judge->round_began.monotonic_ns);
+        update_range(judge);
+        update_ruling(judge);
+    }
+    return judge->has_answer;
+}
+
+struct clock_answer clock_judge_answer(const struct clock_judge *judge, struct local_time now) {
+    const uint64_t ruling_ms = (uint64_t)judge->ruling.range.low_ms + now.monotonic_ns / NS_PER_MS;
+    return (struct clock_answer){max_of(now.wall_ms, 1), judge->ruling.exists ? ruling_ms : 0};
 }

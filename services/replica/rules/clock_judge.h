@@ -19,6 +19,12 @@
  * - A clock that there is nothing to compare with is used: the member has no co-owners, or those
  *   that answer run a release that sends no time.
  *
+ * A majority that outvotes a clock leaves a *ruling*, which is the time that it has agreed on.
+ * Until all clocks agree again, the ruling decides a dispute for the one clock that matches it. So
+ * the outvoted clock gains nothing when a third member stops. Witnesses send their rulings along,
+ * so one also survives a restart. A ruling only chooses between clocks, and is never used as the
+ * time.
+ *
  * Invariant: if there is a witness and at most one clock is wrong, the true time is at most
  * CLOCK_ERROR_MS before earliest_ms, or after latest_ms. */
 #ifndef SERVICES_REPLICA_RULES_CLOCK_JUDGE_H
@@ -29,6 +35,8 @@
 
 enum { CLOCK_WITNESSES = 4, CLOCK_TOLERANCE_MS = 1000, CLOCK_TRIP_MS_MAX = 1500 };
 enum { CLOCK_ERROR_MS = CLOCK_TOLERANCE_MS + CLOCK_TRIP_MS_MAX };
+/* A clock that differs by more than this cannot be outvoted by an error of measurement. */
+enum { CLOCK_RULING_MS = 2 * CLOCK_ERROR_MS };
 
 enum time_certainty {
     TIME_UNKNOWN = 0, /* it is that of the local clock, and must decide nothing yet */
@@ -52,10 +60,21 @@ struct clock_range {
     int64_t low_ms, high_ms;
 };
 
+struct clock_ruling {
+    bool exists;
+    struct clock_range range;
+};
+
+/* What a witness sends, in milliseconds since 1970. A time that it lacks is 0. */
+struct clock_answer {
+    uint64_t wall_ms, ruling_ms;
+};
+
 struct clock_witness {
     uint32_t id;
     enum { WITNESS_SILENT = 0, WITNESS_ABSTAINS, WITNESS_HAS_TIME } state;
     struct clock_range range;
+    struct clock_ruling ruling;
     uint64_t round; /* of its last answer */
 };
 
@@ -72,19 +91,21 @@ struct clock_judge {
     bool has_answer;   /* in this round */
     bool has_verdict;  /* a round has ended with an answer from one of them, or there was none */
     int64_t judged_ms; /* the local wall clock minus the monotonic one, when that round began */
+    struct clock_ruling ruling;
 };
 
 /* Replaces the witnesses, of which there are at most CLOCK_WITNESSES. One that stays keeps its last
  * answer. */
 void clock_judge_begin_round(struct clock_judge *judge, const uint32_t *ids, uint32_t count,
                              struct local_time now);
-/* A witness has answered in this round. `wall_ms` is 0 if it has sent no time. */
-void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, uint64_t wall_ms,
+/* A witness has answered in this round. */
+void clock_judge_note_answer(struct clock_judge *judge, uint32_t id, struct clock_answer answer,
                              uint64_t now_ns);
 /* All witnesses have answered or timed out. Returns false if none has answered. */
 bool clock_judge_end_round(struct clock_judge *judge);
 
 struct judged_time clock_judge_time(const struct clock_judge *judge, struct local_time now);
+struct clock_answer clock_judge_answer(const struct clock_judge *judge, struct local_time now);
 
 static inline bool clock_offset_is_tolerable(int64_t offset_ms) {
     return -CLOCK_TOLERANCE_MS <= offset_ms && offset_ms <= CLOCK_TOLERANCE_MS;

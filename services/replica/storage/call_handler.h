@@ -25,6 +25,7 @@ struct update_call {
     void (*act)(struct update_call *call, enum update_action action, const void *bytes,
                 size_t size);
     struct henge_key_info (*info)(struct update_call *call);
+    bool (*has_passed)(struct update_call *call, uint64_t expires_ms);
     struct henge_record_version (*next_version)(struct update_call *call);
     bool is_rejected;
     bool sets_expiry; /* henge_update_expire sets these */

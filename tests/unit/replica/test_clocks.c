@@ -13,7 +13,8 @@ enum { KEYS = 24, HOUR_MS = 3600000, WRONG_MS = 2 * HOUR_MS, SETTLE_MS = 5000 };
 enum { PLAIN = KEYS };
 
 static uint32_t in_flight;
-static struct { uint32_t done, existed; } counts;
+static struct { uint32_t done, existed, passed; } counts;
+static uint64_t shown_ms_max; /* the latest time that an update has replied with */
 
 /* Like a server's commands, it reads the time whether or not it sets a lifetime. */
 static uint32_t update(void *context, struct henge_update *input) {
@@ -22,16 +23,23 @@ static uint32_t update(void *context, struct henge_update *input) {
     (void)context;
     cr_assert(info.expires_ms == 0 || info.expires_ms >= now_ms);
     henge_update_set(input, "u", 1);
+    henge_update_reply(input, &now_ms, sizeof(now_ms));
     if (input->command != 0) {
         henge_update_expire(input, now_ms + input->command);
     }
-    return 0;
+    return henge_update_has_passed(input, now_ms - HOUR_MS);
 }
 
 static void done(void *context, const struct henge_result *result) {
     (void)context;
     counts.done += result->outcome == HENGE_DONE;
     counts.existed += result->existed;
+    counts.passed += result->code;
+    if (result->value_bytes == sizeof(uint64_t)) {
+        uint64_t shown_ms;
+        memcpy(&shown_ms, result->value, sizeof(shown_ms));
+        shown_ms_max = shown_ms > shown_ms_max ? shown_ms : shown_ms_max;
+    }
     in_flight--;
 }
 
@@ -164,6 +172,54 @@ Test(clocks, no_key_expires_early_while_another_member_is_down) {
         replicas_run(SETTLE_MS);
         cr_assert_eq(surviving(), KEYS);
     }
+}
+
+static void outvote_and_stop_another(void) {
+    form(3);
+    set_clock(1, WRONG_MS);
+    replicas_run(SETTLE_MS);
+    replicas_close(&replicas.members[2]);
+    replicas_run(UINT64_C(4) * SETTLE_MS);
+}
+
+static void expect_locks_to_expire(void) {
+    cr_assert_eq(run_all(HENGE_OP_PUT, 0, SETTLE_MS), KEYS);
+    cr_assert_eq(surviving(), KEYS);
+    replicas_run(SETTLE_MS + 500);
+    cr_assert_eq(surviving(), 0);
+}
+
+Test(clocks, a_clock_stays_outvoted_while_another_member_is_down) {
+    outvote_and_stop_another();
+    expect_locks_to_expire();
+    cr_assert(has_skew(0, "on m1 ") && replicas_stats(0).clock_offset_ms == 0);
+}
+
+Test(clocks, a_member_that_restarts_learns_which_clock_is_outvoted) {
+    outvote_and_stop_another();
+    for (uint32_t i = 0; i < 2; i++) {
+        replicas_close(&replicas.members[i]);
+        start(i);
+        replicas_run(UINT64_C(4) * SETTLE_MS);
+        expect_locks_to_expire();
+    }
+}
+
+Test(clocks, an_update_sees_no_time_before_a_step_is_judged) {
+    form(3);
+    expect_plain_keys_available();
+    const uint64_t before_ms = shown_ms_max;
+    set_clock(1, WRONG_MS);
+    cr_assert_eq(run_all(HENGE_OP_UPDATE, PLAIN, 0), KEYS);
+    cr_assert_lt(shown_ms_max, before_ms + SETTLE_MS);
+}
+
+Test(clocks, a_disputed_time_has_not_passed) {
+    form(2);
+    cr_assert(run_all(HENGE_OP_UPDATE, PLAIN, 0) == KEYS && counts.passed == KEYS);
+    set_clock(1, WRONG_MS);
+    replicas_run(SETTLE_MS);
+    cr_assert(run_all(HENGE_OP_UPDATE, PLAIN, 0) == KEYS && counts.passed == 0);
 }
 
 Test(clocks, two_members_that_disagree_end_no_lifetime_early) {

@@ -67,6 +67,11 @@ impl Update<'_> {
         KeyInfo::from_raw(unsafe { henge_update_info(self.raw) })
     }
 
+    /// Whether a key with this expiry time would be deleted, even while two clocks disagree.
+    pub fn has_passed(&self, time: SystemTime) -> bool {
+        unsafe { henge_update_has_passed(self.raw, convert::unix_ms(time)) }
+    }
+
     /// The version that the key gets if the update changes it.
     pub fn next_version(&self) -> Version {
         Version::from_raw(unsafe { henge_update_next_version(self.raw) })

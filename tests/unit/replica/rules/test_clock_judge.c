@@ -25,9 +25,11 @@ static struct local_time local(void) {
 
 static void answer(uint32_t index, int64_t offset_ms) {
     if (offset_ms != SILENT) {
-        clock_judge_note_answer(&judge, ids[index],
-                                offset_ms == ABSTAINS ? 0 : true_ms() + (uint64_t)offset_ms,
-                                local().monotonic_ns);
+        clock_judge_note_answer(
+            &judge, ids[index],
+            (struct clock_answer){.wall_ms =
+                                      offset_ms == ABSTAINS ? 0 : true_ms() + (uint64_t)offset_ms},
+            local().monotonic_ns);
     }
 }
 
@@ -179,7 +181,39 @@ Test(clock_judge, witnesses_of_earlier_releases_abstain) {
 
 Test(clock_judge, absurd_answers_are_harmless) {
     cr_assert(ROUND(0, 0));
-    clock_judge_note_answer(&judge, ids[0], UINT64_MAX, local().monotonic_ns);
-    clock_judge_note_answer(&judge, ids[2], 1, local().monotonic_ns);
+    clock_judge_note_answer(&judge, ids[0], (struct clock_answer){UINT64_MAX, UINT64_MAX},
+                            local().monotonic_ns);
+    clock_judge_note_answer(&judge, ids[2], (struct clock_answer){1, 1}, local().monotonic_ns);
     cr_assert(is(TIME_AGREED, 0));
+}
+
+Test(clock_judge, a_ruling_lasts_until_the_outvoted_clock_agrees_again) {
+    cr_assert(ROUND(HOUR_MS, 0) && ROUND(SILENT, 0));
+    cr_assert(ROUND(HOUR_MS, SILENT) && is(TIME_AGREED, 0));
+    cr_assert(ROUND(-HOUR_MS, SILENT) && is(TIME_AGREED, 0));
+    cr_assert(ROUND(HOUR_MS) && is(TIME_AGREED, 0)); /* the third member has left */
+    cr_assert(ROUND(0));
+    cr_assert(ROUND(HOUR_MS) && is(TIME_DISPUTED, 0));
+}
+
+Test(clock_judge, a_ruling_that_matches_neither_clock_decides_nothing) {
+    cr_assert(ROUND(HOUR_MS, 0));
+    own_offset_ms = HOUR_MS / 2;
+    cr_assert(ROUND(HOUR_MS, SILENT) && is(TIME_DISPUTED, HOUR_MS / 2));
+}
+
+Test(clock_judge, a_small_difference_leaves_no_ruling) {
+    cr_assert(ROUND(CLOCK_ERROR_MS, 0));
+    cr_assert(ROUND(HOUR_MS, SILENT) && is(TIME_DISPUTED, 0));
+}
+
+Test(clock_judge, three_different_clocks_leave_no_ruling) {
+    cr_assert(ROUND(HOUR_MS, -HOUR_MS));
+    cr_assert(ROUND(HOUR_MS, SILENT) && is(TIME_DISPUTED, 0));
+}
+
+/* This machine is frozen twice, and its clock is corrected in between. */
+Test(clock_judge, a_remembered_dissent_leaves_no_ruling) {
+    cr_assert(ROUND(-HOUR_MS, SILENT) && ROUND(SILENT, 0));
+    cr_assert(ROUND(SILENT, HOUR_MS) && is(TIME_DISPUTED, 0));
 }
