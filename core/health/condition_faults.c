@@ -164,8 +164,9 @@ void storage_damaged_describe(const struct henge_node *node, struct henge_condit
         out,
         "%scheck the disk and the application's log, and replace a disk on which "
         "damage recurs",
-        is_restored
-            ? ""
+        is_restored ? ""
+        : node->config.topology_replicas == 1
+            ? "there is no other copy, so see docs/replication.md#damage-to-the-only-copy. Then "
             : "keep all other owners running and reachable, because henge needs them to restore the records; if one is gone for good, stop it and run 'henge topology lost NAME'. Then ");
 }
 

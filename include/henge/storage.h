@@ -42,7 +42,8 @@
  * the range is incomplete, calls `discard`, repeats the call, and restores the range from the other
  * owners. The checksum must cover the key and the version as well as the value. Until `discard`,
  * the engine must keep the evidence: it never yields a damaged record, compares a version with it,
- * overwrites it or treats it as absent. */
+ * overwrites it or treats it as absent. If a range of several hashes has no other owner, the call
+ * fails instead, and henge discards the range only once the operator has given it up. */
 #ifndef HENGE_STORAGE_H
 #define HENGE_STORAGE_H
 
@@ -155,7 +156,7 @@ struct henge_storage {
     /* Optional. Erases the damaged data in a range that was passed to henge_storage_damaged, so
      * that it can be read and written again. It may also erase intact records of that range, but
      * none outside it, and must not uncover an earlier version of a key. The range may have been
-     * discarded already. */
+     * discarded already, and may be a union of those that an earlier process has reported. */
     void (*discard)(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last);
 
     /* Set this if the engine stores values without interpreting them. Keys can expire once it is

@@ -36,8 +36,10 @@ add_library(server_frontend OBJECT
     process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
+    salvage/export.c salvage/ranking.c
     scripting/budget.c scripting/script.c scripting/sha.c
-    support/allocator.c support/buffer.c support/clock.c support/log.c support/sizes.c
+    support/allocator.c support/buffer.c support/clock.c support/file_image.c support/log.c
+    support/remedy.c support/sizes.c
     updates/block.c updates/changes.c updates/draft.c updates/key_commands.c updates/plans.c
     updates/strings.c updates/updates.c)
 # libhenge-admin does not export the parts that the servers share with henge/server.h.

@@ -236,9 +236,12 @@ const struct record *chain_step(struct chain *chain, struct tree_scan *scan,
     return chain->value.mv_data;
 }
 
+bool chain_is_intact(const struct chain *chain) {
+    return is_placed(chain) && has_intact_head(chain) && has_intact_tail(chain);
+}
+
 bool chain_probe(struct chain *chain, MDB_cursor_op how, struct position to) {
-    return move(chain, how, to) && is_placed(chain) && has_intact_head(chain) &&
-           has_intact_tail(chain);
+    return move(chain, how, to) && chain_is_intact(chain);
 }
 
 bool chain_continues_from(const struct chain *chain, struct position gap) {

@@ -3,6 +3,7 @@
 #include "servers/kv/kv.h"
 
 #include "servers/frontend/support/log.h"
+#include "servers/frontend/support/remedy.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -248,6 +249,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
                    reason[0] != '\0' ? reason
                                      : "out of memory, descriptors or readers (readers_max)",
                    routing_advice(reason));
+        remedy_follow_up(reason);
         return false;
     }
     henge_reader_begin(cluster->reader, &view);

@@ -74,6 +74,9 @@ int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context
 /* Visits the synced records of the current segment, and drops the others. Fails like
  * log_recover. */
 int log_replay(struct log *log, log_visitor visit, void *context);
+/* Visits the intact batches in a copy of the file that follow the checkpoint with this seed, which
+ * is 0 if it is unknown. Returns false if some may be missing. */
+bool log_salvage(struct slice file, uint64_t seed, log_visitor visit, void *context);
 
 /* --- files.c: errors --- */
 int files_open(const char *directory); /* locks it and returns its descriptor; call it first */

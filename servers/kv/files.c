@@ -29,6 +29,7 @@
 #include "servers/kv/tree.h"
 
 #include "servers/frontend/support/log.h"
+#include "servers/frontend/support/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -38,9 +39,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define REJECTION                                                                                  \
-    "cannot use the data in %s: %s. Move the contents of the directory aside and restart, "        \
-    "and this process refills from the others\n"
+#define REJECTION "cannot use the data in %s: %s. %s\n"
 #define DAMAGED "kv.lmdb is damaged or in another format"
 
 _Thread_local volatile sig_atomic_t files_are_in_use;
@@ -53,7 +52,7 @@ static char data_directory[HENGE_PATH_BYTES];
 static struct fault {
     int signal_number;
     const char *problem;
-    char text[sizeof(REJECTION DAMAGED) + HENGE_PATH_BYTES];
+    char text[sizeof(REJECTION DAMAGED) + HENGE_PATH_BYTES + REMEDY_BYTES];
     struct sigaction previous;
 } faults[] = {{.signal_number = SIGBUS, .problem = TRUNCATED},
               {.signal_number = SIGSEGV, .problem = DAMAGED},
@@ -91,14 +90,15 @@ int files_open(const char *directory) {
     }
     snprintf(data_directory, sizeof(data_directory), "%s", directory);
     for (struct fault *fault = faults; fault < faults + sizeof(faults) / sizeof(*faults); fault++) {
-        snprintf(fault->text, sizeof(fault->text), REJECTION, directory, fault->problem);
+        snprintf(fault->text, sizeof(fault->text), REJECTION, directory, fault->problem,
+                 remedy_for_damage());
         files_check(sigaction(fault->signal_number, &action, &fault->previous) == 0 ? 0 : errno);
     }
     return fd;
 }
 
 void files_reject(const char *problem) {
-    server_log(HENGE_LOG_ERROR, REJECTION, data_directory, problem);
+    server_log(HENGE_LOG_ERROR, REJECTION, data_directory, problem, remedy_for_damage());
     _exit(1);
 }
 

@@ -123,6 +123,7 @@ int main(int argc, char **argv) {
                                       .attach = attach,
                                       .poll = poll_member,
                                       .close = close_store,
+                                      .salvage = export_store,
                                       .gossip_mode = &gossip_mode};
     static struct server server;
     return process_run(&kv, &server, argc, argv);

@@ -409,4 +409,8 @@ struct henge_topology_status managed_status(struct cluster *cluster); /* zero wi
 
 /* --- engine.c: executes the front end's commands on a struct cluster --- */
 struct engine engine_of(struct cluster *cluster);
+
+/* --- export.c: the salvage command --- */
+struct exporter;
+void export_store(struct exporter *exporter, const char *data_dir);
 #endif

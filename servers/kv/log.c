@@ -376,6 +376,15 @@ static bool is_only_cached(struct log *log, const struct header *header,
     return false;
 }
 
+static void visit_batch(const struct batch *batch, log_visitor visit, void *context) {
+    const struct record *record;
+    for (size_t offset = sizeof(*batch);
+         (record = record_read((const char *)batch + offset, batch->size - offset)) != NULL;
+         offset += record_size(record)) {
+        visit(context, record);
+    }
+}
+
 /* Visits the current segment from its start, and leaves log->synced at its end. */
 static int read_segment(struct log *log, const struct header *header, log_visitor visit,
                         void *context) {
@@ -390,12 +399,7 @@ static int read_segment(struct log *log, const struct header *header, log_visito
     const bool is_placed = fseeko(file, (off_t)at->start, SEEK_SET) == 0;
     while (is_placed && (batch = read_batch(log, file, &buffer)) != NULL &&
            !is_only_cached(log, header, batch)) {
-        const struct record *record;
-        for (size_t offset = sizeof(*batch);
-             (record = record_read((const char *)batch + offset, batch->size - offset)) != NULL;
-             offset += record_size(record)) {
-            visit(context, record);
-        }
+        visit_batch(batch, visit, context);
         at->end += batch->size;
         at->previous = batch->checksum;
     }
@@ -459,4 +463,76 @@ int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context
     }
     log->synced = log->next = segment_after(&log->synced);
     return 0;
+}
+
+/* --- Salvaging --- */
+/* Returns the batch at this offset if it is intact, whatever its segment. */
+static const struct batch *batch_in(struct slice file, size_t offset) {
+    if (offset + sizeof(struct batch) > file.size) {
+        return NULL;
+    }
+    const struct batch *batch = (const void *)(file.bytes + offset);
+    if (batch->size < sizeof(*batch) || batch->size > file.size - offset ||
+        batch->size % sizeof(uint64_t) != 0) {
+        return NULL;
+    }
+    const uint64_t checksum = checksum_of(batch);
+    return batch->checksum == checksum || batch->checksum == ~checksum ? batch : NULL;
+}
+
+/* The segment has overwritten its area up to synced_end, so no batch before that is stale. Beyond
+ * it, only the chain of checksums shows that. Returns false if it has skipped damage. */
+static bool salvage_segment(struct slice file, struct position *at, size_t synced_end,
+                            log_visitor visit, void *context) {
+    bool is_whole = true;
+    for (;;) {
+        const struct batch *batch = batch_in(file, at->end);
+        if (batch != NULL && (at->end < synced_end || batch->previous == at->previous)) {
+            visit_batch(batch, visit, context);
+            at->end += batch->size;
+            at->previous = batch->checksum;
+        } else if (at->end < synced_end) {
+            at->end += sizeof(uint64_t);
+            is_whole = false;
+        } else {
+            return is_whole;
+        }
+    }
+}
+
+/* Returns the end of the batch from which the next segment's seed derives, or 0. */
+static size_t find_seal(struct slice file, size_t start, uint64_t next_seed) {
+    for (size_t end = start; end < min_of(file.size, start + LOG_AREA_BYTES);) {
+        const struct batch *batch = batch_in(file, end);
+        end += batch != NULL ? batch->size : sizeof(uint64_t);
+        if (batch != NULL &&
+            segment_after(&(struct position){.previous = batch->checksum}).seed == next_seed) {
+            return end;
+        }
+    }
+    return 0;
+}
+
+bool log_salvage(struct slice file, uint64_t seed, log_visitor visit, void *context) {
+    const struct header *header = (const void *)file.bytes;
+    struct position at;
+    if (file.size < sizeof(*header) ||
+        header->checksum != header_of(header->seed, header->end).checksum) {
+        const struct batch *second = batch_in(file, SECOND_AREA);
+        at =
+            segment_at(seed, second != NULL && second->previous == seed ? SECOND_AREA : FIRST_AREA);
+        (void)salvage_segment(file, &at, 0, visit, context);
+        at = segment_after(&at);
+        (void)salvage_segment(file, &at, 0, visit, context);
+        return false;
+    }
+    const size_t other = other_area(header->end);
+    bool is_whole = true;
+    if (header->seed != seed && header->seed + 1 != seed) { /* a checkpoint was interrupted */
+        const size_t seal = find_seal(file, other, header->seed);
+        at = segment_at(seed, other);
+        is_whole = salvage_segment(file, &at, seal, visit, context) && (seal != 0 || seed == 0);
+    }
+    at = segment_at(header->seed, other_area(other));
+    return salvage_segment(file, &at, header->end, visit, context) && is_whole;
 }

@@ -38,10 +38,16 @@ static struct henge_record header_of(uint64_t hash, const struct record *record)
 }
 
 /* --- Damage --- */
-/* Makes the store report damage instead of exiting. Returns false if a checkpoint has found any. */
-static bool begin_access(struct storage *storage) {
+/* Makes the store report damage instead of exiting. */
+static void begin_read(struct storage *storage) {
     storage->damage.is_found = false;
     storage->store->damage = &storage->damage;
+}
+
+/* Likewise, but returns false if a checkpoint has found any. Gets ignore that, because the damage
+ * of a member without replicas stays until the operator gives it up. */
+static bool begin_access(struct storage *storage) {
+    begin_read(storage);
     return store_is_intact(storage->store);
 }
 
@@ -57,8 +63,8 @@ static bool end_access(struct storage *storage, struct henge_storage_call *call)
 /* --- Reads --- */
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
     struct storage *storage = context;
-    const struct record *record =
-        begin_access(storage) ? store_find(storage->store, key->hash, key_of(key)) : NULL;
+    begin_read(storage);
+    const struct record *record = store_find(storage->store, key->hash, key_of(key));
     if (!end_access(storage, call) && record != NULL) {
         struct henge_record found = header_of(key->hash, record);
         found.value = record_value(record).bytes;

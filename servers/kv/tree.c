@@ -60,6 +60,15 @@ static uint64_t checksum_of(const struct summary *summary) {
     return henge_ring_hash(&summary->format, sizeof(*summary) - sizeof(summary->checksum));
 }
 
+void tree_decode_summary(MDB_val value, uint64_t *transaction_out, uint64_t *log_seed_out) {
+    struct summary summary = {0};
+    memcpy(&summary, value.mv_data, min_of(value.mv_size, sizeof(summary)));
+    if (summary.checksum == checksum_of(&summary)) {
+        *transaction_out = summary.transaction;
+        *log_seed_out = summary.state.log_seed;
+    }
+}
+
 /* --- Reading --- */
 /* Finds a key at scan->hash, or without one, continues the scan. */
 static const struct record *read_guarded(struct tree *tree, const struct slice *key,

@@ -93,6 +93,7 @@ int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
                 struct damage *damage);
 int chain_discard(struct chain *chain, uint64_t first, uint64_t last);
 
+bool chain_is_intact(const struct chain *chain); /* the record in `at` and `value`, by itself */
 /* Moves the cursor, and returns whether it is at a record that is intact by itself. */
 bool chain_probe(struct chain *chain, MDB_cursor_op how, struct position to);
 bool chain_continues_from(const struct chain *chain, struct position gap); /* at the cursor */
@@ -121,4 +122,8 @@ int chain_migrate(struct chain *chain, struct migration *migration, size_t bytes
 /* Moves to the next one that it can reach at or after `first`. `continues`: the cursor is at the
  * previous one. Returns false at the end. */
 bool salvage_next(struct chain *chain, struct position first, bool continues);
+
+/* --- tree.c --- */
+/* Sets the results only if the value is an intact summary. */
+void tree_decode_summary(MDB_val value, uint64_t *transaction_out, uint64_t *log_seed_out);
 #endif

@@ -2,6 +2,7 @@
 #include "servers/rocks/block.h"
 
 #include "servers/frontend/frontend.h"
+#include "servers/rocks/tables.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -83,6 +84,24 @@ bool block_is_disk_failing(const char *error) {
     return !is_readable;
 }
 
+bool block_is_in_data(const char *error) {
+    char path[PATH_MAX];
+    struct block block = {0};
+    struct file_image file;
+    const char *begin = strstr(error, " in ");
+    snprintf(path, sizeof(path), "%s", begin != NULL ? begin + strlen(" in ") : "");
+    char *name = strrchr(path, '/');
+    if (name == NULL || !parse_mismatch(error, &block)) {
+        return false;
+    }
+    *name++ = '\0';
+    name[strcspn(name, " ")] = '\0';
+    const bool is_data =
+        file_image_load(path, name, &file) && block.offset < table_data_bytes(file);
+    file_image_free(&file);
+    return is_data;
+}
+
 /* --- Overwriting --- */
 /* A block of zeros is uncompressed and has no entries. The first call writes the zeros, and the
  * second their checksum, which RocksDB has computed by then, whatever the table's algorithm. */
@@ -121,16 +140,35 @@ static bool rewrite_page(int fd, const struct block *block) {
     return is_ok;
 }
 
-enum henge_status block_blank(const char *directory, const struct block *block) {
+static bool rewrite_step(int fd, const void *context) {
+    const struct block *block = context;
+    return (block->is_unreadable ? rewrite_page : rewrite_block)(fd, block);
+}
+
+static bool rewrite_byte(int fd, const void *context) {
+    const struct patch *patch = context;
+    return pwrite(fd, &patch->byte, 1, (off_t)patch->offset) == 1 && fdatasync(fd) == 0;
+}
+
+static enum henge_status change_table(const char *directory, uint64_t table,
+                                      bool (*rewrite)(int fd, const void *context),
+                                      const void *context) {
     char path[PATH_MAX], text[PATH_MAX + 128];
-    snprintf(path, sizeof(path), "%s/%06" PRIu64 ".sst", directory, block->table);
+    snprintf(path, sizeof(path), "%s/%06" PRIu64 ".sst", directory, table);
     const int fd = open(path, O_RDWR | O_CLOEXEC);
-    const bool is_ok = fd >= 0 ? (block->is_unreadable ? rewrite_page : rewrite_block)(fd, block)
-                               : errno == ENOENT; /* compacted */
+    const bool is_ok = fd >= 0 ? rewrite(fd, context) : errno == ENOENT; /* compacted */
     snprintf(text, sizeof(text), "cannot overwrite a damaged block of %s: %s", path,
              strerror(errno));
     if (fd >= 0) {
         close(fd);
     }
     return is_ok ? HENGE_OK : log_error(text);
+}
+
+enum henge_status block_blank(const char *directory, const struct block *block) {
+    return change_table(directory, block->table, rewrite_step, block);
+}
+
+enum henge_status block_patch(const char *directory, struct patch patch) {
+    return change_table(directory, patch.table, rewrite_byte, &patch);
 }

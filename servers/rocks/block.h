@@ -5,6 +5,7 @@
 #define SERVERS_ROCKS_BLOCK_H
 
 #include "servers/rocks/database.h"
+#include "servers/rocks/raw.h"
 
 /* A block that has failed its checksum, or cannot be read. */
 struct block {
@@ -20,7 +21,12 @@ bool block_parse(const char *error, struct block *block_out);
  * may come back with its data, so that is no damage. */
 bool block_is_disk_failing(const char *error);
 
+/* Whether the table's properties place the error's corrupt block among the data. It is slow. */
+bool block_is_in_data(const char *error);
+
 /* Takes the block one step towards being valid and empty. The error of the next read describes it
- * for the next step. An unreadable page is replaced first, then the contents, then the checksum. */
+ * for the next step. An unreadable page is replaced first, then the contents, then the checksum.
+ * A range deletion must cover the block, because a lookup in an empty one can crash RocksDB. */
 enum henge_status block_blank(const char *directory, const struct block *block);
+enum henge_status block_patch(const char *directory, struct patch patch);
 #endif

@@ -11,7 +11,8 @@ enum { SALVAGED_BYTES = 16 << 20 }; /* by one batch, plus the rest of a group */
 /* --- Locating --- */
 struct search {
     rocksdb_t *db;
-    enum henge_status status; /* the result is meaningless unless this is HENGE_OK */
+    enum henge_status status;  /* the result is meaningless unless this is HENGE_OK */
+    const struct names *names; /* in the extent that is being covered */
 };
 
 /* Consumes the error of a read, which may be NULL. Returns whether it is damage. */
@@ -70,7 +71,7 @@ static enum henge_status first_extent(rocksdb_t *db, const struct walk *walk, ch
     if (error == NULL) {
         return HENGE_OK;
     }
-    struct search search = {db, walk_expect_data_block(db, error, &block)};
+    struct search search = {db, .status = walk_expect_data_block(db, error, &block)};
     const struct extent extent = extent_at(&search, walk);
     *extent_out = search.status == HENGE_OK ? extent : *extent_out;
     return search.status;
@@ -83,9 +84,7 @@ enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struc
     char *error = walk_range(db, &walk, space, near);
     error = error != NULL ? error : walk_table(db, table, &walk);
     const enum henge_status status = first_extent(db, &walk, error, &extent);
-    *range_out = is_empty(extent.records) ? extent.index
-                 : is_empty(extent.index) ? extent.records
-                                          : (struct range){0, UINT64_MAX};
+    *range_out = extent_hashes(extent);
     return status;
 }
 
@@ -145,7 +144,7 @@ static void delete_range(rocksdb_writebatch_t *batch, char space, struct range r
     }
 }
 
-/* `key` is from the other key space. */
+/* `key` may be from either key space. */
 static void put_in(char space, rocksdb_writebatch_t *batch, struct slice key, struct slice entry) {
     const char *const parts[] = {&space, key.bytes + 1};
     const size_t sizes[] = {1, key.size - 1};
@@ -156,10 +155,68 @@ static void index_record(void *batch, struct slice key, const struct header *hea
     put_in(INDEX, batch, key, (struct slice){(const char *)header, sizeof(*header)});
 }
 
-/* Erases both key spaces from where damage has stopped a walk to the end of that damage, which it
+static void delete_in(char space, rocksdb_writebatch_t *batch, struct slice key) {
+    const char *const parts[] = {&space, key.bytes + 1};
+    const size_t sizes[] = {1, key.size - 1};
+    rocksdb_writebatch_deletev(batch, 2, parts, sizes);
+}
+
+struct lookup {
+    struct slice entry; /* has no bytes if it is absent or damaged */
+    struct header header;
+    bool is_damaged;
+};
+
+/* The filters let a lookup skip the damaged table, unless that may have the key. */
+static struct lookup look_up(struct search *search, char space, struct slice key) {
+    struct lookup found = {0};
+    if (search->status != HENGE_OK) {
+        return found;
+    }
+    char *name = memcpy(allocate(key.size), key.bytes, key.size), *error = NULL;
+    name[0] = space;
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(options, false);
+    found.entry.bytes = rocksdb_get(search->db, options, name, key.size, &found.entry.size, &error);
+    found.is_damaged = meets_damage(search, error);
+    if (found.entry.bytes != NULL && !header_decode(found.entry, &found.header)) {
+        search->status = malformed();
+    }
+    rocksdb_readoptions_destroy(options);
+    free(name);
+    return found;
+}
+
+static void lookup_free(struct lookup found) {
+    rocksdb_free((void *)found.entry.bytes);
+}
+
+static bool is_inline(struct lookup index) {
+    return index.entry.bytes != NULL && !is_split(&index.header);
+}
+
+/* Writes back the inline or the split records of a range that the batch has deleted. */
+static void write_back(struct search *search, char space, struct range range,
+                       rocksdb_writebatch_t *batch) {
+    const struct names *names = search->names;
+    for (size_t i = names_seek(names, range.first);
+         i < names->count && hash_of(names->all[i].key) <= range.last; i++) {
+        const struct slice key = names->all[i].key;
+        const struct lookup found = look_up(search, space, key);
+        if (space == INDEX && is_inline(found)) {
+            put_in(INDEX, batch, key, found.entry);
+        } else if (space == RECORD && found.entry.bytes != NULL) {
+            put_in(RECORD, batch, key, found.entry);
+            index_record(batch, key, &found.header);
+        }
+        lookup_free(found);
+    }
+}
+
+/* Replaces both key spaces from where damage has stopped a walk to the end of that damage, which it
  * returns. Entries that a range deletion hides may lie in between. */
-static uint64_t erase_both(struct search *search, const struct walk *walk, uint64_t limit,
-                           rocksdb_writebatch_t *batch) {
+static uint64_t replace_both(struct search *search, const struct walk *walk, uint64_t limit,
+                             rocksdb_writebatch_t *batch) {
     struct walk hidden = {0};
     struct range range = {walk->hash, limit};
     const uint64_t last =
@@ -170,6 +227,8 @@ static uint64_t erase_both(struct search *search, const struct walk *walk, uint6
     range.last = last < limit ? last : limit;
     delete_range(batch, INDEX, range);
     delete_range(batch, RECORD, range);
+    write_back(search, INDEX, range, batch);
+    write_back(search, RECORD, range, batch);
     return range.last;
 }
 
@@ -181,9 +240,10 @@ static struct range range_after(struct range range, uint64_t hash) {
 static void rebuild_index(struct search *search, struct range range, rocksdb_writebatch_t *batch) {
     struct walk walk = {.visit = index_record, .context = batch};
     delete_range(batch, INDEX, range);
+    write_back(search, INDEX, range, batch);
     while (search->status == HENGE_OK &&
            meets_damage(search, walk_range(search->db, &walk, RECORD, range))) {
-        range = range_after(range, erase_both(search, &walk, range.last, batch));
+        range = range_after(range, replace_both(search, &walk, range.last, batch));
     }
 }
 
@@ -191,50 +251,40 @@ struct salvage {
     struct search *search;
     rocksdb_writebatch_t *batch;
     struct loss *loss;
-    uint64_t bytes;
-    bool is_full;
 };
 
-static void measure_record(void *context, struct slice key, const struct header *header) {
-    struct salvage *salvage = context;
-    salvage->bytes += is_split(header) ? key.size + sizeof(*header) + header->value_bytes : 0;
-    salvage->is_full = salvage->bytes >= SALVAGED_BYTES;
+static void ignore_record(void *context, struct slice key, const struct header *header) {
+    (void)context;
+    (void)key;
+    (void)header;
 }
 
-/* The filters let a lookup skip the damaged table, unless that has the key. */
 static void salvage_record(void *context, struct slice key, const struct header *header) {
     const struct salvage *salvage = context;
     if (!is_split(header) || salvage->search->status != HENGE_OK) {
         return;
     }
-    char *name = memcpy(allocate(key.size), key.bytes, key.size), *error = NULL;
-    size_t size = 0;
-    name[0] = RECORD;
-    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_fill_cache(options, false);
-    char *found = rocksdb_get(salvage->search->db, options, name, key.size, &size, &error);
-    if (!meets_damage(salvage->search, error) && found != NULL) {
-        put_in(RECORD, salvage->batch, key, (struct slice){found, size});
+    const struct lookup record = look_up(salvage->search, RECORD, key);
+    if (record.entry.bytes != NULL) {
+        put_in(RECORD, salvage->batch, key, record.entry);
     } else {
         rocksdb_writebatch_delete(salvage->batch, key.bytes, key.size);
         count_record(&salvage->loss->change, key.size - PREFIX_BYTES, header, -1);
     }
-    rocksdb_free(found);
-    rocksdb_readoptions_destroy(options);
-    free(name);
+    lookup_free(record);
 }
 
 /* Returns the last hash that it has covered. */
 static uint64_t salvage_records(struct search *search, struct range range,
                                 rocksdb_writebatch_t *batch, struct loss *loss) {
     struct salvage salvage = {search, batch, .loss = loss};
-    struct walk walk = {measure_record, &salvage, .is_done = &salvage.is_full};
+    struct walk walk = {.visit = ignore_record};
     const bool is_damaged = meets_damage(search, walk_range(search->db, &walk, INDEX, range));
     if (is_damaged && walk.hash == range.first) {
         loss->is_counted = false;
-        return erase_both(search, &walk, range.last, batch);
+        return replace_both(search, &walk, range.last, batch);
     }
-    range.last = is_damaged ? walk.hash - 1 : salvage.is_full ? walk.hash : range.last;
+    range.last = is_damaged ? walk.hash - 1 : range.last;
     walk = (struct walk){.visit = salvage_record, .context = &salvage};
     delete_range(batch, RECORD, range);
     const enum henge_status status = status_of(walk_range(search->db, &walk, INDEX, range));
@@ -242,17 +292,72 @@ static uint64_t salvage_records(struct search *search, struct range range,
     return range.last;
 }
 
-enum henge_status damage_cover(rocksdb_t *db, struct extent *extent, rocksdb_writebatch_t *batch,
-                               struct loss *loss_out) {
-    struct search search = {db, HENGE_OK};
+/* Returns the start of the range that fits into one batch. */
+static struct range first_part(const struct names *names, struct range range) {
+    size_t i = names_seek(names, range.first);
+    for (size_t bytes = 0; i < names->count && bytes < SALVAGED_BYTES; i++) {
+        bytes += names->all[i].bytes;
+    }
+    return i < names->count
+               ? intersection_of(range, (struct range){0, hash_of(names->all[i - 1].key)})
+               : range;
+}
+
+enum henge_status damage_cover(rocksdb_t *db, const struct names *names, struct extent *extent,
+                               rocksdb_writebatch_t *batch, struct loss *loss_out) {
+    struct search search = {db, HENGE_OK, names};
     *loss_out = (struct loss){.is_counted = !is_empty(extent->records)};
     if (!is_empty(extent->records)) {
-        extent->records = range_after(extent->records,
-                                      salvage_records(&search, extent->records, batch, loss_out));
+        extent->records = range_after(
+            extent->records,
+            salvage_records(&search, first_part(names, extent->records), batch, loss_out));
     } else {
-        rebuild_index(&search, extent->index, batch);
-        extent->index = NO_RANGE;
+        const struct range part = first_part(names, extent->index);
+        rebuild_index(&search, part, batch);
+        extent->index = range_after(extent->index, part.last);
     }
+    return search.status;
+}
+
+/* Drops the index from the extent once that is readable. */
+static char *walk_extent(rocksdb_t *db, struct walk *walk, struct extent *extent) {
+    char *error = walk_range(db, walk, INDEX, extent->index);
+    if (error == NULL) {
+        extent->index = NO_RANGE;
+        error = walk_range(db, walk, RECORD, extent->records);
+    }
+    return error;
+}
+
+/* A lookup that succeeds has found a later entry than the block's. */
+static void cover_key(struct search *search, struct slice key, rocksdb_writebatch_t *batch) {
+    const struct lookup index = look_up(search, INDEX, key), record = look_up(search, RECORD, key);
+    if (index.is_damaged && record.entry.bytes != NULL) {
+        index_record(batch, key, &record.header);
+    } else if (index.entry.bytes == NULL || (record.is_damaged && !is_inline(index))) {
+        delete_in(INDEX, batch, key);
+    }
+    if (record.entry.bytes == NULL) {
+        delete_in(RECORD, batch, key);
+    }
+    lookup_free(index);
+    lookup_free(record);
+}
+
+enum henge_status damage_cover_block(const struct database *database, struct extent extent,
+                                     rocksdb_writebatch_t *batch, struct patch *patch_out) {
+    const struct range hashes = extent_hashes(extent);
+    struct names names = {0};
+    struct block block;
+    char *error = walk_extent(database->db, &(struct walk){0}, &extent);
+    const bool is_known =
+        block_parse(error, &block) && names_in_block(database, &block, hashes, &names, patch_out);
+    struct search search = {database->db, is_known ? HENGE_OK : HENGE_NOT_FOUND, &names};
+    for (size_t i = 0; is_known && i < names.count; i++) {
+        cover_key(&search, names.all[i].key, batch);
+    }
+    rocksdb_free(error);
+    names_free(&names);
     return search.status;
 }
 
@@ -263,11 +368,7 @@ enum henge_status damage_blank(const struct database *database, struct extent ex
     for (int i = 0; i < WRITES_MAX && status == HENGE_OK; i++) {
         struct walk walk = {0};
         struct block block = {0};
-        char *error = walk_range(database->db, &walk, INDEX, left.index);
-        if (error == NULL) {
-            left.index = NO_RANGE;
-            error = walk_range(database->db, &walk, RECORD, left.records);
-        }
+        char *error = walk_extent(database->db, &walk, &left);
         if (error == NULL) {
             return HENGE_OK;
         }

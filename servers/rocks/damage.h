@@ -3,19 +3,24 @@
  * RocksDB can do neither: its error names a file and an offset but no keys, and every compaction of
  * that table fails, even after the keys have been deleted.
  *
- * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. Healing
- * deletes the entries between them, which hides their earlier versions in other tables too, and
- * writes back what the other key space allows. For a block of the index, those are the headers of
- * the split records. For a block of split records, they are all that can still be looked up, which
- * matters because a small table's block spans many keys of other tables. Once that is synced, it
- * overwrites the block with an empty one. After a crash in between, the block is found again.
+ * A seek fails for every key within a corrupt block, so two seeks that succeed enclose it. A small
+ * table's block spans many keys of other tables, which healing must keep. But it must also hide the
+ * earlier versions of the block's own keys. So it first *covers* the block, in one of two ways:
+ *
+ * - If the block's keys are known (tables.h), it deletes those that have no later version.
+ * - Otherwise it deletes the whole range, and writes back each record that can still be looked up.
+ *   That leaves out the 1% of other keys which the table's filter cannot rule out.
+ *
+ * A split record survives the loss of its header. Once the cover is synced, healing makes the block
+ * valid: it flips the bit back in the first case, and empties the block in the second. After a
+ * crash in between, the block is found again.
  *
  * A block that the disk cannot read counts as corrupt too. Its unreadable pages are overwritten
  * with zeros first, so that the disk replaces them. The block then fails its checksum. */
 #ifndef SERVERS_ROCKS_DAMAGE_H
 #define SERVERS_ROCKS_DAMAGE_H
 
-#include "servers/rocks/walk.h"
+#include "servers/rocks/names.h"
 
 /* The hashes that a run of corrupt blocks may hold. Both are set if it crosses from the end of the
  * index to the start of the records. It is then reported as one range that has all hashes. */
@@ -25,6 +30,12 @@ struct extent {
 
 static inline bool is_extent_empty(struct extent extent) {
     return is_empty(extent.index) && is_empty(extent.records);
+}
+
+static inline struct range extent_hashes(struct extent extent) {
+    return is_empty(extent.records) ? extent.index
+           : is_empty(extent.index) ? extent.records
+                                    : (struct range){0, UINT64_MAX};
 }
 
 /* What healing erases. */
@@ -43,8 +54,11 @@ enum henge_status damage_locate(rocksdb_t *db, uint64_t table, char space, struc
 enum henge_status damage_find(rocksdb_t *db, struct range range, struct extent *extent_out);
 /* Adds the writes that replace a part of the extent to `batch`, and removes that part from it. The
  * caller must also rewrite the entries that are no records, because they may share the block. */
-enum henge_status damage_cover(rocksdb_t *db, struct extent *extent, rocksdb_writebatch_t *batch,
-                               struct loss *loss_out);
+enum henge_status damage_cover(rocksdb_t *db, const struct names *names, struct extent *extent,
+                               rocksdb_writebatch_t *batch, struct loss *loss_out);
+/* Likewise for the extent's first corrupt block. HENGE_NOT_FOUND: its keys are unknown. */
+enum henge_status damage_cover_block(const struct database *database, struct extent extent,
+                                     rocksdb_writebatch_t *batch, struct patch *patch_out);
 /* Empties the extent's corrupt blocks. The batch must be synced, and earlier reads finished. */
 enum henge_status damage_blank(const struct database *database, struct extent extent);
 #endif

@@ -16,6 +16,7 @@
 
 #include "admin/replica_server/directory.h"
 #include "servers/frontend/support/log.h"
+#include "servers/frontend/support/remedy.h"
 #include "servers/frontend/frontend.h"
 #include "servers/rocks/logs.h"
 
@@ -41,15 +42,12 @@ enum { WAL_BUFFER_BYTES = 1 << 20, ARENA_BLOCK_BYTES = 1 << 20, ARENA_BLOCKS_MIN
 
 /* --- Errors --- */
 #define FREE_SPACE "Free space on the disk or enlarge it; delete none of these files"
-#define REFILL                                                                                     \
-    "stop this member, move the contents of its data directory aside, and restart it; it then "    \
-    "refills from the others"
 
 /* The C API has no error codes, so errors are recognized by their text. The first match applies. */
 static const struct error_class {
     const char *text;
     enum henge_status status;
-    const char *remedy;
+    const char *remedy; /* NULL: that for damage */
 } error_classes[] = {
     {"No space left", HENGE_FULL, FREE_SPACE},
     {"quota exceeded", HENGE_FULL, FREE_SPACE},
@@ -59,8 +57,8 @@ static const struct error_class {
     {"Too many open files", HENGE_SYSTEM, "Raise `ulimit -n`, and restart"},
     {"While lock file", HENGE_SYSTEM, "Stop the other process that is using this directory"},
     {"cannot create", HENGE_SYSTEM, "Check HENGE_DATA_DIR"},
-    {"Corruption", HENGE_SYSTEM, "The files are damaged: " REFILL},
-    {"", HENGE_SYSTEM, "Check the disk. If files are damaged or missing, " REFILL},
+    {"Corruption", HENGE_SYSTEM, NULL},
+    {"", HENGE_SYSTEM, NULL},
 };
 
 enum henge_status log_error(const char *error) {
@@ -68,7 +66,9 @@ enum henge_status log_error(const char *error) {
     while (strstr(error, match->text) == NULL) {
         match++;
     }
-    server_log(HENGE_LOG_ERROR, "%s. %s", error, match->remedy);
+    server_log(HENGE_LOG_ERROR, "%s. %s%s", error,
+               match->text[0] == '\0' ? "Check the disk. If files are damaged or missing: " : "",
+               match->remedy != NULL ? match->remedy : remedy_for_damage());
     return match->status;
 }
 
@@ -216,12 +216,10 @@ static bool has_synced_writes(const struct database *database, rocksdb_t *db) {
     }
     const uint64_t sequence = rocksdb_get_latest_sequence_number(db);
     if (sequence < copies[0] && sequence < ~copies[1]) {
-        server_log(
-            HENGE_LOG_ERROR,
-            "%s lacks acknowledged writes, because a write-ahead log (*.log) was "
-            "damaged, truncated or deleted. Move the contents of the data directory aside, and "
-            "restart",
-            database->directory);
+        server_log(HENGE_LOG_ERROR,
+                   "%s lacks acknowledged writes, because a write-ahead log (*.log) was "
+                   "damaged, truncated or deleted. %s",
+                   database->directory, remedy_for_damage());
         return false;
     }
     return true;

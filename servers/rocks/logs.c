@@ -27,16 +27,25 @@ static void fill_crc_table(void) {
     }
 }
 
+uint32_t masked_crc(const void *bytes, size_t size) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, fill_crc_table);
+    uint32_t crc = UINT32_MAX;
+    for (size_t i = 0; i < size; i++) {
+        crc = crc >> 8 ^ crc_table[(crc ^ ((const uint8_t *)bytes)[i]) & 0xff];
+    }
+    return (uint32_t)((~crc >> 15 | ~crc << 17) + UINT64_C(0xa282ead8));
+}
+
+static size_t length_of(const uint8_t *record) {
+    return record[LENGTH_AT] | (size_t)record[LENGTH_AT + 1] << 8;
+}
+
 static bool is_valid(const uint8_t *record, size_t available, size_t length) {
-    uint32_t crc = UINT32_MAX, stored;
-    if (HEADER_BYTES + length > available) {
-        return false;
-    }
-    for (size_t i = TYPE_AT; i < HEADER_BYTES + length; i++) {
-        crc = crc >> 8 ^ crc_table[(crc ^ record[i]) & 0xff];
-    }
+    uint32_t stored;
     memcpy(&stored, record, sizeof(stored));
-    return le32toh(stored) == (uint32_t)((~crc >> 15 | ~crc << 17) + UINT64_C(0xa282ead8));
+    return HEADER_BYTES + length <= available &&
+           le32toh(stored) == masked_crc(record + TYPE_AT, 1 + length);
 }
 
 /* A sector that a power failure kept from the disk reads as zeros, from where the file ended. */
@@ -54,7 +63,7 @@ static bool has_unwritten_sector(const uint8_t *block, size_t size, size_t at, s
 
 static enum log_state inspect_block(const uint8_t *block, size_t size) {
     for (size_t at = 0, end; at + HEADER_BYTES <= size; at = end) {
-        const size_t length = block[at + LENGTH_AT] | (size_t)block[at + LENGTH_AT + 1] << 8;
+        const size_t length = length_of(block + at);
         end = at + HEADER_BYTES + length;
         if (is_valid(block + at, size - at, length)) {
             continue;
@@ -90,8 +99,6 @@ static enum log_state inspect_file(const char *directory, const char *name) {
 }
 
 enum log_state logs_inspect(const char *directory) {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, fill_crc_table);
     enum log_state worst = LOG_INTACT;
     DIR *listing = opendir(directory);
     if (listing == NULL) {
@@ -106,4 +113,71 @@ enum log_state logs_inspect(const char *directory) {
     }
     closedir(listing);
     return worst;
+}
+
+/* --- Reading --- */
+enum { WHOLE = 1, FIRST, MIDDLE, LAST }; /* a record's type: which part of a batch it has */
+
+/* A batch has a u64 sequence, a u32 count, and for each entry a type, a key and possibly a
+ * value. */
+static void visit_batch(struct slice batch, struct raw_visitor visitor) {
+    struct raw_entry entry = {.sequence = raw_take_fixed(&batch, sizeof(uint64_t))};
+    for (raw_take(&batch, sizeof(uint32_t)); batch.size > 0; entry.sequence++) {
+        const uint64_t type = raw_take_fixed(&batch, 1);
+        entry.key = raw_take(&batch, raw_take_varint(&batch));
+        entry.value = raw_take(&batch, type != RAW_DELETE ? raw_take_varint(&batch) : 0);
+        if (batch.bytes == NULL || !raw_is_type(type)) {
+            return;
+        }
+        entry.type = (enum raw_type)type;
+        visitor.visit(visitor.context, &entry);
+    }
+}
+
+struct partial_batch {
+    struct raw_visitor visitor;
+    struct buffer bytes;
+    bool has_start; /* and everything since */
+};
+
+static void add_part(struct partial_batch *batch, size_t type, const uint8_t *part, size_t size) {
+    if (type == WHOLE || type == FIRST) {
+        batch->bytes.end = 0;
+        batch->has_start = true;
+    }
+    buffer_append(&batch->bytes, part, size);
+    if (batch->has_start && (type == WHOLE || type == LAST)) {
+        visit_batch((struct slice){buffer_bytes(&batch->bytes), batch->bytes.end}, batch->visitor);
+        batch->has_start = false;
+    }
+}
+
+/* Returns false if damage precedes an intact record. */
+static bool read_block(const uint8_t *block, size_t size, struct partial_batch *batch) {
+    bool has_skipped = false, is_whole = true;
+    for (size_t at = 0; at + HEADER_BYTES <= size;) {
+        const size_t length = length_of(block + at), type = block[at + TYPE_AT];
+        if (type < WHOLE || type > LAST || !is_valid(block + at, size - at, length)) {
+            batch->has_start = false;
+            has_skipped = true;
+            at++;
+            continue;
+        }
+        is_whole &= !has_skipped;
+        add_part(batch, type, block + at + HEADER_BYTES, length);
+        at += HEADER_BYTES + length;
+    }
+    return is_whole;
+}
+
+bool log_read(struct file_image file, struct raw_visitor visitor) {
+    struct partial_batch batch = {.visitor = visitor};
+    bool is_whole = true;
+    for (size_t at = 0; at < file.size; at += BLOCK_BYTES) {
+        const uint8_t *block = (const uint8_t *)file.bytes + at;
+        const size_t size = file.size - at < BLOCK_BYTES ? file.size - at : BLOCK_BYTES;
+        is_whole &= read_block(block, size, &batch) && inspect_block(block, size) == LOG_INTACT;
+    }
+    buffer_free(&batch.bytes);
+    return is_whole;
 }

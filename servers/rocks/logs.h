@@ -6,6 +6,8 @@
 #ifndef SERVERS_ROCKS_LOGS_H
 #define SERVERS_ROCKS_LOGS_H
 
+#include "servers/rocks/raw.h"
+
 enum log_state {              /* in ascending order of severity */
                  LOG_INTACT,  /* except that the last record may be incomplete */
                  LOG_TORN,    /* the first invalid record has a sector that was never written */
@@ -15,4 +17,8 @@ enum log_state {              /* in ascending order of severity */
 
 /* Returns the worst state of the directory's WALs, or LOG_FLIPPED_LENGTH for a manifest. */
 enum log_state logs_inspect(const char *directory);
+/* Visits the intact batches of a WAL, also those after damage. Returns false if there is any. */
+bool log_read(struct file_image file, struct raw_visitor visitor);
+
+uint32_t masked_crc(const void *bytes, size_t size); /* CRC-32C, as RocksDB stores it */
 #endif

@@ -173,7 +173,8 @@ int main(int argc, char **argv) {
                                          .descriptors = descriptors,
                                          .open = open_member,
                                          .attach = attach,
-                                         .poll = poll_shard};
+                                         .poll = poll_shard,
+                                         .salvage = export_shards};
     static struct member member = {.info_lock = PTHREAD_MUTEX_INITIALIZER};
     _exit(process_run(&rocks, &member, argc, argv));
 }

@@ -36,4 +36,7 @@ struct engine engine_of(struct worker *worker);
 /* Refreshes member->info, and returns when to call it again. On worker 0. */
 uint64_t engine_refresh_info(struct member *member, uint64_t now);
 
+/* export.c: the salvage command */
+struct exporter;
+void export_shards(struct exporter *exporter, const char *data_dir);
 #endif

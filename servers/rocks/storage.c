@@ -332,19 +332,38 @@ static enum henge_status write_synced(struct storage *storage, rocksdb_writebatc
     return end_write(storage, note_failure(storage, status));
 }
 
-static enum henge_status heal(struct storage *storage, struct extent extent) {
+static enum henge_status cover_extent(struct storage *storage, struct extent extent) {
     struct database *database = &storage->database;
-    enum henge_status status = HENGE_OK;
+    struct names names = {0};
+    enum henge_status status = note_failure(storage, database_sync(database));
+    status = status == HENGE_OK ? names_in_range(database, extent_hashes(extent), &names) : status;
     for (struct extent left = extent; status == HENGE_OK && !is_extent_empty(left);) {
         struct loss loss;
         rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-        status = damage_cover(database->db, &left, batch, &loss);
+        status = damage_cover(database->db, &names, &left, batch, &loss);
         status = status == HENGE_OK ? write_synced(storage, batch, loss) : status;
         rocksdb_writebatch_destroy(batch);
     }
+    names_free(&names);
+    return status;
+}
+
+static enum henge_status heal(struct storage *storage, struct extent extent) {
+    struct database *database = &storage->database;
+    struct patch patch;
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    enum henge_status status = damage_cover_block(database, extent, batch, &patch);
+    const bool is_one_block = status == HENGE_OK;
+    if (is_one_block) {
+        status = write_synced(storage, batch, (struct loss){.is_counted = false});
+    } else if (status == HENGE_NOT_FOUND) {
+        status = cover_extent(storage, extent);
+    }
+    rocksdb_writebatch_destroy(batch);
     if (status == HENGE_OK) {
         database_await_readers(database);
-        status = damage_blank(database, extent);
+        status =
+            is_one_block ? block_patch(database->directory, patch) : damage_blank(database, extent);
     }
     return status;
 }

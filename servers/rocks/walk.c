@@ -24,9 +24,6 @@ static char *walk_keys(rocksdb_t *db, struct walk *walk, struct slice begin, str
             if (walk->visit != NULL) {
                 walk->visit(walk->context, key, &header);
             }
-            if (walk->is_done != NULL && *walk->is_done) {
-                break;
-            }
         } else if (key.size == strlen(TOTALS_KEY) && memcmp(key.bytes, TOTALS_KEY, key.size) == 0) {
             walk->space = RECORD; /* which may have nothing but deletions up to the damage */
             walk->hash = 0;
@@ -114,11 +111,11 @@ static bool seek_fails_with(rocksdb_t *db, struct slice key, const char *expecte
 
 /* A table starts with its data blocks. The others are read when it is opened, so they fail a seek
  * to any of its keys. A data block fails the seek to the first key whatever its offset, if it is
- * unreadable or those before it have been emptied. */
+ * unreadable or the keys before it have been deleted. */
 static bool is_data_block(rocksdb_t *db, const char *error, const struct block *block) {
     const struct bounds bounds = bounds_of(db, block->table);
     const bool is_data = block->offset == 0 || !seek_fails_with(db, bounds.first, error) ||
-                         !seek_fails_with(db, bounds.last, error);
+                         !seek_fails_with(db, bounds.last, error) || block_is_in_data(error);
     rocksdb_livefiles_destroy(bounds.tables);
     return is_data;
 }

@@ -21,8 +21,7 @@ struct walk {
     /* Optional. Without it, the walk also reads what range deletions hide, as a compaction does. */
     void (*visit)(void *context, struct slice key, const struct header *header);
     void *context;
-    const bool *is_done; /* optional; ends the walk early */
-    char space;          /* these two follow the last readable key */
+    char space; /* these two follow the last readable key */
     uint64_t hash;
 };
 

@@ -97,8 +97,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     flows_init(&shard->flows, shard->budgets.of[BUDGET_SUBMITTED].shared / OPERATIONS_MAX,
                replica->options.shards);
     modules_init(shard, storage);
-    if (!drivers_create(shard) ||
-        !damage_load(&shard->blocks, &shard->storage.damage, replica->env->config, index)) {
+    if (!drivers_create(shard) || !storage_load_damage(shard)) {
         return HENGE_NO_MEMORY;
     }
     const struct henge_messenger_options options = {.size_bytes = sizeof(options),

@@ -7,6 +7,7 @@
 
 #include "servers/frontend/frontend.h"
 #include "servers/frontend/process/settings.h"
+#include "servers/frontend/salvage/export.h"
 
 #include <henge/henge.h>
 #include <henge/replica.h>
@@ -46,6 +47,8 @@ struct backend {
     enum henge_status (*poll)(void *self, uint32_t index, uint64_t now, uint64_t *next_ns_out);
     /* Called only after a graceful stop, because a disk may hang. May be NULL. */
     void (*close)(void *self);
+    /* Runs instead of the member, without `self`: see salvage/export.h. */
+    void (*salvage)(struct exporter *exporter, const char *data_dir);
     const struct backend_gossip_mode *gossip_mode; /* may be NULL */
 };
 

@@ -16,11 +16,13 @@
 #include "servers/frontend/support/allocator.h"
 #include "servers/frontend/support/clock.h"
 #include "servers/frontend/support/log.h"
+#include "servers/frontend/support/remedy.h"
 
 #include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 #include <time.h>
@@ -225,6 +227,8 @@ static bool configure(struct process *process, char *reason) {
         !process->backend->check(settings, reason)) {
         return false;
     }
+    remedy_configure(process->backend->kind == SERVER_KV ? "henge-kv" : "henge-rocks",
+                     settings->config.data_dir, settings->config.topology_replicas > 1);
     const long limit = descriptors_raise_limit();
     process->limits = descriptors_divide(limit, process->backend->descriptors(settings, limit));
     process->workers_count = (uint32_t)settings->shards;
@@ -334,6 +338,7 @@ static int shut_down(struct process *process, enum henge_status status) {
     if (has_failed && member->replica != NULL) {
         const char *cause = henge_replica_reason(member->replica);
         server_log(HENGE_LOG_ERROR, "%s%s", cause, routing_advice(cause));
+        remedy_follow_up(cause);
     }
     if (waits) {
         await_shards(process, &deadline);
@@ -358,6 +363,9 @@ int process_run(const struct backend *backend, void *self, int argc, char **argv
     static struct process process;
     struct server_settings *settings = &process.settings;
     char reason[HENGE_REASON_BYTES] = "see the log for details";
+    if (argc > 1 && strcmp(argv[1], "salvage") == 0) {
+        return export_run(backend->salvage, argc, argv);
+    }
     process.backend = backend;
     process.self = self;
     settings_load(backend->kind, argc, argv, settings);
@@ -371,6 +379,7 @@ int process_run(const struct backend *backend, void *self, int argc, char **argv
     }
     if (reason[0] != '\0') {
         server_log(HENGE_LOG_ERROR, "cannot start: %s%s", reason, routing_advice(reason));
+        remedy_follow_up(reason);
     }
     return settings->validates ? 2 : service_failure_code(settings, process.member.node, status);
 }

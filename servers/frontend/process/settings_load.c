@@ -29,6 +29,8 @@
     "file. KV_CONFIG names the config file. MEMBERS is the cluster size in gossip mode.\n\n"       \
     "On SIGINT, the member hands over its primaries and exits. On SIGTERM, it first moves its "    \
     "keys to the others, unless sigterm is stop. A second signal exits immediately.\n\n"           \
+    "With the arguments 'salvage DATA_DIR FILE', it exports the intact keys of a stopped member "  \
+    "for redis-cli --pipe, and exits with 3 if it has met damage.\n\n"                             \
     "Exit codes: 0 clean exit, 2 invalid usage, config file or KV_ variable, 1 any other failure."
 
 static void defaults_set(struct admin_options *options) {

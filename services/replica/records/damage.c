@@ -1,6 +1,7 @@
 /* services/replica/records/damage.c - see damage.h. */
 #include "services/replica/records/damage.h"
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "core/storage/data_file.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -99,21 +100,33 @@ enum {
     SUFFIX_BYTES = 20
 };
 
-static struct data_file file_of(const struct henge_config *config, uint32_t shard,
+static struct data_file file_of(const struct damage_file *file, const char *kind,
                                 char suffix[SUFFIX_BYTES]) {
-    (void)snprintf(suffix, SUFFIX_BYTES, "damage-%u", shard);
+    (void)snprintf(suffix, SUFFIX_BYTES, "%s-%u", kind, file->shard);
     return (struct data_file){
-        .directory = config->data_dir, .name = config->name, .suffix = suffix};
+        .directory = file->config->data_dir, .name = file->config->name, .suffix = suffix};
 }
 
-static size_t format(const struct damage *damage, char text[TEXT_BYTES]) {
-    size_t size = 0;
-    for (size_t i = 0; i < damage_count(damage); i++) {
-        size += (size_t)snprintf(text + size, TEXT_BYTES - size, "%016" PRIx64 " %016" PRIx64 "\n",
-                                 ranges_of(damage)[i].first, ranges_of(damage)[i].last);
+/* Formats the ranges that overlap `damage`. Returns false if out of memory. */
+static bool format(struct blocks *blocks, const struct damage *ranges, const struct damage *damage,
+                   struct damage_text *text) {
+    for (size_t i = 0; i < damage_count(ranges); i++) {
+        const struct hash_range range = ranges_of(ranges)[i];
+        if (!damage_overlaps(damage, range)) {
+            continue;
+        }
+        if (text->bytes == NULL && (text->bytes = blocks_alloc(blocks, TEXT_BYTES)) == NULL) {
+            return false;
+        }
+        text->size += (size_t)snprintf(text->bytes + text->size, TEXT_BYTES - text->size,
+                                       "%016" PRIx64 " %016" PRIx64 "\n", range.first, range.last);
     }
-    const uint64_t checksum = hash64_seeded(text, size, 0);
-    return size + (size_t)snprintf(text + size, TEXT_BYTES - size, "%016" PRIx64 "\n", checksum);
+    if (text->bytes != NULL) {
+        const uint64_t checksum = hash64_seeded(text->bytes, text->size, 0);
+        text->size += (size_t)snprintf(text->bytes + text->size, TEXT_BYTES - text->size,
+                                       "%016" PRIx64 "\n", checksum);
+    }
+    return true;
 }
 
 static bool parse(struct blocks *blocks, struct damage *damage, const char *text) {
@@ -128,36 +141,61 @@ static bool parse(struct blocks *blocks, struct damage *damage, const char *text
     return is_valid;
 }
 
-bool damage_load(struct blocks *blocks, struct damage *damage, const struct henge_config *config,
-                 uint32_t shard) {
-    char suffix[SUFFIX_BYTES];
-    const struct data_file file = file_of(config, shard, suffix);
-    if (config->data_dir[0] == '\0') {
+static enum henge_status load(struct blocks *blocks, const struct damage_file *file,
+                              const char *kind, struct damage *ranges) {
+    char suffix[SUFFIX_BYTES], *text = blocks_alloc(blocks, TEXT_BYTES);
+    const struct data_file source = file_of(file, kind, suffix);
+    if (text == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    enum henge_status status = data_file_read(&source, text, TEXT_BYTES);
+    status = status == HENGE_OK && !parse(blocks, ranges, text) ? HENGE_CORRUPT : status;
+    blocks_release(blocks, text, TEXT_BYTES);
+    return status;
+}
+
+/* If a removal is lost in a crash, the ranges are merely restored again. */
+static bool save(const struct damage_file *file, const char *kind, struct damage_text text) {
+    char suffix[SUFFIX_BYTES], path[DATA_PATH_BYTES];
+    const struct data_file target = file_of(file, kind, suffix);
+    return text.bytes == NULL ? unlink(data_file_path(&target, path)) == 0 || errno == ENOENT
+                              : data_file_write(&target, text.bytes, text.size) == HENGE_OK;
+}
+
+/* A second discard could erase new writes, so the file is emptied durably first. After a crash
+ * before the discard, the damage is found and kept again. */
+static bool forget_kept(const struct damage_file *file) {
+    return MUTANT(RANGE_GIVEN_UP_TWICE) ||
+           (save(file, "kept", (struct damage_text){(char[]){""}, 0}) &&
+            save(file, "kept", (struct damage_text){0}));
+}
+
+bool damage_load(struct blocks *blocks, struct damage_file *file, struct damage *damage,
+                 struct damage *given_up) {
+    if (file->config->data_dir[0] == '\0') {
         return true;
     }
-    char *text = blocks_alloc(blocks, TEXT_BYTES);
-    if (text == NULL) {
-        return false;
+    const enum henge_status status = load(blocks, file, "damage", damage);
+    const enum henge_status kept = load(blocks, file, "kept", &file->kept);
+    if ((status == HENGE_NOT_FOUND || MUTANT(KEPT_RANGE_DISCARDED_AT_START)) && kept == HENGE_OK &&
+        !MUTANT(GIVEN_UP_RANGE_KEPT) && forget_kept(file)) {
+        byte_buffer_move(blocks, &given_up->ranges, &file->kept.ranges);
     }
-    const enum henge_status status = data_file_read(&file, text, TEXT_BYTES);
-    const bool is_known =
-        status == HENGE_NOT_FOUND || (status == HENGE_OK && parse(blocks, damage, text));
-    blocks_release(blocks, text, TEXT_BYTES);
-    return is_known || damage_add(blocks, damage, (struct hash_range){0, UINT64_MAX});
+    return status != HENGE_NO_MEMORY && kept != HENGE_NO_MEMORY &&
+           (status == HENGE_OK || status == HENGE_NOT_FOUND ||
+            damage_add(blocks, damage, ALL_HASHES));
 }
 
-static enum henge_status status_of(bool is_done) {
-    return is_done ? HENGE_OK : errno == ENOSPC || errno == EDQUOT ? HENGE_FULL : HENGE_SYSTEM;
-}
-
+/* In this order, only the operator leaves kept ranges without a list. */
 static void save_run(struct offload *offload) {
-    struct damage_file *job = (struct damage_file *)offload;
-    char suffix[SUFFIX_BYTES], path[DATA_PATH_BYTES];
-    const struct data_file file = file_of(job->config, job->shard, suffix);
-    /* If the removal is lost in a crash, the ranges are merely restored again. */
-    job->status = status_of(job->text == NULL
-                                ? unlink(data_file_path(&file, path)) == 0 || errno == ENOENT
-                                : data_file_write(&file, job->text, job->text_bytes) == HENGE_OK);
+    struct damage_file *file = (struct damage_file *)offload;
+    const bool is_done =
+        file->text.bytes != NULL
+            ? save(file, "damage", file->text) && save(file, "kept", file->kept_text)
+            : save(file, "kept", file->kept_text) && save(file, "damage", file->text);
+    file->status = is_done                              ? HENGE_OK
+                   : errno == ENOSPC || errno == EDQUOT ? HENGE_FULL
+                                                        : HENGE_SYSTEM;
 }
 
 static void save_begin(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
@@ -167,29 +205,27 @@ static void save_begin(struct blocks *blocks, struct damage_file *file, const st
     if (file->config->data_dir[0] == '\0') {
         return;
     }
-    if (damage_count(damage) > 0) {
-        file->text = blocks_alloc(blocks, TEXT_BYTES);
-        if (file->text == NULL) {
-            file->status = HENGE_SYSTEM;
-            return;
-        }
-        file->text_bytes = format(damage, file->text);
+    if (format(blocks, damage, damage, &file->text) &&
+        format(blocks, &file->kept, damage, &file->kept_text)) {
+        offload_begin(&file->offload, owner, save_run);
+    } else {
+        file->status = HENGE_SYSTEM;
     }
-    offload_begin(&file->offload, owner, save_run);
 }
 
-static void text_release(struct blocks *blocks, struct damage_file *file) {
-    if (file->text != NULL) {
-        blocks_release(blocks, file->text, TEXT_BYTES);
-        file->text = NULL;
+static void text_release(struct blocks *blocks, struct damage_text *text) {
+    if (text->bytes != NULL) {
+        blocks_release(blocks, text->bytes, TEXT_BYTES);
     }
+    *text = (struct damage_text){0};
 }
 
 bool damage_file_step(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
                       struct offload_owner owner) {
     /* At most two iterations, because only the caller makes the file outdated. */
     while (!file->offload.is_pending || offload_take(&file->offload)) {
-        text_release(blocks, file);
+        text_release(blocks, &file->text);
+        text_release(blocks, &file->kept_text);
         if (!file->is_outdated) {
             return true;
         }
@@ -200,5 +236,7 @@ bool damage_file_step(struct blocks *blocks, struct damage_file *file, const str
 
 void damage_file_close(struct blocks *blocks, struct damage_file *file) {
     (void)offload_close(&file->offload);
-    text_release(blocks, file);
+    text_release(blocks, &file->text);
+    text_release(blocks, &file->kept_text);
+    byte_buffer_free(blocks, &file->kept.ranges);
 }

@@ -11,6 +11,10 @@
  *     FIRST LAST
  *     CHECKSUM
  *
+ * A discard may erase intact records too, so a range that has no other owner is *kept* instead, and
+ * the calls that meet its damage fail. NAME.kept-SHARD lists those ranges, in the same format. The
+ * operator gives them up by deleting the first file, and the next start then discards them.
+ *
  * The shard's thread only. */
 #ifndef SERVICES_REPLICA_RECORDS_DAMAGE_H
 #define SERVICES_REPLICA_RECORDS_DAMAGE_H
@@ -56,23 +60,33 @@ static inline bool damage_overlaps(const struct damage *damage, struct hash_rang
     return next != NULL && next->first <= range.last;
 }
 
-/* Blocks, and does nothing without a data_dir. A file that cannot be read may have listed any
- * range, so it stands for all of them. Returns false if out of memory. */
-bool damage_load(struct blocks *blocks, struct damage *damage, const struct henge_config *config,
-                 uint32_t shard);
+static inline bool damage_contains(const struct damage *damage, struct hash_range range) {
+    const struct hash_range *next = damage_next(damage, range.first);
+    return next != NULL && next->first <= range.first && range.last <= next->last;
+}
 
-/* Keeps the file up to date, with one offloaded write at a time. */
+struct damage_text {
+    char *bytes; /* NULL: the list is empty */
+    size_t size;
+};
+
+/* Keeps the files up to date, with one offloaded write at a time. */
 struct damage_file {
     struct offload offload;
     const struct henge_config *config;
     uint32_t shard;
-    bool is_outdated; /* set this when the list has changed */
-    char *text;       /* NULL: the list is empty */
-    size_t text_bytes;
-    /* Of the last write. After HENGE_FULL or HENGE_SYSTEM, the file is unchanged. */
+    bool is_outdated;   /* set this when the list has changed */
+    struct damage kept; /* only those that overlap the list count */
+    struct damage_text text, kept_text;
+    /* Of the last write. After HENGE_FULL or HENGE_SYSTEM, the files may be outdated. */
     enum henge_status status;
 };
 
+/* Blocks, and does nothing without a data_dir. A file that cannot be read may have listed any
+ * range, so it stands for all of them. Only one start finds a range in `given_up`. Returns false if
+ * out of memory. */
+bool damage_load(struct blocks *blocks, struct damage_file *file, struct damage *damage,
+                 struct damage *given_up);
 /* Returns true if no write is due or running. `status` then applies to the current list. */
 bool damage_file_step(struct blocks *blocks, struct damage_file *file, const struct damage *damage,
                       struct offload_owner owner);

@@ -186,6 +186,7 @@ struct storage {
     struct hash_range restoring; /* see storage_begin_restore */
     uint64_t damage_sequence;    /* shard->sequence at the last report */
     struct damage damage;
+    struct damage given_up; /* by the operator; discarded before the first write */
     struct damage_file damage_file;
     struct newest newest;
 };

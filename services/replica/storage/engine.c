@@ -4,7 +4,8 @@
  * behaves the same whether the engine completes a call immediately or from another thread.
  *
  * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
- * discarded. So its caller sees no error, only that a read is incomplete. */
+ * discarded. So its caller sees no error, only that a read is incomplete. If the range is kept
+ * instead, the call fails. */
 #include "services/replica/storage/engine.h"
 #include "base/min_max.h"
 #include "services/replica/state/fence.h"
@@ -351,17 +352,47 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
 
 /* --- Damage --- */
 
-/* Lists the range. Its discard becomes due once the list is durable. */
+/* Returns whether a discard could erase intact records that no other member has. One hash stands
+ * for the damaged record alone. Without a data_dir, the operator could not give a range up. */
+static bool must_keep(const struct henge_shard *shard, struct hash_range range) {
+    const struct henge_config *config = shard->replica->env->config;
+    if (range.first == range.last || config->data_dir[0] == '\0' || MUTANT(ONLY_COPY_DISCARDED)) {
+        return false;
+    }
+    if (shard->view->topology == NULL) {
+        return config->topology_replicas == 1;
+    }
+    const struct pieces pieces = current_pieces(shard->view);
+    for (uint64_t hash = range.first;; hash = pieces_last(pieces, hash) + 1) {
+        const struct henge_route route = current_owners(shard->view, hash);
+        const bool is_alone = route.owners_count == 1 && henge_route_has(&route, shard->self);
+        if (is_alone || pieces_last(pieces, hash) >= range.last) {
+            return is_alone;
+        }
+    }
+}
+
+/* Lists the range. Its discard becomes due once the list is durable. Fails if it is kept. */
 static enum henge_status list_damage(struct henge_shard *shard, struct hash_range range) {
     struct storage *storage = &shard->storage;
     const struct henge_replica *replica = shard->replica;
+    struct damage *kept = &storage->damage_file.kept;
+    const bool keeps = must_keep(shard, range);
+    if (keeps && damage_contains(kept, range) && damage_contains(&storage->damage, range) &&
+        storage->damage_file.status == HENGE_OK) {
+        return HENGE_SYSTEM;
+    }
     uint32_t withheld;
     COUNT(shard, damage_reports, 1);
     if (log_pace_is_due(&storage->damage_log, "damage", shard->now_ns, &withheld)) {
-        log_write(replica->env->log, HENGE_LOG_ERROR,
-                  "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
-                  ". The range will be restored from the other owners; check the disk",
-                  henge_node_name(replica->node), shard->index, range.first, range.last);
+        log_write(
+            replica->env->log, HENGE_LOG_ERROR,
+            "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
+            ". %s",
+            henge_node_name(replica->node), shard->index, range.first, range.last,
+            current_owners(shard->view, range.first).owners_count == 1 || keeps
+                ? "No other member has that range; see docs/replication.md#damage-to-the-only-copy"
+                : "The range will be restored from the other owners; check the disk");
     }
     if (!damage_add(&shard->blocks, &storage->damage, range)) {
         return HENGE_SYSTEM;
@@ -375,6 +406,10 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
         call->is_incomplete |= ranges_overlap(range_of(call), range);
     }
     storage->damage_file.is_outdated |= !MUTANT(DAMAGE_NOT_SAVED);
+    if (keeps) {
+        (void)damage_add(&shard->blocks, kept, range); /* otherwise the next report adds it */
+        return HENGE_SYSTEM;
+    }
     storage->discard = DISCARD_SAVING;
     storage->discarded = range;
     storage->discard_steps++;
@@ -408,6 +443,17 @@ SLOW_PATH static void take_report(struct henge_shard *shard, struct henge_storag
     }
 }
 
+static void discard_given_up(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    const struct hash_range *next = damage_next(&storage->given_up, 0);
+    if (next != NULL) {
+        storage->discard = DISCARD_DUE;
+        storage->discarded = *next;
+        storage->discard_steps++;
+        (void)damage_remove(&shard->blocks, &storage->given_up, *next);
+    }
+}
+
 /* `discard` is NULL if the engine was never asked. */
 SLOW_PATH static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard,
                                   enum henge_status status) {
@@ -415,6 +461,7 @@ SLOW_PATH static void end_discard(struct henge_shard *shard, struct henge_storag
     struct list_link parked;
     storage->discard = DISCARD_NONE;
     storage->discard_steps++;
+    discard_given_up(shard);
     list_take_all(&storage->parked, &parked);
     if (discard != NULL) {
         finish(shard, discard);
@@ -512,10 +559,19 @@ void storage_init(struct henge_shard *shard, const struct henge_storage *engine)
     list_init(&shard->storage.parked);
 }
 
+bool storage_load_damage(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    const bool is_loaded =
+        damage_load(&shard->blocks, &storage->damage_file, &storage->damage, &storage->given_up);
+    discard_given_up(shard);
+    return is_loaded;
+}
+
 void storage_free(struct henge_shard *shard) {
     damage_file_close(&shard->blocks, &shard->storage.damage_file);
     byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
     byte_buffer_free(&shard->blocks, &shard->storage.damage.ranges);
+    byte_buffer_free(&shard->blocks, &shard->storage.given_up.ranges);
     LIST_FOR_EACH(link, &shard->storage.running) {
         call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
     }

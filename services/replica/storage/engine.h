@@ -92,6 +92,7 @@ void storage_watch(struct henge_shard *shard);
 /* storage->restoring is this piece until more damage is reported within it. */
 void storage_begin_restore(struct storage *storage, struct hash_range piece);
 void storage_init(struct henge_shard *shard, const struct henge_storage *engine);
+bool storage_load_damage(struct henge_shard *shard); /* blocks; false if out of memory */
 void storage_free(struct henge_shard *shard);
 
 static inline enum answer_status answer_of(enum henge_status status) {

@@ -144,6 +144,7 @@ foreach(scenario protocol ring clients)
 endforeach()
 
 set(sources ../frontend/support/allocator.c ../frontend/support/buffer.c ../frontend/support/log.c
+    ../frontend/support/remedy.c
     ../frontend/support/sizes.c totals.c chain.c disk.c files.c log.c pages.c record.c salvage.c
     space.c storage.c store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/servers/kv/)
@@ -158,3 +159,9 @@ henge_integration_test(kv_store_groups TIER ci SOURCES store_groups.c LINK kv_st
 target_link_options(kv_store_damage PRIVATE LINKER:--wrap=mdb_txn_commit,--wrap=chain_estimate)
 target_link_options(kv_store_model PRIVATE
     LINKER:--wrap=mdb_txn_commit,--wrap=henge_ring_hash,--wrap=pread,--wrap=pwrite)
+henge_integration_test(kv_salvage TIER ci SANITIZED long SCRIPT salvage.py ARGUMENTS $<TARGET_FILE:example_kv>)
+if(HENGE_SANITIZE STREQUAL "") # it preloads a library
+    henge_integration_test(kv_wrong_clock TIER ci SCRIPT wrong_clock.py
+        ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:wall_clock>)
+    add_dependencies(integration_tests wall_clock)
+endif()

@@ -2,6 +2,7 @@
 set(rocks ${PROJECT_SOURCE_DIR}/servers/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage batch.c block.c damage.c database.c helper.c logs.c reads.c scan.c space.c storage.c
+    compression.c names.c tables.c ../frontend/support/file_image.c ../frontend/support/remedy.c
     totals.c walk.c ../frontend/support/allocator.c ../frontend/support/buffer.c
     ../frontend/support/log.c ../frontend/support/clock.c ../frontend/support/sizes.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
@@ -27,6 +28,8 @@ henge_integration_test(rocks_settings TIER ci SANITIZED long SCRIPT ../kv/settin
 henge_integration_test(rocks_access TIER ci SANITIZED long SCRIPT ../kv/access.py
     ARGUMENTS $<TARGET_FILE:example_rocks> protected)
 henge_integration_test(rocks_last_replies TIER ci SANITIZED long SCRIPT ../kv/last_replies.py
+    ARGUMENTS $<TARGET_FILE:example_rocks>)
+henge_integration_test(rocks_salvage TIER ci SANITIZED long SCRIPT ../kv/salvage.py
     ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_integration_test(rocks_scripts TIER ci SCRIPT ../kv/scripts.py
     ARGUMENTS $<TARGET_FILE:example_rocks> commands)

@@ -393,6 +393,36 @@ static void heals_small_table(void) {
     storage_close(storage.context);
 }
 
+/* A block of a small table spans many keys of an earlier table, and of the memtable. */
+static void spares_the_keys_that_a_block_spans(bool is_one_bit, uint32_t step) {
+    char path[PATH_MAX], value[SPLIT_BYTES];
+    start();
+    write_keys(0, KEYS / 2 + 1, 1);
+    reopen();
+    for (uint32_t i = 0; i < KEYS; i += step) {
+        write_keys(i, 1, 2);
+    }
+    reopen();
+    (void)find_file("*.sst", -1, path);
+    run(CALL_SAVE, NULL, 0);
+    for (uint32_t i = KEYS / 2 + 2; i < KEYS; i += step) {
+        write_keys(i, step - 2, 1);
+    }
+    reopen();
+    const size_t offset = offset_in(path, value, fill_value(value, KEYS / 2, 2));
+    is_one_bit ? flip(path, offset, 0) : zero(path, offset, 8);
+    for (uint32_t i = KEYS / 2 + 1; i < KEYS; i += step) {
+        write_keys(i, 1, 1);
+    }
+    (void)check_contents();
+    size_t lost = 0;
+    for (size_t i = 0; i < KEYS; i++) {
+        lost += i % step != 0 && !is_visible[i];
+    }
+    CHECK(reports > 0 && !is_visible[KEYS / 2] && lost <= (is_one_bit ? 0 : count_reported() / 30));
+    storage_close(storage.context);
+}
+
 /* A get finds one of two damaged blocks, and only the count that follows reads the other. */
 static void corrects_the_totals_without_a_scan(void) {
     char path[PATH_MAX], value[SPLIT_BYTES];
@@ -518,6 +548,10 @@ int main(int argc, char **argv) {
     spares_other_tables_if_a_last_block_is_damaged(0);
     spares_other_tables_if_a_last_block_is_damaged(2);
     heals_small_table();
+    for (int i = 0; i < 4 * RANDOM_LAYOUTS; i++) { /* with many blocks, and with only one */
+        layout = (enum layout)(i / 4);
+        spares_the_keys_that_a_block_spans(i % 2 == 0, i % 4 < 2 ? 15 : 375);
+    }
     heals_superseded_record();
     corrects_the_totals_without_a_scan();
     keeps_everything_on_a_disk_that_comes_back();

@@ -21,7 +21,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
-        test_behind.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        test_behind.c test_damage.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     foreach(source health/copies.c health/status.c maintenance/stop_set.c)
         target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/topology/${source})
@@ -104,6 +104,18 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(CLOCK_OUTLIERS_COUNT clock_judge/three_witnesses_outvote)
     replica_finds(CLOCK_LATE_ANSWER_COUNTS clock_judge/a_slow_answer)
     replica_finds(CLOCK_AWAITS_OLD_RELEASE clock_judge/witnesses_of_earlier_releases)
+    replica_finds(CLOCK_RULING_FORGOTTEN clocks/a_clock_stays_outvoted_while)
+    replica_finds(CLOCK_RULING_NOT_SHARED clocks/a_member_that_restarts_learns)
+    replica_finds(CLOCK_RULING_NEVER_ENDS clock_judge/a_ruling_lasts)
+    replica_finds(CLOCK_RULING_ON_NOISE clock_judge/a_small_difference)
+    replica_finds(CLOCK_RULING_FROM_MEMORY clock_judge/a_remembered_dissent)
+    replica_finds(CLOCK_SHOWN_UNJUDGED clocks/an_update_sees_no_time)
+    replica_finds(CLOCK_PASSED_BY_LATEST clocks/a_disputed_time_has_not_passed)
+
+    replica_finds(ONLY_COPY_DISCARDED damage/the_only_copy)
+    replica_finds(KEPT_RANGE_DISCARDED_AT_START damage/the_only_copy)
+    replica_finds(GIVEN_UP_RANGE_KEPT damage/the_only_copy)
+    replica_finds(RANGE_GIVEN_UP_TWICE damage/the_only_copy)
 
     replica_finds(LISTED_ONLY_IF_STORED recovery_rules/a_primary_lists_a_write_that_only_the_others_store)
     replica_finds(COPY_OF_UNSYNCED recovery_rules/a_copy_reveals_only_synced_records)

@@ -271,6 +271,44 @@ Test(damage, a_single_copy_is_readable_again_once_it_is_overwritten) {
     expect_all_keys();
 }
 
+static uint32_t count_readable(void) {
+    uint32_t count = 0;
+    for (uint32_t key = 0; key < KEYS; key++) {
+        count += execute(HENGE_OP_GET, key, 0).outcome == HENGE_DONE;
+    }
+    return count;
+}
+
+Test(damage, the_only_copy_of_a_range_is_kept_until_the_operator_gives_it_up) {
+    const uint32_t keys[] = {7, 8};
+    replicas.copies = 1;
+    form(1, (uint32_t[]){1});
+    replicas.members[0].tables[0].damage_mask = UINT64_MAX >> 6;
+    for (size_t i = 0; i < 2; i++) {
+        replicas_damage(0, &keys[i], sizeof(keys[i]));
+        cr_assert_eq(execute(HENGE_OP_GET, keys[i], 0).status, HENGE_SYSTEM);
+        cr_assert_neq(execute(HENGE_OP_PUT, keys[i], 0).outcome, HENGE_DONE);
+        replicas_run(30000);
+        cr_assert_gt(replicas_stats(0).ranges_unrecoverable, 0);
+        cr_assert_gt(count_readable(), KEYS * 9 / 10);
+        cr_assert_eq(execute(HENGE_OP_PUT, 0, 0).outcome, HENGE_DONE);
+        restart(0);
+        replicas_run(10000);
+        cr_assert_eq(replicas_count(0), KEYS);
+    }
+    replicas_close(&replicas.members[0]);
+    cr_assert_eq(unlink(list_path(0)), 0);
+    restart(0);
+    replicas_run(10000);
+    cr_assert(count_readable() == KEYS && replicas_count_damaged(0) == 0);
+
+    cr_assert_eq(execute(HENGE_OP_PUT, keys[0], 0).outcome, HENGE_DONE);
+    replicas_damage(0, &keys[0], sizeof(keys[0]));
+    restart(0);
+    replicas_run(10000);
+    cr_assert_eq(replicas_count_damaged(0), 1, "the consent does not cover later damage");
+}
+
 Test(damage, an_unreadable_list_stands_for_all_ranges) {
     form(3, (uint32_t[]){1, 1, 1});
     FILE *file = fopen(list_path(0), "w");

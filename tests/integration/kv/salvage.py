@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""Flips a bit in each file of a single member, and checks that its intact records can be exported.
+
+    salvage.py PROGRAM [FLIPS_PER_FILE [SEED]]"""
+import contextlib
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.resp import Client, Error  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
+
+PROGRAM = os.path.abspath(sys.argv[1])
+IS_ROCKS = PROGRAM.endswith("rocks")
+FLIPS = int(sys.argv[2]) if len(sys.argv) > 2 else 6
+dice = random.Random(int(sys.argv[3]) if len(sys.argv) > 3 else 1)
+ENVIRONMENT = {name: value for name, value in os.environ.items()
+               if not name.startswith(("HENGE_", "KV_"))}
+LATER = str(2**42)
+# The most records that share a checksum: those of a block, or of one batch of this test.
+UNITS = {".sst": 40, ".log": 5, ".lmdb": 1}
+
+
+def command(directory):
+    return [PROGRAM, "0", "--data-dir", directory] + ["--shards=2"] * IS_ROCKS
+
+
+@contextlib.contextmanager
+def serving(directory, ending=signal.SIGKILL):
+    with subprocess.Popen(command(directory), env=ENVIRONMENT, stdout=subprocess.PIPE,
+                          text=True) as server:
+        try:
+            line = next(line for line in server.stdout if line.startswith("Serving on"))
+            with Client(int(line.split()[2].removeprefix("127.0.0.1:"))) as client:
+                yield client
+        finally:
+            server.send_signal(ending)
+
+
+def run(*arguments):
+    return subprocess.run(arguments, env=ENVIRONMENT, capture_output=True, text=True,
+                          timeout=PATIENCE_S, check=False)
+
+
+def export(directory):
+    """Returns whether it has reported damage, and each key's arguments of SET."""
+    Path("out").unlink(missing_ok=True)
+    result = run(PROGRAM, "salvage", directory, "out")
+    assert result.returncode in (0, 3), result
+    commands = [text.split("\n")[2::2] for text in Path("out").read_text().split("*")[1:]]
+    keys = {words[1]: tuple(words[2:]) for words in commands}
+    assert len(keys) == len(commands)
+    return result.returncode == 3, keys
+
+
+def populate():
+    """Returns the history of each key. The last writes are only in the log."""
+    history = {}
+    for count, ending in ((1200, signal.SIGINT), (150, signal.SIGINT), (150, signal.SIGKILL)):
+        commands = []
+        for key in (f"key{i}" for i in dice.sample(range(1300), count)):
+            value = dice.randbytes(dice.choice([50] * 20 + [400, 400, 3000])).hex()
+            value = dice.choice([value, value, value[:50] * (len(value) // 50)])
+            state = dice.choice([(value,)] * 7 + [(value, "PXAT", LATER)] * 2 + [None])
+            history.setdefault(key, [None]).append(state)
+            commands.append(("set", key, *state) if state else ("del", key))
+        with serving("data", ending) as client:
+            for at in range(0, count, UNITS[".log"]):
+                assert set(client.pipeline(commands[at:at + UNITS[".log"]])) <= {"OK", 0, 1}
+            assert "stop that first" in run(PROGRAM, "salvage", "data", "busy").stderr
+    return history
+
+
+def flip(path, offset, bit=0):
+    with open(path, "r+b") as file:
+        byte = os.pread(file.fileno(), 1, offset)[0]
+        os.pwrite(file.fileno(), bytes([byte ^ 1 << bit]), offset)
+
+
+def offsets_in(path):
+    """Most are in the headers, footers and indexes, which a uniform choice would rarely hit."""
+    size = len(path.read_bytes().rstrip(b"\0"))
+    for _ in range(0 if size == 0 else FLIPS if path.suffix in UNITS else 1):
+        yield dice.randrange(size)
+        if path.suffix == ".sst":
+            yield size - 1 - dice.randrange(dice.choice([53, 2000]))
+        elif path.suffix == ".lmdb":
+            yield dice.choice([0, 4096]) + dice.randrange(152)
+            yield dice.randrange(size // 4096) * 4096 + dice.randrange(32)
+        elif path.suffix == ".log":
+            yield dice.randrange(24)
+
+
+def exports_despite_flips(history, latest):
+    files = {path: path.read_bytes() for path in sorted(Path("data").rglob("*")) if path.is_file()}
+    reported = set()
+    for path in files:
+        for offset in offsets_in(path):
+            place = (path, offset, dice.randrange(8))
+            flip(*place)
+            is_damaged, keys = export("data")
+            flip(*place)
+            wrong = [key for key in history if keys.get(key) != latest.get(key)]
+            assert all(state in history[key] for key, state in keys.items()), place
+            assert len(wrong) <= (UNITS[path.suffix] if is_damaged else 0), (place, wrong)
+            reported |= {path.suffix} if is_damaged else set()
+    assert all(path.read_bytes() == contents for path, contents in files.items())
+    assert reported, "no flip has hit a record"
+
+
+def loads_an_export(latest):
+    assert export("data") == (False, latest)
+    with serving("loaded") as client:
+        client.socket.sendall(Path("out").read_bytes())
+        assert all(client.reply() == "OK" for _ in latest)
+    assert export("loaded") == (False, latest)
+
+
+def rejects_mistakes():
+    before = Path("out").read_bytes()
+    for code, *arguments in ((2, "data"), (1, "data", "out"), (1, "none", "new"), (1, ".", "new")):
+        assert run(PROGRAM, "salvage", *arguments).returncode == code, arguments
+    assert Path("out").read_bytes() == before and not Path("new").exists()
+
+
+def advises_an_export():
+    for pattern in ("*.log", "*.topology", "MANIFEST-*" if IS_ROCKS else "*.lmdb"):
+        shutil.copytree("data", "copy")
+        for path in Path("copy").rglob(pattern):
+            flip(path, 16)
+        result = run(*command("copy"))
+        assert result.returncode == 1 and "from the other" not in result.stderr, result
+        assert re.search("no replicas.* salvage /.*/copy FILE", result.stderr), result
+        shutil.rmtree("copy")
+
+
+def keeps_a_bad_block_until_it_is_given_up(latest):
+    table = min(Path("data").rglob("*.sst"), key=lambda path: abs(path.stat().st_size - 20000))
+    flip(table, 100)
+    contents, gets = table.read_bytes(), [("get", key) for key in latest]
+    intact = export("data")[1]
+    assert intact.items() < latest.items()
+    for _ in range(2):
+        with serving("data", signal.SIGINT) as client:
+            replies = dict(zip(latest, client.pipeline(gets)))
+            failed = {key for key in latest if replies[key] != latest[key][0]}
+            assert all(isinstance(replies[key], Error) for key in failed)
+            assert 0 < len(failed) < len(latest) * 0.6, len(failed)
+            until(lambda: not any(Path("data").glob("*.kept-*")) and "no range is kept")
+        assert table.read_bytes() == contents and export("data")[1] == intact
+    for path in Path("data").glob("*.damage-*"):
+        path.unlink()
+    with serving("data") as client:
+        assert client.pipeline(gets) == [intact.get(key, [None])[0] for key in latest]
+    assert export("data")[1] == intact
+
+
+def main():
+    with tempfile.TemporaryDirectory() as directory:
+        os.chdir(directory)
+        history = populate()
+        latest = {key: states[-1] for key, states in history.items() if states[-1]}
+        loads_an_export(latest)
+        rejects_mistakes()
+        exports_despite_flips(history, latest)
+        advises_an_export()
+        if IS_ROCKS:
+            keeps_a_bad_block_until_it_is_given_up(latest)
+
+
+if __name__ == "__main__":
+    main()
