@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/suspicion.h"
 
@@ -148,6 +149,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
     state->outbox = outbox;
+    dissemination_bound_cache(state);
     pulls_step(&membership->anti_entropy.pulls, state);
     if (state->has_yielded) {
         return;
@@ -209,7 +211,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER
                 : suspicion_check_deadline(&membership->suspicion_check, &membership->state),
         is_gone ? TIME_NEVER : membership->challenges.due_ns,
-        is_gone ? TIME_NEVER : membership->state.suspicions.next_ns,
+        is_gone ? TIME_NEVER : suspicions_deadline(&membership->state.suspicions),
         is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
         is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),
         is_gone ? TIME_NEVER : broadcast_deadline(&membership->broadcasts),

@@ -99,6 +99,9 @@ uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace) {
 }
 
 uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t size) {
+    if (size == state->bound.size && size > 0) {
+        return state->bound.ns;
+    }
     const struct membership_settings *settings = &state->settings;
     struct gossip_pace pace = {.window_ns = settings->gossip_window_ns,
                                .tick_ns = settings->gossip_tick_ns,
@@ -106,6 +109,12 @@ uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t si
                                .fanout = settings->fanout,
                                .is_event_driven = settings->profile->is_event_driven};
     return dissemination_bound(size, &pace);
+}
+
+void dissemination_bound_cache(struct node_state *state) {
+    const uint32_t size = table_size(&state->table);
+    state->bound.ns = dissemination_bound_of_size(state, size);
+    state->bound.size = size;
 }
 
 uint64_t dissemination_bound_ns(const struct node_state *state) {

@@ -28,5 +28,7 @@ uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace);
 uint64_t dissemination_bound_ns(const struct node_state *state);
 /* The same for a cluster of the given size. */
 uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t size);
+/* Makes both cheap for the current size. During a fault they are read for most updates. */
+void dissemination_bound_cache(struct node_state *state);
 
 #endif

@@ -41,6 +41,7 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->rejoins_after_eviction = wanted.rejoins_after_eviction;
     settings->publish_delay_ms = wanted.publish_delay_ms;
     memcpy(settings->shared, wanted.shared, sizeof(settings->shared));
+    state->bound.size = 0;
     tombstones_retain(&state->tombstones, wanted.tombstone_ns);
     state->forget_ns = state->now_ns; /* reschedules the removal of dead members */
     if (state->suspicions.count > 0) {

@@ -50,6 +50,7 @@ struct suspicions {
     struct map by_slot; /* maps the slot of each SUSPECT member to its entry ID */
     uint32_t count, reached, capacity, free_first;
     uint64_t next_ns;         /* the next deadline; may be too early, never too late */
+    uint64_t paced_ns;        /* the earliest time for the next pass */
     uint32_t begun;           /* started since the node was created; wraps around */
     bool is_watermark_wanted; /* an expired suspicion is waiting for the receive watermark */
     uint8_t reporters_max;    /* reporters kept per suspect; 1 in profiles without confirmations */
@@ -104,6 +105,10 @@ struct node_state {
     struct suspicions suspicions;
     struct isolation isolation;
     struct targets targets;
+    struct {           /* the cache of dissemination_bound.h */
+        uint32_t size; /* 0 if it is empty */
+        uint64_t ns;
+    } bound;
     struct token_bucket replies;
     /* Rate limit for notices to members that are DEAD here but alive elsewhere. */
     struct token_bucket notices;

@@ -15,9 +15,10 @@ enum {
     /* Including the failed probe, a process must stall for 1.2 periods before a suspicion is
      * firm. */
     FIRM_PERIOD_PERCENT = 90,
-    ANSWERS_PER_PERIOD = 4, /* the timeout of a challenge */
-    ZONE_FIRM_MIN = 8,      /* firm suspicions that show the failure of a zone */
-    STALL_PERIODS = 3       /* a process that stalls for less is never declared dead */
+    ANSWERS_PER_PERIOD = 4,     /* the timeout of a challenge */
+    SUSPICIONS_PER_PASS_MS = 8, /* each of these delays the next pass by a millisecond */
+    ZONE_FIRM_MIN = 8,          /* firm suspicions that show the failure of a zone */
+    STALL_PERIODS = 3           /* a process that stalls for less is never declared dead */
 };
 
 uint64_t suspicion_timeout_ns(uint32_t confirmations, uint32_t k, uint64_t min_ns,
@@ -419,28 +420,6 @@ static uint64_t recheck_time(struct node_state *state, struct suspicion *suspici
     return suspicion->gossiped_ns + min_ns;
 }
 
-bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan,
-                           uint64_t watermark_ns, uint64_t frozen_until_ns) {
-    struct suspicions *suspicions = &state->suspicions;
-    if (suspicions->next_ns > state->now_ns && !suspicions->is_watermark_wanted) {
-        return false;
-    }
-    if (state->isolation.is_frozen) {
-        suspicions->next_ns = frozen_until_ns;
-        suspicions->is_watermark_wanted = false;
-        return false;
-    }
-    uint64_t min_ns = suspicion_min_ns(state);
-    *scan = (struct suspicion_scan){
-        .watermark_ns = watermark_ns,
-        .min_ns = min_ns,
-        .max_ns = max_for_min(state, min_ns),
-        .exited_min_ns = exited_min_of_size(state, table_size(&state->table), min_ns),
-        .tolerated_ns = tolerated_of_size(state, table_size(&state->table)),
-        .next_ns = TIME_NEVER};
-    return true;
-}
-
 /* Returns another zone that has ZONE_FIRM_MIN firm suspicions, or NAME_NONE. This is a majority
  * vote (Boyer and Moore), so firm suspicions that are spread over zones do not count. */
 static uint32_t find_failed_zone(const struct node_state *state) {
@@ -458,16 +437,51 @@ static uint32_t find_failed_zone(const struct node_state *state) {
                                                                                    : NAME_NONE;
 }
 
+uint64_t suspicions_deadline(const struct suspicions *suspicions) {
+    return time_later(suspicions->next_ns, suspicions->paced_ns);
+}
+
+/* Nearly every update calls for a pass, so the work during a mass failure would be quadratic. Passes
+ * over many suspicions are therefore spaced out, by up to the time of one network hop. */
+static uint64_t pass_interval_ns(const struct node_state *state) {
+    return min_of(state->suspicions.count / SUSPICIONS_PER_PASS_MS * NS_PER_MS,
+                  state->settings.probe_period_ns / HOPS_PER_PERIOD);
+}
+
+bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan,
+                           uint64_t watermark_ns, uint64_t frozen_until_ns) {
+    struct suspicions *suspicions = &state->suspicions;
+    if (suspicions_deadline(suspicions) > state->now_ns && !suspicions->is_watermark_wanted) {
+        return false;
+    }
+    if (state->isolation.is_frozen) {
+        suspicions->next_ns = frozen_until_ns;
+        suspicions->is_watermark_wanted = false;
+        return false;
+    }
+    suspicions->paced_ns = state->now_ns + pass_interval_ns(state);
+    uint64_t min_ns = suspicion_min_ns(state);
+    *scan = (struct suspicion_scan){
+        .watermark_ns = watermark_ns,
+        .min_ns = min_ns,
+        .max_ns = max_for_min(state, min_ns),
+        .exited_min_ns = exited_min_of_size(state, table_size(&state->table), min_ns),
+        .tolerated_ns = tolerated_of_size(state, table_size(&state->table)),
+        .failed_zone = find_failed_zone(state),
+        .next_ns = TIME_NEVER};
+    return true;
+}
+
 static bool becomes_firm(const struct node_state *state, struct suspicion_scan *scan,
-                         const struct suspicion *suspicion, uint32_t failed_zone) {
+                         const struct suspicion *suspicion) {
     if (suspicion->is_firm || state->observer.on_firm_suspicion == NULL) {
         return false;
     }
     const uint64_t due_ns =
         suspicion->started_ns + state->settings.probe_period_ns / 100 * FIRM_PERIOD_PERCENT;
     if (suspicion->is_port_closed ||
-        (failed_zone != NAME_NONE &&
-         member_at(state, suspicion->slot)->record->zone_number == failed_zone)) {
+        (scan->failed_zone != NAME_NONE &&
+         member_at(state, suspicion->slot)->record->zone_number == scan->failed_zone)) {
         return eligible_reporters(state, suspicion) > 0;
     }
     if (due_ns > state->now_ns) {
@@ -502,10 +516,12 @@ static uint64_t challenge_time(const struct node_state *state, struct suspicion 
 }
 
 static enum suspicion_action evaluate(struct node_state *state, struct suspicion_scan *scan,
-                                      struct suspicion *suspicion, uint32_t failed_zone) {
-    if (becomes_firm(state, scan, suspicion, failed_zone)) {
+                                      struct suspicion *suspicion) {
+    if (becomes_firm(state, scan, suspicion)) {
         suspicion->is_firm = true;
-        if (failed_zone == NAME_NONE && find_failed_zone(state) != NAME_NONE) {
+        const bool had_failed_zone = scan->failed_zone != NAME_NONE;
+        scan->failed_zone = find_failed_zone(state);
+        if (!had_failed_zone && scan->failed_zone != NAME_NONE) {
             scan->next_ns = state->now_ns; /* for the suspicions that this pass has visited */
         }
         scan->id--; /* revisit it, since it may also have expired */
@@ -549,13 +565,11 @@ static enum suspicion_action evaluate(struct node_state *state, struct suspicion
 enum suspicion_action suspicions_scan_next(struct node_state *state, struct suspicion_scan *scan,
                                            uint32_t *slot_out) {
     struct suspicions *suspicions = &state->suspicions;
-    const uint32_t failed_zone = find_failed_zone(state);
     while (scan->id < suspicions->reached) {
         struct suspicion *suspicion = &suspicions->entries[scan->id++];
         *slot_out = suspicion->slot;
-        enum suspicion_action action = suspicion->slot == NO_SLOT
-                                           ? SUSPICION_NO_ACTION
-                                           : evaluate(state, scan, suspicion, failed_zone);
+        enum suspicion_action action =
+            suspicion->slot == NO_SLOT ? SUSPICION_NO_ACTION : evaluate(state, scan, suspicion);
         if (action != SUSPICION_NO_ACTION) {
             return action;
         }

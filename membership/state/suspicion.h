@@ -100,6 +100,7 @@ struct suspicion_scan {
     uint64_t exited_min_ns;  /* the minimum timeout for a process that has exited */
     uint64_t tolerated_ns;   /* the minimum that the application demands for any other, or 0 */
     uint64_t next_ns;        /* when the next pass is due */
+    uint32_t failed_zone;    /* one with many firm suspicions, or NAME_NONE */
     uint32_t id;             /* the next suspicion to evaluate */
     bool is_watermark_wanted;
 };
@@ -118,6 +119,7 @@ bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan
                            uint64_t watermark_ns, uint64_t frozen_until_ns);
 enum suspicion_action suspicions_scan_next(struct node_state *state, struct suspicion_scan *scan,
                                            uint32_t *slot_out);
+uint64_t suspicions_deadline(const struct suspicions *suspicions);
 uint64_t suspicion_min_ns(const struct node_state *state);
 /* The maximum suspicion timeout in a cluster of this size. */
 uint64_t suspicion_max_ns(const struct node_state *state, uint32_t size);
