@@ -69,6 +69,10 @@ static void react_to_arrival(struct membership *membership, uint32_t slot,
     sides_returned(&membership->sides, state, slot,
                    is_new ? TIME_NEVER : transition->before_age_ns);
     notice_schedule(membership, member, transition);
+    /* As in a join burst, pulls deliver this many records sooner than gossip. */
+    if (membership->sides.returned.members > JOIN_BURST_MEMBERS) {
+        anti_entropy_repaired(&membership->anti_entropy, state);
+    }
 }
 
 void returns_react(struct membership *membership, uint32_t slot,

@@ -94,6 +94,22 @@ static const struct successors *list_of(struct node_state *state, bool is_near, 
     return list;
 }
 
+/* The successors that get copies of an update: see CORRELATED_SUSPECTS. */
+static const struct successors *recipients_of(struct node_state *state, bool is_near,
+                                              uint32_t wanted, struct successors *scratch) {
+    if (state->suspicions.count < CORRELATED_SUSPECTS) {
+        return list_of(state, is_near, wanted);
+    }
+    const struct successors *list = list_of(state, is_near, SUCCESSORS_MAX);
+    scratch->count = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (member_at(state, list->slots[i])->status == HENGE_ALIVE) {
+            scratch->slots[scratch->count++] = list->slots[i];
+        }
+    }
+    return scratch->count > 0 ? scratch : list;
+}
+
 /* How many of `count` copies cross zones: a quarter, and at least one, but on average no more than
  * with uniformly random targets. If this zone is too small for its share, the excess crosses
  * too. */
@@ -128,7 +144,8 @@ uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots
     uint32_t near = table_pick_near(table, &state->random, slots_out, count - cross);
     count = near + table_pick_far(table, &state->random, slots_out + near, cross);
     if (count > 1) {
-        uint32_t successor = list_of(state, near > 0, 1)->slots[0];
+        struct successors scratch;
+        uint32_t successor = recipients_of(state, near > 0, 1, &scratch)->slots[0];
         if (!is_among(slots_out, count, successor)) {
             slots_out[0] = successor; /* near members come first */
         }
@@ -193,13 +210,14 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
     } else {
         far_sent += has_first;
     }
-    near = take(list_of(state, true, near_sent + near), population(state, true), near_sent, near,
-                slots_out);
+    struct successors scratch;
+    near = take(recipients_of(state, true, near_sent + near, &scratch), population(state, true),
+                near_sent, near, slots_out);
     if (cross == 0) {
         return near;
     }
-    return near + take(list_of(state, false, far_sent + cross), population(state, false), far_sent,
-                       cross, slots_out + near);
+    return near + take(recipients_of(state, false, far_sent + cross, &scratch),
+                       population(state, false), far_sent, cross, slots_out + near);
 }
 
 uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out) {

@@ -34,6 +34,9 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
  * and gossip would die out. This then appends up to as many reporters of current suspicions, which
  * were running recently. Returns the new count. */
 uint32_t targets_add_reporters(struct node_state *state, uint32_t *slots, uint32_t count);
+/* This many suspects at a time probably have a common cause. Copies for successors then skip the
+ * suspects, since a member whose predecessors have all failed would otherwise get none. */
+enum { CORRELATED_SUSPECTS = 3 };
 /* Lists up to SUCCESSORS_MAX successors in all zones, nearest first, and returns their number. */
 uint32_t targets_nearest(struct node_state *state, uint32_t *slots_out);
 /* True if this node is one of the member's `count` nearest predecessors. */

@@ -26,7 +26,6 @@ struct node_state;
 
 /* VERIFIERS allows for three confirmations even if a few verifiers have failed. */
 enum { VERIFIERS = 6, VERIFY_PENDING_MAX = 16, SUSPECTED_PERIODS = 3 };
-enum { CORRELATED_SUSPECTS = 3 };
 
 struct suspicion_check {
     struct suspicion_check_request {

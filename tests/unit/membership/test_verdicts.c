@@ -2,6 +2,7 @@
  * isolation. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/state/targets.h"
 #include "membership/state/isolation.h"
 #include "membership/state/suspicion.h"
 #include "tests/support/cluster.h"
