@@ -268,7 +268,7 @@ static const struct setting settings[] = {
          CHANGES(PRESET(2000, 2000, 2000)),
          "Maximum time that a change waits for a new ring during continuous churn. Raise "
          "it if every ring change moves data; the ring then lags further behind "
-         "membership."),
+         "membership. A failure or a heal that is still in progress can take longer."),
 
     /* ---- gray failures ---- */
     NUMBER("health.slow_percent", health_slow_percent, 0, 100, CHANGES(ALWAYS(50)),

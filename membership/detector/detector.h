@@ -92,7 +92,7 @@ void detector_peer_set(struct detector *detector, uint32_t slot, const struct de
 void detector_peer_remove(struct detector *detector, uint32_t slot);
 /* Removes all peers, before the detector is destroyed. */
 void detector_peers_clear(struct detector *detector);
-/* Probes this suspect immediately, in addition to the periodic probe: a direct ping, then indirect
+/* Probes this peer immediately, in addition to the periodic probe: a direct ping, then indirect
  * probes and a retry, each with the peer's own timeout. A failure is reported as
  * REPORT_PROBE_FAILED, and a higher version as REPORT_PEER_ALIVE. Has no effect if all verification
  * probes are in use. If local health is poor or `reports_failure` is false, the suspect gets a

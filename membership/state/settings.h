@@ -105,7 +105,7 @@ struct membership_observer {
     /* This node has started a new generation at version 0, because it has rejoined or another node
      * reported a higher generation. */
     void (*on_generation)(void *context, uint64_t generation);
-    /* The detector must verify this suspect immediately. With `reports_failure` it runs a full
+    /* The detector must probe this member immediately. With `reports_failure` it runs a full
      * probe and reports a failure; otherwise it sends one ping and reports only a reply. Return
      * false if the queue is full, and the next step retries. NULL disables verification. */
     bool (*on_verify)(void *context, uint32_t slot, bool reports_failure);

@@ -13,7 +13,8 @@ if(HENGE_SANITIZE STREQUAL "")
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)
     henge_sim_test(mutants TIER ci SOURCES mutants.c scenes.c LINK mutant_protocol)
     henge_sim_test(swarm_mutants TIER ci SOURCES swarm_mutants.c LINK mutant_protocol sim_runs)
-    set_target_properties(mutants swarm_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+    henge_sim_test(stability_mutants TIER ci SOURCES stability_mutants.c LINK mutant_protocol sim_runs)
+    set_target_properties(mutants swarm_mutants stability_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
 # Stories, one program per theme.

@@ -17,8 +17,10 @@ static const struct member_change death = {
 static const struct member_change own_leave = {
     .before_status = HENGE_ALIVE, .status = HENGE_LEFT, .origin = CHANGE_SELF};
 
-static struct publication_settings settings = {
-    .window_ns = 250 * MS, .window_max_ns = 2000 * MS, .is_batched = true};
+static struct publication_settings settings = {.window_ns = 250 * MS,
+                                               .window_max_ns = 2000 * MS,
+                                               .probe_period_ns = 1000 * MS,
+                                               .is_batched = true};
 static struct publication_facts facts = {.suspicion_min_ns = 3000 * MS};
 static struct publication publication;
 
@@ -67,15 +69,40 @@ Test(publication, further_changes_are_batched_for_a_limited_time) {
     cr_assert_not(due_at(12099).ring);
 }
 
-Test(publication, only_a_death_waits_for_other_suspects_and_later_ones_do_not_extend_the_wait) {
+Test(publication, only_a_death_waits_for_other_suspects) {
     facts.is_suspecting = true;
     change_ring(&join, 20000);
     cr_assert_eq(deadline_ms(), 20000);
     change_ring(&death, 20000);
-    change_ring(&death, 25000);
     cr_assert_eq(deadline_ms(), 26000);
     facts.is_suspecting = false;
     cr_assert_eq(deadline_ms(), 20000);
+}
+
+Test(publication, later_deaths_extend_the_wait_by_a_period_for_each_doubling) {
+    facts.is_suspecting = true;
+    change_ring(&death, 20000);
+    change_ring(&death, 25000);
+    cr_assert_eq(deadline_ms(), 27000);
+    for (int deaths = 2; deaths < 31; deaths++) {
+        change_ring(&death, 26000);
+    }
+    cr_assert_eq(deadline_ms(), 30000);
+    facts.dead = facts.alive = 31;
+    cr_assert_eq(deadline_ms(), 31000, "and for each death per survivor");
+}
+
+Test(publication, while_a_partition_heals_an_arrival_waits_for_others_but_a_death_does_not) {
+    facts.healing_until_ns = 30000 * MS;
+    change_ring(&death, 20000);
+    cr_assert_eq(deadline_ms(), 20000);
+    change_ring(&join, 20000);
+    cr_assert_eq(deadline_ms(), 21000);
+    change_ring(&join, 20900);
+    cr_assert_eq(deadline_ms(), 21900);
+    publication_done(&publication, 21900 * MS, true);
+    change_ring(&join, 30000);
+    cr_assert_eq(deadline_ms(), 30000);
 }
 
 Test(publication, a_profile_without_batching_publishes_each_change) {

@@ -1,0 +1,126 @@
+/* tests/sim/stability_mutants.c - the rules that confine a network fault, each with a scenario that
+ * needs it.
+ *
+ * A scenario must keep its promise with every seed, and break it with some seed once the rule is
+ * disabled (base/mutant.h). Exits with 0 if all of them do. */
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "tools/sim/report/run.h"
+#include <stdio.h>
+
+enum { SEEDS = 4 };
+
+extern enum mutant mutant_active;
+enum mutant mutant_active;
+
+static bool nobody_dies(const struct impact_result *impact) {
+    const struct impact_scope *all = &impact->scopes[SCOPE_REACHABLE];
+    return all->dead == 0 && all->rings == 0;
+}
+
+static bool majority_is_unharmed(const struct impact_result *impact) {
+    const struct impact_scope *majority = &impact->scopes[SCOPE_MAJORITY];
+    return majority->flagged == 0 && majority->dead == 0 && majority->left_ring == 0 &&
+           impact->absences.false_majority == 0 && impact->absences.missed == 0 &&
+           impact->wrong_rings == 0;
+}
+
+static bool absences_are_found(const struct impact_result *impact) {
+    return impact->absences.real > 0 && impact->absences.missed == 0;
+}
+
+static bool gives_one_ring(const struct impact_result *impact) {
+    return impact->scopes[SCOPE_SAME_SIDE].rings == 1 && impact->wrong_rings == 0;
+}
+
+static bool settles_soon(const struct impact_result *impact) {
+    return impact->settled_ns <= 8 * NS_PER_S;
+}
+
+static bool keeps_publishing(const struct impact_result *impact) {
+    return impact->scopes[SCOPE_SAME_SIDE].rings_per_node >= 3;
+}
+
+static const struct rule {
+    enum mutant mutant;
+    const char *name;
+    bool (*promise)(const struct impact_result *impact);
+    const char *scenario;
+} rules[] = {
+    {MUTANT_DEATH_UNCHALLENGED, "a short partition kills no member", nobody_dies,
+     "nodes 30\n zones 3\n hints on\n duration 20\n at 10 mark\n"
+     "at 10 cut zone 2 from not zone 2 for 2\n"},
+    {MUTANT_STALE_REPORTS_MERGED, "a returning zone flags no other member", majority_is_unharmed,
+     "nodes 30\n zones 3\n duration 70\n at 10 mark\n"
+     "at 10 cut zone 2 from not zone 2 for 40\n at 50.5 crash 1\n"},
+    {MUTANT_DEFERRED_REPORTS_DROPPED, "a paused node learns of the deaths that it missed",
+     settles_soon,
+     "nodes 60\n set ring.rejoin_hold_ms 0\n duration 50\n at 10 mark\n"
+     "at 10 cut 1 from not 1 for 30\n at 10 pause 1 for 30\n at 11 crash 50..59\n"},
+    {MUTANT_SUCCESSORS_NOT_CHECKED, "a mass crash is found quickly", settles_soon,
+     "nodes 40\n duration 20\n at 10 mark\n at 10 crash upper\n"},
+    {MUTANT_DEATHS_NOT_BATCHED, "a mass crash gives one ring", gives_one_ring,
+     "nodes 60\n duration 25\n at 10 mark\n at 10 crash last 20\n"},
+    {MUTANT_DEATHS_NOT_BATCHED, "it also does after a removal delay", gives_one_ring,
+     "nodes 60\n set ring.removal_delay_ms 10000\n duration 35\n at 10 mark\n"
+     "at 10 crash last 20\n"},
+    {MUTANT_BATCH_ENDLESS, "a trickle of crashes does not postpone the ring", keeps_publishing,
+     "nodes 100\n duration 50\n at 10 mark\n at 10 roll 40..99 gap 600ms pause\n"},
+    {MUTANT_RETURNS_NOT_BATCHED, "two halves meet in one ring", gives_one_ring,
+     "nodes 30\n duration 65\n at 10 cut lower from upper for 40\n at 50 mark\n"},
+    {MUTANT_EVERY_MINORITY_REJOINS, "three thirds meet in one ring", gives_one_ring,
+     "nodes 30\n zones 3\n duration 85\n at 10 cut zone 0 from not zone 0 for 60\n"
+     "at 10 cut zone 1 from zone 2 for 60\n at 70 mark\n"},
+    {MUTANT_ROUTERS_VOTE, "routers do not outvote servers", majority_is_unharmed,
+     "nodes 22\n routers last 16\n duration 70\n at 10 mark\n"
+     "at 10 cut first 6 from last 16 for 40\n"},
+    {MUTANT_WITNESSES_IGNORED, "a rack that has not noticed its partition finds out",
+     absences_are_found,
+     "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
+};
+
+static bool keeps_promise(const struct rule *rule, uint64_t seed) {
+    static struct scenario scenario;
+    static struct run_result result;
+    struct sim_settings settings;
+    sim_settings_init(&settings, 5, seed);
+    scenario_init(&scenario, &settings);
+    const bool is_valid =
+        scenario_read(&scenario, rule->name, rule->scenario) && scenario_complete(&scenario);
+    if (!is_valid) {
+        fprintf(stderr, "%s\n", scenario.reason);
+    }
+    ASSERT(is_valid);
+    run_scenario(&scenario, &(struct run_options){.mask = 0}, &result);
+    scenario_deinit(&scenario);
+    ASSERT(result.is_done && result.figures.has_impact);
+    return rule->promise(&result.figures.impact);
+}
+
+/* Returns the first seed that breaks the promise, or 0. */
+static unsigned failing_seed(const struct rule *rule, enum mutant mutant) {
+    mutant_active = mutant;
+    for (unsigned seed = 1; seed <= SEEDS; seed++) {
+        if (!keeps_promise(rule, seed)) {
+            return seed;
+        }
+    }
+    return 0;
+}
+
+int main(void) {
+    int failures = 0;
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        const unsigned seed = failing_seed(&rules[i], MUTANT_NONE);
+        if (seed != 0) {
+            printf("%s: FAILS with seed %u\n", rules[i].name, seed);
+            failures++;
+        } else if (failing_seed(&rules[i], rules[i].mutant) == 0) {
+            printf("%s: the mutant SURVIVES\n", rules[i].name);
+            failures++;
+        } else {
+            printf("%s: holds, and the mutant is caught\n", rules[i].name);
+        }
+    }
+    return failures > 0;
+}
