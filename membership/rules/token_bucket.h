@@ -36,12 +36,16 @@ static inline uint64_t token_bucket_ready(const struct token_bucket *bucket) {
     return filled > bucket->burst_ns ? filled - bucket->burst_ns : 0;
 }
 
+static inline bool token_bucket_has(const struct token_bucket *bucket, uint64_t now_ns) {
+    return token_bucket_ready(bucket) <= now_ns || MUTANT(BUCKET_WITHOUT_BOTTOM);
+}
+
 static inline bool token_bucket_is_half_full(const struct token_bucket *bucket, uint64_t now_ns) {
     return bucket->full_ns <= now_ns + bucket->burst_ns / 2;
 }
 
 static inline bool token_bucket_take(struct token_bucket *bucket, uint64_t now_ns) {
-    if (token_bucket_ready(bucket) > now_ns && !MUTANT(BUCKET_WITHOUT_BOTTOM)) {
+    if (!token_bucket_has(bucket, now_ns)) {
         return false;
     }
     uint64_t from = bucket->full_ns > now_ns ? bucket->full_ns : now_ns;

@@ -244,6 +244,9 @@ static void send_to_reporters(struct gossip *gossip, struct node_state *state,
 
 /* Sends one packet to the targets of a wave. Returns false if nothing could be sent. */
 static bool send_wave(struct gossip *gossip, struct node_state *state, struct stage stage) {
+    if (!token_bucket_has(&gossip->bucket, state->now_ns)) {
+        return false;
+    }
     uint32_t targets[2 * FANOUT_MAX];
     uint32_t count = wave_targets(gossip, state, stage, targets);
     struct packet packet;
@@ -280,8 +283,7 @@ static void drop(struct gossip *gossip, struct stage stage, size_t class) {
  * queued, because a SYNC does not reveal suspicions. */
 static void ask_for_sync(struct gossip *gossip, struct node_state *state, struct stage stage) {
     uint32_t successor;
-    if (!has_class(gossip, stage, GOSSIP_PAYLOAD) ||
-        targets_successors(state, 0, false, 1, &successor) == 0) {
+    if (targets_successors(state, 0, false, 1, &successor) == 0) {
         return;
     }
     drop(gossip, stage, GOSSIP_PAYLOAD);
@@ -311,7 +313,7 @@ static bool is_backlog(const struct gossip *gossip, const struct node_state *sta
 /* Retransmits the updates of one stage, all to the same targets. Returns false if sending is
  * blocked, or if more status updates remain than one step may send. */
 static bool send_repeats(struct gossip *gossip, struct node_state *state, struct stage stage) {
-    if (is_backlog(gossip, state, stage)) {
+    if (has_class(gossip, stage, GOSSIP_PAYLOAD) && is_backlog(gossip, state, stage)) {
         ask_for_sync(gossip, state, stage);
     }
     for (uint32_t packets = 0; has_urgent(gossip, stage); packets++) {

@@ -116,15 +116,19 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
     if (return_notices_deadline(notices) > state->now_ns) {
         return;
     }
-    if (token_bucket_ready(&state->notices) > state->now_ns) {
-        notices->due_ns = token_bucket_ready(&state->notices);
-        return;
-    }
     uint64_t due_ns = TIME_NEVER;
     for (uint32_t i = notices->count; i-- > 0;) {
         struct return_notice *notice = &notices->all[i];
+        if (!token_bucket_has(&state->notices, state->now_ns)) {
+            due_ns = token_bucket_ready(&state->notices);
+            break;
+        }
+        if (notice->due_ns > state->now_ns) {
+            due_ns = time_earlier(due_ns, notice->due_ns);
+            continue;
+        }
         const struct member *member = recipient(state, notice);
-        if (member != NULL && notice->due_ns <= state->now_ns && node_state_is_active(state)) {
+        if (member != NULL && node_state_is_active(state)) {
             transmit(notice, state, member);
         }
         if (member == NULL || notice->tries == RETURN_NOTICE_TRIES ||
