@@ -193,8 +193,9 @@ static bool is_held_back(struct membership *membership, const struct update *upd
                                        fields, incoming->header.source_name_hash);
 }
 
-/* Returns the subject of a SUSPECT or DEAD that may be out of date, and NO_SLOT for any other update.
- * A peer's table may be of any age, and gossip may come from the other side of a partition. */
+/* Returns the subject of a SUSPECT or DEAD that may be out of date, and NO_SLOT for any other
+ * update. A peer's table may be of any age, and gossip may come from the other side of a
+ * partition. */
 static uint32_t subject_of_stale_report(const struct membership *membership,
                                         const struct update *update, enum merge_origin origin,
                                         uint64_t sender) {

@@ -1,6 +1,6 @@
 /* membership/returns.c - handles the return of a member that was considered dead, both on the nodes
- * that observe it and on the member itself. Connects sides.h, absence.h, return_notice.h, resumption.h,
- * death_times.h and flap_damping.h. */
+ * that observe it and on the member itself. Connects sides.h, absence.h, return_notice.h,
+ * resumption.h, death_times.h and flap_damping.h. */
 #include "membership/membership_internal.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/suspicion.h"

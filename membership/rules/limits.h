@@ -83,8 +83,8 @@ enum {
     FORMER_ADDRESSES_MAX = 64,
     NOTICES_PER_S = 20,
     NOTICES_BURST = 64,
-    /* Pending return notices. When more members return together, a new notice replaces a random one.
-     * Many other nodes notify the same members then. */
+    /* Pending return notices. When more members return together, a new notice replaces a random
+     * one. Many other nodes notify the same members then. */
     RETURN_NOTICES_MAX = 256,
     LOSER_NOTIFIERS = 3, /* members cluster-wide that notify a process that it has lost its name */
     CORRECTIONS_MAX = 8, /* peers that reported this node dead and get the refutation directly */

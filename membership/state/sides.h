@@ -1,8 +1,9 @@
 /* membership/state/sides.h - which members this node has lost contact with, and how large its own
  * side of a partition is.
  *
- * A member is *away* while it is DEAD, or has left a suspicion unanswered for SILENT_PERIODS, and for
- * RETURNS_PERIODS after it has returned from that. All other live members are on this node's side.
+ * A member is *away* while it is DEAD, or has left a suspicion unanswered for SILENT_PERIODS, and
+ * for RETURNS_PERIODS after it has returned from that. All other live members are on this node's
+ * side.
  *
  * Sides are measured in *voters*: the members that own keys, which are those with a weight. A
  * thousand routers therefore cannot outvote three servers. If no member has a weight, all are

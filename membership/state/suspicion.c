@@ -441,8 +441,8 @@ uint64_t suspicions_deadline(const struct suspicions *suspicions) {
     return time_later(suspicions->next_ns, suspicions->paced_ns);
 }
 
-/* Nearly every update calls for a pass, so the work during a mass failure would be quadratic. Passes
- * over many suspicions are therefore spaced out, by up to the time of one network hop. */
+/* Nearly every update calls for a pass, so the work during a mass failure would be quadratic.
+ * Passes over many suspicions are therefore spaced out, by up to the time of one network hop. */
 static uint64_t pass_interval_ns(const struct node_state *state) {
     return min_of(state->suspicions.count / SUSPICIONS_PER_PASS_MS * NS_PER_MS,
                   state->settings.probe_period_ns / HOPS_PER_PERIOD);
@@ -496,8 +496,8 @@ static bool becomes_firm(const struct node_state *state, struct suspicion_scan *
     return due_ns <= scan->watermark_ns;
 }
 
-/* When to challenge a suspect whose timeout is at `due_ns`. Also discards evidence that would be out
- * of date by then. */
+/* When to challenge a suspect whose timeout is at `due_ns`. Also discards evidence that would be
+ * out of date by then. */
 static uint64_t challenge_time(const struct node_state *state, struct suspicion *suspicion,
                                uint64_t due_ns) {
     if (!state->settings.profile->is_suspicion_verified || MUTANT(DEATH_UNCHALLENGED)) {
