@@ -74,6 +74,7 @@ static void member_describe(const struct henge_admin *admin, const struct henge_
     }
     snprintf(member_out->name, sizeof(member_out->name), "%s", event->name);
     snprintf(member_out->zone, sizeof(member_out->zone), "%s", member.zone);
+    member_out->owns_nothing = member.record != NULL && member_owns_nothing(&member);
     reason_text(view, event, &member, member_out->reason, sizeof(member_out->reason));
     henge_reader_end(admin->reader);
 }
@@ -192,7 +193,8 @@ static void event_handle(struct henge_admin *admin, const struct henge_event *ev
     struct former_member before;
     const bool is_self = strcmp(event->name, henge_node_name(admin->node)) == 0;
     event_history_add(&admin->history, event);
-    admin->known.is_changed |= event->name[0] != '\0' || event->type == HENGE_RESYNC;
+    admin->known.is_changed |= event->name[0] != '\0' || event->type == HENGE_RESYNC ||
+                               event->type == HENGE_CONDITIONS_CHANGED;
     name_conflict_check(admin, event);
     member_describe(admin, event, &member);
     const struct event_details details = {.is_self = is_self,

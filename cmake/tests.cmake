@@ -123,6 +123,18 @@ function(henge_link_mutants target)
     target_link_libraries(${target} PUBLIC ${ARGN})
 endfunction()
 
+# Registers GROUP_finds_MUTANT, which expects the case of the program GROUP_mutants whose name starts
+# with `case` to fail with that mutant.
+function(henge_mutant_test group mutant case)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
+    file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
+    string(TOLOWER ${group}_finds_${mutant} name)
+    list(FIND mutants "    MUTANT_${mutant}," number)
+    henge_sim_test(${name} TIER ci PROGRAM ${group}_mutants ARGUMENTS --filter ${case}*)
+    set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
+        PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
+endfunction()
+
 # What the functions for each kind have in common. `timeout` is the kind's default.
 function(henge_test name kind timeout)
     cmake_parse_arguments(TEST "CASES;SERIAL" "TIER;SANITIZED;PROGRAM;SCRIPT;TIMEOUT"

@@ -32,7 +32,7 @@
  *     set-weight  weight 0..100
  *     set-health  health "healthy" | "slow" | "failing"
  *     set-serving is_serving true | false
- *     evict       name
+ *     evict       name, [if_dead true]
  *     drain
  *     activate
  *     config                                  the settings in force, and where they came from

@@ -76,6 +76,14 @@ void former_members_depart(struct former_members *former, const char *name, bool
     former_members_add(former, &member);
 }
 
+void former_members_write_off(struct former_members *former, const struct henge_down_member *down) {
+    const size_t index = find(former, down->name);
+    if (index < former->count && former->members[index].generation <= down->generation) {
+        former->is_changed |= !former->members[index].owns_nothing;
+        former->members[index].owns_nothing = true;
+    }
+}
+
 bool former_members_has(const struct former_members *former, const char *name) {
     return find(former, name) < former->count;
 }
@@ -91,6 +99,7 @@ void former_members_restore(const struct former_members *former, struct henge_no
                                            .address = member->address,
                                            .generation = member->generation,
                                            .since_ms = member->since_ms,
+                                           .owns_nothing = member->owns_nothing,
                                            .cause = (enum henge_event_cause)member->cause};
             memcpy(down[count].name, member->name, sizeof(down->name));
             memcpy(down[count++].zone, member->zone, sizeof(down->zone));
@@ -148,6 +157,9 @@ static json_t *member_json(const struct former_member *member) {
     if (member->cause != HENGE_CAUSE_UNKNOWN) {
         json_put_u64(object, "cause", member->cause);
     }
+    if (member->owns_nothing) {
+        json_put_bool(object, "owns_nothing", true);
+    }
     return object;
 }
 
@@ -180,6 +192,7 @@ static bool member_load(const json_t *object, struct former_member *member_out) 
                                .since_ms = (uint64_t)since_ms,
                                .generation = (uint64_t)json_number(object, "generation", 0),
                                .cause = (uint8_t)json_number(object, "cause", 0),
+                               .owns_nothing = json_flag(object, "owns_nothing"),
                                .is_loaded = true};
     snprintf(member_out->name, sizeof(member_out->name), "%s", json_text(object, "name", ""));
     snprintf(member_out->zone, sizeof(member_out->zone), "%s", json_text(object, "zone", ""));

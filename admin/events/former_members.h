@@ -26,8 +26,9 @@ struct former_member {
     uint64_t since_ms;   /* wall clock */
     uint64_t generation; /* 0: unknown */
     char reason[FORMER_REASON_BYTES];
-    uint8_t cause;  /* enum henge_event_cause */
-    bool is_loaded; /* from the file: it may have returned while this daemon was down */
+    uint8_t cause;     /* enum henge_event_cause */
+    bool owns_nothing; /* as in struct henge_down_member */
+    bool is_loaded;    /* from the file: it may have returned while this daemon was down */
 };
 
 struct former_members {
@@ -36,6 +37,11 @@ struct former_members {
     bool is_changed;              /* since it was saved */
     char path[FORMER_PATH_BYTES]; /* "": it is not saved */
 };
+
+/* A member that has shed its keys because of its health is still an owner. */
+static inline bool member_owns_nothing(const struct henge_member *member) {
+    return member->weight == 0 && !henge_member_is_reduced(member);
+}
 
 /* Reads the saved list, without this node itself. If the file cannot be read, this is logged, and
  * the next change replaces it. Without a data_dir nothing is saved. [may block] */
@@ -59,10 +65,13 @@ void former_members_restore(const struct former_members *former, struct henge_no
 /* After events were lost: drops the DEAD entries that the library no longer counts as down. */
 void former_members_reconcile(struct former_members *former, struct henge_node *node);
 
+/* Records that a dead member owns nothing. Other names and later generations are ignored. */
+void former_members_write_off(struct former_members *former, const struct henge_down_member *down);
+
 bool former_members_has(const struct former_members *former, const char *name);
 
 /* [{"name","address","zone","status","since","since_ms","reason"}], newest first, with "generation"
- * and "cause" where they are known. */
+ * and "cause" where they are known, and "owns_nothing" where it is true. */
 json_t *former_members_json(const struct former_members *former, uint64_t now_ms);
 
 /* Adds the members of such a list, except incomplete ones. False if it is not a list. */

@@ -22,6 +22,7 @@ static bool member_parse(json_t *entry, struct henge_down_member *member_out) {
     }
     *member_out = (struct henge_down_member){.size_bytes = sizeof(*member_out),
                                              .generation = (uint64_t)generation,
+                                             .owns_nothing = json_is_true(json_array_get(entry, 4)),
                                              .cause = HENGE_CAUSE_MISSING};
     snprintf(member_out->name, sizeof(member_out->name), "%s", name);
     snprintf(member_out->zone, sizeof(member_out->zone), "%s", zone);
@@ -114,6 +115,7 @@ void known_members_check(struct known_members *known, uint64_t now_ms) {
                                            .since_ms = down[i].since_ms,
                                            .generation = down[i].generation,
                                            .cause = HENGE_CAUSE_MISSING,
+                                           .owns_nothing = down[i].owns_nothing != 0,
                                            .is_loaded = true};
             memcpy(member.name, down[i].name, sizeof(member.name));
             memcpy(member.zone, down[i].zone, sizeof(member.zone));
@@ -126,29 +128,35 @@ void known_members_check(struct known_members *known, uint64_t now_ms) {
 }
 
 static void member_append(json_t *list, const char *name, const struct henge_address *address,
-                          const char *zone, uint64_t generation) {
+                          const char *zone, uint64_t generation, bool owns_nothing) {
     char text[HENGE_ADDRESS_TEXT_BYTES];
-    (void)json_array_append_new(list, json_pack("[sssI]", name, henge_address_format(address, text),
-                                                zone, (json_int_t)generation));
+    (void)json_array_append_new(list,
+                                json_pack("[sssIb]", name, henge_address_format(address, text),
+                                          zone, (json_int_t)generation, owns_nothing));
 }
 
 /* A member that has just died may be in both the view and the down list; restoring skips the
  * second entry. */
-static json_t *members_json(struct henge_node *node, struct henge_reader *reader) {
+static json_t *members_json(struct known_members *known, struct henge_reader *reader) {
     const struct henge_view *view;
     struct henge_member member;
     size_t count = 0;
-    struct henge_down_member *down = down_members_copy(node, &count);
+    struct henge_down_member *down = down_members_copy(known->node, &count);
     json_t *list = down != NULL ? json_array() : NULL;
     henge_reader_begin(reader, &view);
     for (size_t i = 0; list != NULL && henge_members_at(view, i, &member) == HENGE_OK; i++) {
         if (!member.is_self && member.status != HENGE_LEFT) {
-            member_append(list, member.name, &member.address, member.zone, member.generation);
+            member_append(list, member.name, &member.address, member.zone, member.generation,
+                          member_owns_nothing(&member));
         }
     }
     henge_reader_end(reader);
     for (size_t i = 0; list != NULL && i < count; i++) {
-        member_append(list, down[i].name, &down[i].address, down[i].zone, down[i].generation);
+        member_append(list, down[i].name, &down[i].address, down[i].zone, down[i].generation,
+                      down[i].owns_nothing != 0);
+        if (down[i].owns_nothing != 0) {
+            former_members_write_off(known->former, &down[i]);
+        }
     }
     free(down);
     return list;
@@ -161,7 +169,7 @@ json_t *known_members_update(struct known_members *known, struct henge_reader *r
         !(is_stopping || (known->is_changed && now_ms >= known->save_due_ms))) {
         return NULL;
     }
-    json_t *list = members_json(known->node, reader);
+    json_t *list = members_json(known, reader);
     known->save_due_ms = now_ms + SAVE_PAUSE_MS_PER_MEMBER * json_array_size(list);
     json_t *document = json_pack("{ssso}", "label", known->label, "members", list);
     known->is_changed = document == NULL;

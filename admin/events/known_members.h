@@ -1,8 +1,9 @@
 /* known_members.h - remembers the cluster's members across a restart, so that the node reports
  * those that it does not see again. data_dir/NAME.members lists the live and the down members:
  *
- *     {"label": LABEL, "members": [[name, address, zone, generation], ...]}
+ *     {"label": LABEL, "members": [[name, address, zone, generation, owns_nothing], ...]}
  *
+ * Older releases neither write nor read the last element, which defaults to false.
  * The list is held in memory only while it is loaded or saved. Owned by the main thread. */
 #ifndef ADMIN_EVENTS_KNOWN_MEMBERS_H
 #define ADMIN_EVENTS_KNOWN_MEMBERS_H

@@ -367,6 +367,7 @@ json_t *json_event(const struct henge_event *event) {
         json_put_u64(object, "ring_version_old", event->ring_version_old);
         json_put_u64(object, "ring_version_new", event->ring_version_new);
         json_put_hex(object, "ring_fingerprint", event->ring_fingerprint);
+        put_cause(object, event);
     } else if (event->type == HENGE_EPOCH_CHANGED) {
         json_put_u64(object, "epoch", event->ring_version_new);
     } else if (event->type == HENGE_RESYNC) {

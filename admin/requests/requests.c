@@ -538,8 +538,13 @@ static json_t *read_load_report(struct henge_admin *admin, const struct henge_vi
 /* Returns NULL if the worker may go on with the eviction. */
 static json_t *evict_check(struct henge_admin *admin, const struct henge_view *view,
                            const json_t *request) {
-    struct henge_member self;
-    (void)request;
+    struct henge_member self, member;
+    if (json_flag(request, "if_dead") &&
+        henge_members_find(view, json_text(request, "name", ""), &member) == HENGE_OK &&
+        member.status < HENGE_DEAD) {
+        return control_error(henge_status_text(HENGE_REFUSED),
+                             "%s has returned, so it was not evicted", member.name);
+    }
     if (henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK ||
         self.status != HENGE_LEFT) {
         return NULL;

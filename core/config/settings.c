@@ -295,6 +295,10 @@ static const struct setting settings[] = {
          "How long a watchdog of the application may see no progress before routes skip this "
          "node. Set it above the longest normal pause, and to at least 2000 with a replica; "
          "requests go to a hung application for that long. 0 turns it off."),
+    TIME("health.dead_warning_s", health_dead_warning_s, SECOND, 0, 2592000, CHANGES(ALWAYS(3600)),
+         "How long a dead member raises members_down if it owned no keys or has been replaced. "
+         "Lower it if such members come and go routinely; their crashes are then easier to miss. "
+         "0 warns until the member is evicted."),
 
     /* ---- managed topology ---- */
     SETTING(

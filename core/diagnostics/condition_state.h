@@ -31,7 +31,9 @@ struct head_count {
 struct condition_inputs {
     struct membership_counters counters; /* as of the current evaluation */
     struct recent_count members_rejected, rings_rejected, name_challenges;
-    struct head_count owners; /* see majority.h */
+    struct head_count weighted, placed; /* see majority.c */
+    bool has_no_placed_owners;
+    uint32_t dead_warning_s;
     uint32_t troubled[TROUBLE_COUNT];
     counter members_not_serving, is_serving; /* for the metrics */
     char seeds[128];                         /* "a:7946, b:7946, ...", for messages */
@@ -91,11 +93,19 @@ struct application_conditions {
     bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
 };
 
+/* replacements.h */
+struct replacements {
+    uint32_t successors; /* new owners for which no dead one has been written off yet */
+    uint64_t spare_ms;   /* when an owner last joined while none was missing; 0: it is used up */
+    uint64_t hold_ns;    /* until when more deaths may follow the last one */
+};
+
 struct conditions {
     struct condition_status each[CONDITION_COUNT];
     uint32_t present_count, active_count;
     uint64_t tick_ns; /* when the periodic work is due */
     struct condition_inputs inputs;
+    struct replacements replacements;
     struct condition_mailbox mailboxes[CONDITION_COUNT], next_step;
     _Atomic bool has_posts; /* some mailbox has a post that is not taken yet */
     struct application_conditions application;
@@ -105,11 +115,14 @@ struct conditions {
 struct down_members {
     struct down_member **entries; /* oldest first, with NULL where one was removed */
     uint32_t first, used, capacity;
-    struct map by_name;    /* name hash -> index in `entries` */
-    uint32_t query_next;   /* index at which the next DEPARTURE_QUERY starts */
-    uint64_t query_ns;     /* when that query is due */
-    uint64_t updates_seen; /* of the membership, when departures were last looked for */
-    uint32_t awaited;      /* entries in their grace period, which `count` excludes */
+    struct map by_name;              /* name hash -> index in `entries` */
+    uint32_t query_next;             /* index at which the next DEPARTURE_QUERY starts */
+    uint64_t query_ns;               /* when that query is due */
+    uint64_t updates_seen;           /* of the membership, when departures were last looked for */
+    uint32_t awaited;                /* entries in their grace period, which `count` excludes */
+    uint32_t owners, awaited_owners; /* entries with is_owner, and the awaited ones among them */
+    uint32_t expired;                /* entries with is_expired */
+    uint64_t inherited_ms; /* the latest since_ms of a death that this process did not witness */
     uint64_t grace_end_ns;
     counter count; /* any thread */
 };

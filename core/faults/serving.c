@@ -29,8 +29,8 @@ enum henge_status serving_set(struct henge_node *node, bool is_wanted, uint64_t 
     return advertise(node, is_wanted, node->serving.is_stalled, now_ns);
 }
 
-/* Returns how long `value` has been unchanged, unless it is 0, which means idle. A late sample counts
- * as one interval, because a pause of the whole process says nothing about the application. */
+/* Returns how long `value` has been unchanged, unless it is 0, which means idle. A late sample
+ * counts as one interval, because a pause of the whole process is no fault of the application. */
 static uint64_t sample(struct stall_timer *timer, uint64_t value, uint64_t interval_ns) {
     timer->unchanged_ns =
         value != 0 && value == timer->value ? timer->unchanged_ns + interval_ns : 0;

@@ -41,6 +41,7 @@ static void format_seeds(const struct henge_config *config, char *text, size_t b
 void condition_inputs_configure(struct henge_node *node, const struct henge_config *config) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     format_seeds(config, inputs->seeds, sizeof(inputs->seeds));
+    inputs->dead_warning_s = config->health_dead_warning_s;
     inputs->has_other_seeds = false;
     for (size_t i = 0; i < config->seeds_count; i++) {
         struct henge_address seed;
@@ -73,6 +74,7 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     if (change->slot == 0) {
         counter_set(&inputs->is_serving, record_is_serving(record));
     }
+    majority_note(node, change);
     inputs->has_unscanned_changes = true;
     inputs->is_zone_load_stale = true;
     if (node->conditions.active_count > 0) { /* their causes name members */

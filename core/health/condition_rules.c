@@ -188,10 +188,12 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
     const struct head_count count = majority_head_count(node);
     const uint64_t unreachable = count.suspect + count.down;
     const bool is_managed = node->gossip->topology != NULL;
+    const bool is_of_all =
+        !is_managed && unreachable + count.alive == live_count(node) + down_count(node);
     CONDITION_CAUSE(out,
                     "%" PRIu64 " of %" PRIu64 " %s are unreachable from %s: either they are "
                     "down, or the network is partitioned%s",
-                    unreachable, unreachable + count.alive, is_managed ? "owners" : "members",
+                    unreachable, unreachable + count.alive, is_of_all ? "members" : "owners",
                     node->config.name, is_managed ? "" : " and other nodes own the same keys");
     if (!advise_on_dead_members(node, out)) {
         CONDITION_REMEDY(out, "run 'henge status' on an unreachable member's host, then repair the "
@@ -302,7 +304,7 @@ static void members_suspect_describe(const struct henge_node *node,
 
 static bool members_down_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return down_count(node) > 0 || down_owners_count(node) > 0;
+    return down_count(node) > node->down.expired || down_owners_count(node) > 0;
 }
 
 static void describe_down_owners(const struct henge_node *node, struct henge_condition_state *out) {
@@ -338,8 +340,10 @@ static void members_down_describe(const struct henge_node *node,
     const char *reason = "";
     const struct down_member *down;
     for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
-        name_list_add(&names, down->texts);
-        reason = henge_event_cause_text((enum henge_event_cause)down->cause);
+        if (!down->is_expired) {
+            name_list_add(&names, down->texts);
+            reason = henge_event_cause_text((enum henge_event_cause)down->cause);
+        }
     }
     if (down_owners_count(node) > 0) {
         describe_down_owners(node, out);

@@ -1,5 +1,6 @@
 /* core/health/conditions.c - see conditions.h. */
 #include "core/health/conditions.h"
+#include "base/min_max.h"
 #include "core/health/application_conditions.h"
 #include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
@@ -10,6 +11,7 @@
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
 #include "core/health/majority.h"
+#include "core/health/replacements.h"
 #include "core/runtime/runtime_internal.h"
 #include <string.h>
 
@@ -108,6 +110,14 @@ static bool evaluate(struct henge_node *node, uint64_t now_ns) {
     return has_changed;
 }
 
+/* A node is not isolated if it is alone and misses no member that counts. */
+static bool is_sole_member(const struct henge_node *node) {
+    const struct membership_counters *counters = &node->conditions.inputs.counters;
+    const struct head_count count = majority_head_count(node);
+    return counters->alive + counters->suspect == 1 && count.alive == 1 &&
+           count.suspect + count.down == 0;
+}
+
 /* `is_thorough` also runs the passes over all members, which are too costly for every step. */
 static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     if (node->gossip->events.count > 0) {
@@ -126,12 +136,11 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     condition_inputs_sample(node, now_ns);
     epoch_inputs_sample(node, now_ns);
     if (is_thorough) {
+        replacements_step(node, now_ns);
         majority_scan(node);
     }
     condition_posts_take(node);
-    const struct membership_counters *counters = &conditions->inputs.counters;
-    gossip_node_sole_member_set(node->gossip, counters->alive + counters->suspect == 1 &&
-                                                  counter_get(&node->down.count) == 0);
+    gossip_node_sole_member_set(node->gossip, is_sole_member(node));
     const bool has_changed = evaluate(node, now_ns) || conditions->application.has_changed;
     conditions->application.has_changed = false;
     if (has_changed || (is_thorough && conditions->present_count > 0)) {
@@ -195,7 +204,9 @@ enum henge_status conditions_serve(struct henge_node *node, const struct conditi
     struct health_report *report = &node->conditions.report;
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < call->count && status == HENGE_OK; i++) {
-        status = down_members_restore(node, conditions_call_at(call, i), now_ns);
+        struct henge_down_member saved = {0};
+        memcpy(&saved, conditions_call_at(call, i), min_of(call->saved->size_bytes, sizeof(saved)));
+        status = down_members_restore(node, &saved, now_ns);
     }
     report->is_wanted = true;
     conditions_refresh(node, now_ns);

@@ -25,7 +25,7 @@ struct conditions_call {
     size_t count;
 };
 
-/* Fields that later versions append are not read, so the caller's element can be used in place. */
+/* The caller's element may end after `cause`, the last field of the first release. */
 static inline const struct henge_down_member *conditions_call_at(const struct conditions_call *call,
                                                                  size_t index) {
     return (const void *)((const char *)call->saved + index * call->saved->size_bytes);

@@ -1,6 +1,6 @@
 /* core/health/down_members.c - see down_members.h.
  *
- * Down members count against the majority (majority.h). Members that left or were evicted do not,
+ * Down owners count against the majority (majority.h). Members that left or were evicted do not,
  * so scaling down raises nothing. Ten seconds after a restart, saved members that have not been
  * seen are down, without a member-failed event. Without a data_dir, only the deaths that the node
  * sees count.
@@ -10,12 +10,26 @@
  * node knows. */
 #include "core/health/down_members.h"
 #include "base/hash.h"
+#include "base/min_max.h"
+#include "base/mutant.h"
 #include "core/runtime/runtime_internal.h"
+#include "membership/state/record_marks.h"
 #include <stdio.h>
 #include <string.h>
 
 #define QUERY_INTERVAL_NS (2 * NS_PER_S)
 enum { ENTRIES_MIN = 8 };
+
+bool member_is_owner(const struct record *record) {
+    return record->weight != 0 || (record_health_marks(record) & MARK_REDUCED) != 0 ||
+           MUTANT(MAJORITY_COUNTS_ROUTERS);
+}
+
+bool down_member_owns_keys(const struct henge_node *node, const struct down_member *member) {
+    const struct installed_members *installed = node->gossip->installed;
+    return installed != NULL ? installed_members_has_owner(installed, member->texts)
+                             : member->is_owner;
+}
 
 const char *down_member_zone(const struct down_member *member) {
     return member->texts + strlen(member->texts) + 1;
@@ -72,6 +86,17 @@ static struct down_member *find(const struct down_members *down, uint64_t name_h
     return index != NULL ? down->entries[*index] : NULL;
 }
 
+bool down_members_has(const struct down_members *down, uint64_t name_hash) {
+    return find(down, name_hash) != NULL;
+}
+
+static void set_owner(struct down_members *down, struct down_member *member, bool is_owner) {
+    const uint32_t delta = (uint32_t)(is_owner - member->is_owner);
+    down->owners += delta;
+    down->awaited_owners += member->is_awaited ? delta : 0;
+    member->is_owner = is_owner;
+}
+
 static void note_change(struct henge_node *node) {
     counter_set(&node->down.count, node->down.by_name.count - node->down.awaited);
     node->conditions.report.down.is_current = false;
@@ -82,7 +107,9 @@ static void remove_member(struct henge_node *node, struct down_member *member) {
     struct down_members *down = &node->down;
     down->entries[*map_find(&down->by_name, member->id.name_hash)] = NULL;
     (void)map_remove(&down->by_name, member->id.name_hash);
+    set_owner(down, member, false);
     down->awaited -= member->is_awaited;
+    down->expired -= member->is_expired;
     entry_free(&node->runtime->memory, member);
     note_change(node);
     while (down->first < down->used && down->entries[down->first] == NULL) {
@@ -119,6 +146,17 @@ static bool reserve(struct down_members *down, struct memory *memory) {
     return true;
 }
 
+/* Routers that come and go must not make a minority forget the owners that it misses. */
+static struct down_member *least_important(const struct henge_node *node) {
+    const struct down_members *down = &node->down;
+    for (uint32_t i = down->first; i < down->used && !MUTANT(ROUTERS_DISPLACE_OWNERS); i++) {
+        if (down->entries[i] != NULL && !down_member_owns_keys(node, down->entries[i])) {
+            return down->entries[i];
+        }
+    }
+    return down->entries[down->first];
+}
+
 /* Returns the new entry, with only its name and zone set; the caller completes it and calls
  * note_change. Returns NULL if out of memory. */
 static struct down_member *add(struct henge_node *node, uint64_t name_hash, const char *name,
@@ -126,7 +164,7 @@ static struct down_member *add(struct henge_node *node, uint64_t name_hash, cons
     struct down_members *down = &node->down;
     struct memory *memory = &node->runtime->memory;
     if (down->by_name.count == node->config.members_max) {
-        remove_member(node, down->entries[down->first]);
+        remove_member(node, least_important(node));
     }
     struct down_member *member =
         reserve(down, memory) && map_reserve(&down->by_name)
@@ -165,6 +203,8 @@ void down_members_note(struct henge_node *node, const struct member_change *chan
         if (member != NULL) {
             member->since_ms = runtime_wall_ms(node->runtime);
             member->cause = (uint8_t)gossip_node_failure_cause(change);
+            set_owner(&node->down, member, member_is_owner(record));
+            node->down.inherited_ms = change->is_new ? member->since_ms : node->down.inherited_ms;
         }
     }
     if (member != NULL) {
@@ -220,8 +260,36 @@ void down_members_end_grace(struct henge_node *node, uint64_t now_ns) {
             member->since_ms = now_ms;
         }
     }
-    down->awaited = 0;
+    down->awaited = down->awaited_owners = 0;
     note_change(node);
+}
+
+uint32_t down_members_write_off(struct henge_node *node, uint32_t count, uint64_t until_ms) {
+    struct down_members *down = &node->down;
+    uint32_t done = 0;
+    for (uint32_t i = down->first; i < down->used && done < count; i++) {
+        struct down_member *member = down->entries[i];
+        if (member != NULL && member->is_owner && member->since_ms <= until_ms) {
+            set_owner(down, member, false);
+            note_change(node);
+            done++;
+        }
+    }
+    return done;
+}
+
+void down_members_expire(struct henge_node *node, uint64_t before_ms) {
+    struct down_members *down = &node->down;
+    down->expired = 0;
+    for (uint32_t i = down->first; i < down->used; i++) {
+        struct down_member *member = down->entries[i];
+        if (member != NULL && !member->is_awaited) {
+            member->is_expired =
+                member->since_ms < before_ms &&
+                (!down_member_owns_keys(node, member) || MUTANT(DEAD_OWNER_EXPIRES));
+            down->expired += member->is_expired;
+        }
+    }
 }
 
 void down_members_query(struct henge_node *node, uint64_t now_ns, struct outbox *outbox) {
@@ -275,6 +343,8 @@ enum henge_status down_members_restore(struct henge_node *node,
         node->down.awaited++;
         node->down.grace_end_ns = now_ns + HENGE_MISSING_GRACE_MS * NS_PER_MS;
     }
+    set_owner(&node->down, member, saved->owns_nothing == 0);
+    node->down.inherited_ms = max_of(node->down.inherited_ms, saved->since_ms);
     note_change(node);
     return HENGE_OK;
 }

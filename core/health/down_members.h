@@ -19,8 +19,14 @@ struct down_member {
     struct henge_address address;
     uint8_t cause; /* enum henge_event_cause */
     bool is_awaited;
-    char texts[]; /* name and zone, each with its NUL */
+    bool is_owner;   /* by member_is_owner, until it is replaced (replacements.h) */
+    bool is_expired; /* it no longer raises a warning */
+    char texts[];    /* name and zone, each with its NUL */
 };
+
+/* Returns whether the member is an owner in a gossip ring. That includes one that is temporarily
+ * without its keys, because it is joining or unhealthy. */
+bool member_is_owner(const struct record *record);
 
 void down_members_init(struct henge_node *node);
 void down_members_deinit(struct henge_node *node);
@@ -38,6 +44,16 @@ void down_members_query(struct henge_node *node, uint64_t now_ns, struct outbox 
 enum henge_status down_members_evict(struct henge_node *node, const char *name, uint64_t now_ns);
 enum henge_status down_members_restore(struct henge_node *node,
                                        const struct henge_down_member *member, uint64_t now_ns);
+
+/* Includes awaited members. */
+bool down_members_has(const struct down_members *down, uint64_t name_hash);
+/* Returns whether the node's kind of ring counts the member as an owner. */
+bool down_member_owns_keys(const struct henge_node *node, const struct down_member *member);
+/* Clears is_owner for up to `count` members that died by `until_ms`, oldest first, and returns
+ * their number. */
+uint32_t down_members_write_off(struct henge_node *node, uint32_t count, uint64_t until_ms);
+/* Sets is_expired for exactly the members that own no keys and died before `before_ms`. */
+void down_members_expire(struct henge_node *node, uint64_t before_ms);
 
 /* Iterates from the oldest entry, skipping awaited members. Start with *index = 0. Returns NULL at
  * the end. */

@@ -90,6 +90,7 @@ static struct report_list *list_down_members(struct henge_node *node) {
         member->address = down->address;
         member->generation = down->id.generation;
         member->since_ms = down->since_ms;
+        member->owns_nothing = !down->is_owner;
         member->cause = (enum henge_event_cause)down->cause;
         snprintf(member->name, sizeof(member->name), "%s", down->texts);
         snprintf(member->zone, sizeof(member->zone), "%s", down_member_zone(down));

@@ -35,7 +35,8 @@ const char *henge_event_cause_text(enum henge_event_cause cause) {
         [HENGE_CAUSE_FOUND_FAST] = "answers in time again",
         [HENGE_CAUSE_MISSING] = "not seen since this node restarted",
         [HENGE_CAUSE_NOT_SERVING] = "is not serving",
-        [HENGE_CAUSE_SERVING] = "is serving"};
+        [HENGE_CAUSE_SERVING] = "is serving",
+        [HENGE_CAUSE_SAME_OWNERS] = "no key has a new owner"};
     return (unsigned)cause < sizeof(texts) / sizeof(texts[0]) ? texts[cause] : "";
 }
 
@@ -183,6 +184,7 @@ void gossip_events_member_changed(struct gossip_node *node, const struct member_
 
 void gossip_events_ring_changed(struct gossip_node *node, uint64_t old_version) {
     struct pending_event *event = event_next(node, HENGE_RING_CHANGED);
+    event->cause = node->rings.has_same_owners ? HENGE_CAUSE_SAME_OWNERS : HENGE_CAUSE_UNKNOWN;
     event->ring.version_old = old_version;
     event->ring.version_new = node->rings.version;
     event->ring.fingerprint = node->rings.fingerprint;

@@ -10,6 +10,7 @@
 #include "core/health/down_members.h"
 #include "core/roles/gossip_role.h"
 #include "core/health/health_report.h"
+#include "core/health/replacements.h"
 #include "core/roles/store_link.h"
 #include "core/runtime/node_random.h"
 #include "core/runtime/versions.h"
@@ -62,6 +63,7 @@ static void on_change(void *context, const struct member_change *change) {
     if (node->gossip == NULL) {
         return; /* the node's own first record, while the node is being created */
     }
+    replacements_note(node, change);
     down_members_note(node, change);
     condition_inputs_note(node, change);
     fault_detector_member_changed(node, change);

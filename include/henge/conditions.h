@@ -120,7 +120,7 @@ henge_condition_defined_at(const struct henge_node *node, size_t index,
 
 /* A member is down from the moment it is declared dead until it returns or is evicted, long after
  * views have stopped listing it. A node remembers up to members_max of them and forgets the oldest
- * first. */
+ * first, starting with those that own nothing. */
 struct henge_down_member {
     size_t size_bytes; /* set by the caller */
     char name[HENGE_NAME_BYTES];
@@ -129,6 +129,9 @@ struct henge_down_member {
     uint64_t generation;          /* the one that died; 0: unknown */
     uint64_t since_ms;            /* when this node learned of the death: wall clock, since 1970 */
     enum henge_event_cause cause; /* as in its HENGE_MEMBER_FAILED event */
+    /* 1 if it had weight 0 or has been replaced. It then counts toward the majority only if an
+     * installed ring or a managed topology gives it keys. */
+    uint64_t owns_nothing;
 };
 
 /* Copies up to `capacity` down members, in the order in which they were restored or died.
@@ -144,7 +147,8 @@ henge_down_members_get(struct henge_node *node, struct henge_down_member *member
  *
  * Also pass the members that were alive, with cause HENGE_CAUSE_MISSING and since_ms 0, so that
  * a restart hides no partition. They count as down unless seen within HENGE_MISSING_GRACE_MS.
- * Until then they are in no list, so do not overwrite the saved one during that time.
+ * Until then they are in no list, so do not overwrite the saved one during that time. Set
+ * owns_nothing for those that had weight 0, unless henge_member_is_reduced was true.
  *
  * HENGE_INVALID: a name is empty, or a name or zone is not terminated; nothing was restored.
  * [may block, about a millisecond] */

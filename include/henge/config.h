@@ -317,6 +317,10 @@ struct henge_config {
     uint32_t health_stall_ms;
     /* view_file: where the node publishes its view for other processes: see henge/follower.h. */
     char view_file[HENGE_PATH_BYTES];
+    /* health.dead_warning_s: 0..2592000 (3600). How long a dead member that no longer counts toward
+     * the majority keeps members_down raised. 0: until it is evicted. */
+    uint32_t health_dead_warning_s;
+    uint32_t health_dead_warning_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

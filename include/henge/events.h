@@ -82,7 +82,10 @@ enum henge_event_cause {
     HENGE_CAUSE_FOUND_FAST,
     HENGE_CAUSE_MISSING,     /* down members only: not seen since this node restarted */
     HENGE_CAUSE_NOT_SERVING, /* UPDATED, like the next one: see henge_node_set_serving */
-    HENGE_CAUSE_SERVING
+    HENGE_CAUSE_SERVING,
+    /* RING_CHANGED: every key has the same owners, in the same slots, as in the previous ring. For
+     * example, a router of weight 0 has come or gone, which still changes the fingerprint. */
+    HENGE_CAUSE_SAME_OWNERS
 };
 
 /* An event mask has bit 1 << type set for each selected type. HENGE_EVENTS_ALL is fixed at compile

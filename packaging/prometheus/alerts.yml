@@ -14,7 +14,9 @@ groups:
         annotations: {summary: "{{ $labels.instance }} cannot be scraped"}
 
       - alert: HengeMemberDead
-        expr: max by (job) (henge_members_dead) > 0
+        expr: >-
+          max by (job) (henge_members_dead
+          unless ignoring (name, severity) henge_condition{name="members_down"} == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -52,6 +52,20 @@ def crash(work, node):
         os.kill(int(pid.read()), signal.SIGKILL)
 
 
+def in_bulk(work):
+    for node in "n7", "n8", "n9", "n10":
+        crash(work, node)
+    await_health(work, "n1", 4, ["members_down"])
+    named = on_node(work, "n1", "evict", "n7", "typo", "n8", "n7", "--json")
+    assert named.returncode == 1 and "typo" in named.stderr, named
+    assert json.loads(named.stdout) == {"evicted": ["n7", "n8"], "failed": ["typo"]}, named
+    rest = on_node(work, "n1", "evict", "--dead")
+    assert rest.returncode == 0 and rest.stdout.count("has evicted") == 2, rest
+    for node in "n1", "n2":
+        await_health(work, node, 0, [])
+    assert on_node(work, "n1", "evict", "--dead").stdout == "no member is dead\n"
+
+
 def with_majority(work):
     crash(work, "n6")
     for node in "n1", "n2":
@@ -61,7 +75,7 @@ def with_majority(work):
     for node in "n1", "n2":
         await_health(work, node, 0, [])
     former = json.loads(on_node(work, "n2", "members", "--json").stdout)["former"]
-    assert [(m["name"], m["status"]) for m in former] == [("n6", "EVICTED")], former
+    assert {m["name"]: m["status"] for m in former} == {f"n{i}": "EVICTED" for i in range(6, 11)}
 
 
 def without_majority(work):
@@ -72,6 +86,8 @@ def without_majority(work):
     waited = on_node(work, "n1", "wait", "--stable", "-t", "3")
     assert waited.returncode == 1 and "[no_majority]" in waited.stderr, waited
 
+    refused = on_node(work, "n1", "evict", "--dead")
+    assert refused.returncode == 1 and "add --yes" in refused.stderr, refused
     code, output = on_terminal(work, "\x04", "evict", "n2")  # a script must not be asked
     assert code == 0 and WARNING in output and "[y/N]" not in output, output
     code, output = on_terminal(work, "", "evict", "--yes", "n3")
@@ -86,9 +102,10 @@ def main():
     with tempfile.TemporaryDirectory() as temporary:
         work = f"{temporary}/c"
         try:
-            subprocess.run([HENGE, "cluster", "up", "-n", "6", "--zones", "a", "--preset", "lan",
+            subprocess.run([HENGE, "cluster", "up", "-n", "10", "--zones", "a", "--preset", "lan",
                             "--dir", work, "--", "--dead-shown-s", "1"],
                            check=True, stdout=subprocess.DEVNULL)
+            in_bulk(work)
             with_majority(work)
             without_majority(work)
         finally:

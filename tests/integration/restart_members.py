@@ -14,13 +14,14 @@ from harness.process import logs_on_failure  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
 running = {}
-ADDRESSES = {name: f"127.0.0.1:{free_port()}" for name in ("n1", "n2", "n3")}
+ADDRESSES = {name: f"127.0.0.1:{free_port()}" for name in ("n1", "n2", "n3", "r1", "r2")}
 
 
 def start(work, name):
     running[name] = Daemon(name, work)
     running[name].start("--name", name, "--bind", ADDRESSES[name], "--join", ADDRESSES["n1"],
-                        "--key-file", f"{work}/key", "--data-dir", work)
+                        "--key-file", f"{work}/key", "--data-dir", work,
+                        "--weight", "0" if name.startswith("r") else "1")
 
 
 def crash_all():
@@ -75,6 +76,19 @@ def scenario(work):
     assert running["n1"].henge("evict", "n3", "--json").returncode == 0
     await_value(lambda: health(), (2, 0, []))
     await_value(lambda: saved(work), ["n2"])
+
+    # Routers still own nothing after a restart, whether they were dead or alive before it.
+    start(work, "r1")
+    start(work, "r2")
+    await_value(lambda: saved(work), ["n2", "r1", "r2"])
+    running["r1"].signal(signal.SIGKILL)
+    running.pop("r1").wait()
+    assert running["n2"].henge("leave").returncode == 0
+    await_value(lambda: health(), (2, 1, ["members_down"]))
+    await_value(lambda: saved(work), ["r1", "r2"])
+    crash_all()
+    start(work, "n1")
+    await_value(lambda: health(), (1, 2, ["members_down"]))
 
 
 with tempfile.TemporaryDirectory() as directory:

@@ -26,7 +26,7 @@ static const struct verb verbs[] = {
     {"leave", "", "leave the cluster without stopping the daemon", verb_change},
     {"drain", "", "announce that this node is about to leave", verb_change},
     {"activate", "", "cancel a drain", verb_change},
-    {"evict", "NAME", "remove another member from the cluster", verb_evict},
+    {"evict", "NAME...", "remove other members from the cluster", verb_evict},
     {"set-meta", "KEY=VALUE...", "set or remove this node's metadata", verb_change},
     {"set-weight", "N", "change this node's share of the ring", verb_change},
     {"set-health", "STATE", "report this node as healthy, slow or failing", verb_change},

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "core/record/topology_record.h"
 #include "ring/member_list.h"
+#include <stdlib.h>
 #include <string.h>
 
 static void members_free(struct ring_cache *cache, struct ring_member *members, uint32_t count) {
@@ -73,6 +74,19 @@ void installed_members_release(struct ring_cache *cache, struct installed_member
     }
     slots_release(cache, installed->members, installed->count);
     installed_members_free(cache, installed);
+}
+
+static int compare_name(const void *name, const void *member) {
+    return strcmp(name, ((const struct ring_member *)member)->name);
+}
+
+bool installed_members_has_owner(const struct installed_members *installed, const char *name) {
+    if (installed->count == 0) {
+        return false;
+    }
+    const struct ring_member *member =
+        bsearch(name, installed->members, installed->count, sizeof(*member), compare_name);
+    return member != NULL && installed_member_is_owner(member);
 }
 
 bool installed_members_get(const struct installed_members *installed, uint32_t index,

@@ -39,6 +39,13 @@ void installed_members_release(struct ring_cache *cache, struct installed_member
 /* Frees one that holds no slots. */
 void installed_members_free(struct ring_cache *cache, struct installed_members *installed);
 
+static inline bool installed_member_is_owner(const struct ring_member *member) {
+    return member->weight != 0 && ring_has_state(HENGE_RING_CURRENT, member->ring_state);
+}
+
+/* Returns whether the member with this name owns keys in the current ring. O(log members). */
+bool installed_members_has_owner(const struct installed_members *installed, const char *name);
+
 /* Returns the member at `index` as it appears in one of the two rings of `role`, or of all roles if
  * that is NULL. Returns false if it is not in that ring. */
 bool installed_members_get(const struct installed_members *installed, uint32_t index,

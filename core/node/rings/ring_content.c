@@ -66,8 +66,13 @@ static uint64_t hash_in(const struct ring_content *content, struct record *recor
 static void content_add(struct ring_content *content, uint64_t hash, uint64_t name_hash,
                         uint32_t slot, uint64_t points) {
     content->sum += hash;
-    content->slots_sum +=
+    const uint64_t slot_hash =
         slot != HENGE_NO_SLOT ? hash64_pair(name_hash, slot) : 0; /* no slot without readers */
+    content->slots_sum += slot_hash;
+    if (points > 0 || MUTANT(ROUTER_CHANGES_OWNERS)) {
+        content->owners.members += hash;
+        content->owners.slots += slot_hash;
+    }
     content->points += points;
     content->count++;
 }
@@ -96,6 +101,7 @@ static void members_add(const struct ring_source *source, const struct live_sums
     if (sums != NULL && is_summed(table, content)) {
         content->is_steady = false;
         content->sum = sums->hashes;
+        content->owners.members = sums->owners;
         content->points = sums->points;
         content->count = (size_t)sums->count;
         slots = 1; /* this node itself */
@@ -142,7 +148,9 @@ static void content_sum(const struct ring_source *source, const struct live_sums
     if (content->is_too_large) {
         content->slots_sum = content->sum = 0;
         content->count = 0;
+        content->owners = (struct owners_digest){0};
     }
+    content->owners.members = ring_fingerprint_of_sum(&parameters, content->owners.members, 0);
     content->fingerprint = ring_fingerprint_of_sum(&parameters, content->sum, content->count);
     content->slots_sum += parameters.is_compact; /* compact and full rings must not share a table */
 }
@@ -172,11 +180,13 @@ static size_t installed_gather(const struct installed_members *installed,
 
 size_t ring_content_gather(const struct ring_source *source, const struct ring_content *content,
                            struct ring_member *members_out) {
+    if (content->is_too_large) {
+        return 0;
+    }
     if (source->installed != NULL) {
         return installed_gather(source->installed, content, members_out);
     }
-    const size_t all =
-        content->is_too_large ? 0 : ring_source_gather_table(source, content->which, members_out);
+    const size_t all = ring_source_gather_table(source, content->which, members_out);
     size_t count = 0;
     for (size_t i = 0; i < all; i++) {
         if (is_of_role(content, members_out[i].role)) {
@@ -191,7 +201,9 @@ size_t ring_content_gather(const struct ring_source *source, const struct ring_c
 static void live_sums_add(struct live_sums *sums, struct record *record, uint32_t slot,
                           int64_t times) {
     if (ring_has_state(HENGE_RING_CURRENT, record->ring_state)) {
-        sums->hashes += (uint64_t)times * ring_hash_of_record(record, slot);
+        const uint64_t hashes = (uint64_t)times * ring_hash_of_record(record, slot);
+        sums->hashes += hashes;
+        sums->owners += record->vnodes * record->weight > 0 ? hashes : 0;
         sums->points += (uint64_t)times * record->vnodes * record->weight;
         sums->count += (uint64_t)times;
     }
@@ -223,4 +235,5 @@ void live_sums_verify(const struct live_sums *sums, const struct table *table) {
     ASSERT(sums->count == expected.count);
     ASSERT(sums->points == expected.points);
     ASSERT(sums->hashes == expected.hashes);
+    ASSERT(sums->owners == expected.owners);
 }

@@ -30,6 +30,12 @@ struct ring_source {
  * readers a scan of its table. */
 struct live_sums {
     uint64_t hashes, points, count;
+    uint64_t owners; /* like `hashes`, for those that own keys */
+};
+
+/* Like a ring's fingerprint and slots_sum, but without the members that own nothing. */
+struct owners_digest {
+    uint64_t members, slots;
 };
 
 /* A summary of a ring's members. A table with the same sums has the same members. */
@@ -39,6 +45,7 @@ struct ring_content {
     uint64_t sum; /* of the hash of each member */
     uint64_t fingerprint;
     uint64_t slots_sum; /* of the slot of each member, which is not in the fingerprint */
+    struct owners_digest owners;
     uint64_t points;
     size_t count;
     bool is_steady;    /* all members are known to be ACTIVE, so the next ring is the same */

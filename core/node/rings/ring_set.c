@@ -56,21 +56,31 @@ void ring_set_deinit(struct ring_set *set) {
 
 /* The identity of the current ring. */
 
-static uint64_t installed_version(const struct ring_source *source) {
-    return source->installed != NULL ? source->installed->version : 0;
+/* The empty ring that stands in for a refused one must not claim to be the installed ring. */
+static struct installed_members *installed_of(const struct ring_source *source,
+                                              const struct ring_content *content) {
+    return content->is_too_large ? NULL : source->installed;
+}
+
+static uint64_t installed_version(const struct ring_source *source,
+                                  const struct ring_content *content) {
+    const struct installed_members *installed = installed_of(source, content);
+    return installed != NULL ? installed->version : 0;
 }
 
 static bool has_identity(const struct ring_set *set, const struct ring_source *source,
                          const struct ring_content *content) {
     return set->version != 0 && set->fingerprint == content->fingerprint &&
-           set->installed_version == installed_version(source);
+           set->installed_version == installed_version(source, content);
 }
 
 static void advance_identity(struct ring_set *set, const struct ring_source *source,
                              const struct ring_content *content) {
     set->version++;
+    set->has_same_owners = set->owners.members == content->owners.members;
+    set->owners.members = content->owners.members;
     set->fingerprint = content->fingerprint;
-    set->installed_version = installed_version(source);
+    set->installed_version = installed_version(source, content);
 }
 
 void ring_set_advance(struct ring_set *set, const struct ring_source *source) {
@@ -123,8 +133,8 @@ static bool build(struct ring_set *set, const struct ring_source *source,
         return false;
     }
     table->members_fingerprint = source->table->fingerprint;
-    struct shared_ring *built =
-        shared_ring_create(set->memory, set->cache, table, &parameters, source->installed);
+    struct shared_ring *built = shared_ring_create(set->memory, set->cache, table, &parameters,
+                                                   installed_of(source, content));
     if (built == NULL) {
         return false;
     }
@@ -159,12 +169,15 @@ static bool rebuild_current(struct ring_set *set, const struct ring_source *sour
     /* The first ring that is built may keep its version. A later one needs a new version even if
      * only its slots differ, because applications cache slots by ring version. */
     const bool is_new = set->current != NULL || !has_identity(set, source, now);
+    const bool has_same_slots = set->current == NULL || set->owners.slots == now->owners.slots;
     if (!build(set, source, now, set->version + is_new, &set->current)) {
         return false;
     }
     if (is_new) {
         advance_identity(set, source, now);
+        set->has_same_owners &= has_same_slots;
     }
+    set->owners.slots = now->owners.slots;
     return true;
 }
 

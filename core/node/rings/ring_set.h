@@ -42,6 +42,8 @@ struct ring_set {
     uint64_t version; /* 0 before the first */
     uint64_t fingerprint;
     uint64_t installed_version; /* 0: it follows the membership */
+    struct owners_digest owners;
+    bool has_same_owners; /* as the previous version */
 };
 
 /* `roles` is a comma-separated list, or NULL. Returns false if out of memory, after which

@@ -49,3 +49,35 @@ henge_unit_test(test_conditions TIER quick
     SOURCES test_application_conditions.c test_conditions.c
         ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+henge_unit_test(test_majority TIER ci
+    SOURCES test_majority.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation)
+
+# With each of these mutants of base/mutant.h, the named case must fail.
+if(HENGE_SANITIZE STREQUAL "")
+    henge_test_program(majority_mutants test_majority.c
+        ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
+    henge_link_mutants(majority_mutants runtime node)
+    target_compile_definitions(majority_mutants PRIVATE HENGE_MUTANTS=1)
+    target_link_libraries(majority_mutants PRIVATE messenger simulation PkgConfig::CRITERION)
+    set_target_properties(majority_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+
+    function(majority_finds mutant case)
+        henge_mutant_test(majority ${mutant} majority/${case})
+    endfunction()
+
+    majority_finds(MAJORITY_COUNTS_ROUTERS live_routers)
+    majority_finds(MAJORITY_IGNORES_INSTALLED an_installed_ring)
+    majority_finds(MAJORITY_NEEDS_OWNERS without_owners)
+    majority_finds(ROUTER_CHANGES_OWNERS ring_events)
+    majority_finds(LATE_SUCCESSOR_IGNORED successors_start_after)
+    majority_finds(EARLY_SUCCESSOR_IGNORED successors_start_before)
+    majority_finds(REPLACED_WITHOUT_SUCCESSOR waiting)
+    majority_finds(REPLACED_IN_MINORITY a_minority)
+    majority_finds(REPLACED_IMMEDIATELY a_spreading_failure)
+    majority_finds(REPLACED_DURING_DELAY an_owner_counts)
+    majority_finds(REPLACED_BY_RESTART a_restart)
+    majority_finds(DEAD_WARNING_ENDLESS dead_routers)
+    majority_finds(DEAD_OWNER_EXPIRES waiting)
+    majority_finds(ROUTERS_DISPLACE_OWNERS a_full_list)
+endif()

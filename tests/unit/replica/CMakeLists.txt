@@ -28,15 +28,9 @@ if(HENGE_SANITIZE STREQUAL "")
     endforeach()
     target_link_libraries(replica_mutants PRIVATE mutant_replica PkgConfig::CRITERION)
     set_target_properties(replica_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/base/mutant.h)
-    file(STRINGS ${PROJECT_SOURCE_DIR}/base/mutant.h mutants REGEX "^    MUTANT_")
 
     function(replica_finds mutant case)
-        string(TOLOWER replica_finds_${mutant} name)
-        list(FIND mutants "    MUTANT_${mutant}," number)
-        henge_sim_test(${name} TIER ci PROGRAM replica_mutants ARGUMENTS --filter ${case}*)
-        set_tests_properties(${name} PROPERTIES ENVIRONMENT PLANTED_MUTANT=${number}
-            PASS_REGULAR_EXPRESSION "Failing: 1 . Crashing: 0")
+        henge_mutant_test(replica ${mutant} ${case})
     endfunction()
 
     replica_finds(CANCELLATIONS_IGNORED flow/overload_by_clients_that_cancel)

@@ -47,6 +47,7 @@ static const struct number_key {
     {"health.failing_percent", 0, 100, 0},
     {"health.members_percent", 0, 50, 25},
     {"health.slow_ms", 0, 60000, 100},
+    {"health.dead_warning_s", 0, 2592000, 3600},
     {"health.stall_ms", 0, 600000, 0},
     {"topology.out_after_s", 0, 2592000, 600},
     {"topology.replicas", 1, 8, 3},

@@ -200,6 +200,26 @@ Test(gossip_installed_apart, a_node_without_readers_counts_the_same) {
     cr_expect_eq(fingerprints[0], fingerprints[1]);
 }
 
+Test(gossip_installed_apart, the_first_reader_does_not_build_one_that_is_too_large) {
+    const struct record_fields self = fields_of("a", GENERATION, 1000);
+    struct gossip_node_settings settings = world_settings(&self);
+    const struct henge_ring_member members[] = {owner("x", HENGE_RING_ACTIVE),
+                                                owner("y", HENGE_RING_ACTIVE)};
+    settings.is_unread = true;
+    settings.ring_points_max = 15;
+    world_begin_as(&settings);
+    cr_assert_eq(install(1, members, 2), HENGE_OK);
+    cr_assert(gossip_node_read(world.node, world.now_ns));
+    cr_expect(ring_set_is_refused(&world.node->rings));
+    cr_expect_eq(henge_ring_points_count(current()), 0);
+    cr_expect_eq(henge_ring_fingerprint(current()), world.node->rings.fingerprint);
+    cr_expect_eq(henge_view_installed_version(view()), 0);
+    cr_assert_eq(install(2, members, 1), HENGE_OK);
+    cr_expect_eq(henge_ring_fingerprint(current()), fingerprint_of(members, 1));
+    cr_expect_eq(henge_view_installed_version(view()), 2);
+    world_end();
+}
+
 Test(gossip_installed_apart, the_rings_of_roles_follow_it) {
     const struct record_fields self = fields_of("a", GENERATION, 1000);
     struct gossip_node_settings settings = world_settings(&self);

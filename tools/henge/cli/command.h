@@ -59,6 +59,9 @@ json_t *command_addressed(json_t *request, unsigned timeout_ms);
 
 enum { COMMAND_ASK_MS = 10000 }; /* for requests that the daemon answers immediately */
 
+/* A join may take 60 s, and requests of others may be before it in the daemon's queue. */
+enum { COMMAND_CHANGE_MS = 90000 };
+
 /* Sends the request, which it takes over, and returns the reply without its "ok". NULL after an
  * error message. */
 json_t *command_ask(json_t *request, unsigned timeout_ms);

@@ -7,9 +7,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* A join may take 60 s, and requests of others may be before it in the daemon's queue. */
-enum { CHANGE_TIMEOUT_MS = 90000 };
-
 json_t *command_request(const char *verb) {
     json_t *request = json_object();
     json_put_text(request, "verb", verb);
@@ -20,7 +17,7 @@ json_t *command_addressed(json_t *request, unsigned timeout_ms) {
     if (common_options.member == NULL) {
         return request;
     }
-    const unsigned all_ms = timeout_ms < CHANGE_TIMEOUT_MS ? timeout_ms : CHANGE_TIMEOUT_MS;
+    const unsigned all_ms = timeout_ms < COMMAND_CHANGE_MS ? timeout_ms : COMMAND_CHANGE_MS;
     json_t *outer = command_request("on");
     json_put_text(outer, "member", common_options.member);
     json_put(outer, "request", request);
@@ -96,7 +93,7 @@ static const char *managed_remark(const char *verb) {
 
 int command_ask_for_change(json_t *request, const char *done) {
     const char *remark = managed_remark(json_text(request, "verb", ""));
-    json_t *reply = command_ask(request, CHANGE_TIMEOUT_MS);
+    json_t *reply = command_ask(request, COMMAND_CHANGE_MS);
     if (reply == NULL) {
         return COMMAND_FAILURE;
     }

@@ -1,4 +1,4 @@
-/* evict.c - `henge evict`: removes a member from the cluster, after a warning if this node may be
+/* evict.c - `henge evict`: removes members from the cluster, after a warning if this node may be
  * on the minority side of a partition. */
 #include "admin/common/health.h"
 #include "admin/common/json_tools.h"
@@ -8,29 +8,64 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { OPTION_DEAD = 0x200 };
+
+struct eviction {
+    json_t *names; /* an object that serves as an ordered set */
+    bool takes_dead, is_confirmed;
+};
+
 static error_t evict_parse(int key, char *argument, // NOLINT(readability-non-const-parameter)
                            struct argp_state *state) {
-    const char **name = state->input;
+    struct eviction *eviction = state->input;
     switch (key) {
     case 'y':
+        eviction->is_confirmed = true;
+        return 0;
+    case OPTION_DEAD:
+        eviction->takes_dead = true;
         return 0;
     case ARGP_KEY_ARG:
-        if (*name != NULL) {
-            argp_error(state, "unexpected argument \"%s\": evict one member at a time", argument);
+        if (json_object_set_new(eviction->names, argument, json_true()) != 0) {
+            argp_error(state, "the name is not valid UTF-8");
         }
-        *name = argument;
         return 0;
-    case ARGP_KEY_NO_ARGS:
-        argp_error(state, "missing member: henge evict NAME");
+    case ARGP_KEY_END:
+        if (eviction->takes_dead == (json_object_size(eviction->names) > 0)) {
+            argp_error(state, "%s",
+                       eviction->takes_dead ? "give either names or --dead, not both"
+                                            : "missing member: henge evict NAME");
+        }
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
+static void add_dead(json_t *names, const json_t *members) {
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        if (strcmp(json_text(member, "status", ""), "DEAD") == 0) {
+            json_put_bool(names, json_text(member, "name", ""), true);
+        }
+    }
+}
+
+/* Returns false if the daemon does not reply. */
+static bool find_dead(json_t *names) {
+    json_t *reply = command_ask(command_request("members"), COMMAND_ASK_MS);
+    if (reply == NULL) {
+        return false;
+    }
+    add_dead(names, json_object_get(reply, "members"));
+    add_dead(names, json_object_get(reply, "former"));
+    json_decref(reply);
+    return true;
+}
+
 /* Warns if the node lacks a majority, but does not ask: a script that has a terminal would wait for
- * the answer forever. Returns false if the daemon does not reply. */
-static bool warn_of_minority(const char *name) {
+ * the answer forever. Returns whether to go on. */
+static bool check_majority(const struct eviction *eviction, const char *subject) {
     json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
     if (info == NULL) {
         return false;
@@ -42,41 +77,88 @@ static bool warn_of_minority(const char *name) {
         (void)command_fail("warning: %s cannot reach a majority of the cluster. If the network is "
                            "partitioned, %s may be healthy, and this eviction will remove it when "
                            "the partition heals.",
-                           json_text(info, "name", "this node"), name);
+                           json_text(info, "name", "this node"), subject);
     }
     json_decref(conditions);
     json_decref(info);
+    if (is_minority && eviction->takes_dead && !eviction->is_confirmed) {
+        (void)command_fail("no member was evicted; add --yes if none of the dead will return");
+        return false;
+    }
     return true;
+}
+
+static json_t *request_for(const char *name) {
+    json_t *request = command_request("evict");
+    json_put_text(request, "name", name);
+    return request;
+}
+
+/* One failure does not stop the other evictions. */
+static int evict_many(const struct eviction *eviction) {
+    json_t *evicted = json_array(), *failed = json_array(), *unused;
+    const char *name;
+    bool is_managed = false;
+    json_object_foreach(eviction->names, name, unused) {
+        json_t *request = request_for(name);
+        json_put_bool(request, "if_dead", eviction->takes_dead);
+        json_t *reply = command_ask(request, COMMAND_CHANGE_MS);
+        json_append_text(reply != NULL ? evicted : failed, name);
+        is_managed |= json_number(reply, "epoch", 0) != 0;
+        if (reply != NULL && !common_options.as_json) {
+            printf("%s has evicted %s\n", json_text(reply, "name", "?"), name);
+        }
+        json_decref(reply);
+    }
+    bool has_failed = json_array_size(failed) > 0;
+    json_t *document = json_pack("{soso}", "evicted", evicted, "failed", failed);
+    if (common_options.as_json) {
+        has_failed |= command_print_json(document) != COMMAND_OK;
+    } else if (json_object_size(eviction->names) == 0) {
+        puts("no member is dead");
+    } else if (is_managed) {
+        puts("managed topology: evictions move no ranges; 'henge topology out NAME' does");
+    }
+    json_decref(document);
+    return has_failed ? COMMAND_FAILURE : COMMAND_OK;
+}
+
+static int evict(const struct eviction *eviction) {
+    if (json_object_size(eviction->names) == 1) {
+        const char *name = json_object_iter_key(json_object_iter(eviction->names));
+        char done[128];
+        snprintf(done, sizeof(done), "has evicted %.63s", name);
+        return check_majority(eviction, name) ? command_ask_for_change(request_for(name), done)
+                                              : COMMAND_FAILURE;
+    }
+    if (eviction->takes_dead && !find_dead(eviction->names)) {
+        return COMMAND_FAILURE;
+    }
+    return check_majority(eviction, "a member that seems dead") ? evict_many(eviction)
+                                                                : COMMAND_FAILURE;
 }
 
 int verb_evict(int argc, char **argv) {
     static const struct argp_option list[] = {
-        {"yes", 'y', NULL, 0, "Has no effect: the command never asks for confirmation", 0}, {0}};
+        {"dead", OPTION_DEAD, NULL, 0, "Evict every member that 'henge members' reports as dead",
+         0},
+        {"yes", 'y', NULL, 0, "Allow --dead on a node that cannot reach a majority", 0},
+        {0}};
     static const struct argp argp = {
         .options = list,
         .parser = evict_parse,
-        .args_doc = "NAME",
+        .args_doc = "[NAME...]",
         .doc =
-            "Removes another member, dead or alive, from the cluster.\v"
-            "If the member is alive, its daemon keeps running outside the cluster until "
+            "Removes other members, dead or alive, from the cluster.\v"
+            "If a member is alive, its daemon keeps running outside the cluster until "
             "'henge join' is run there, or rejoins automatically if rejoin_after_eviction is "
             "set. If this node cannot reach a majority, the command prints a warning. "
-            "Under a managed topology, the member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
+            "If one eviction fails, the others are still made, and the exit code is 1. "
+            "Under a managed topology, a member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
         .children = common_options_child};
-    const char *member = NULL;
-    command_parse(&argp, argc, argv, (void *)&member);
-    json_t *name = json_string(member);
-    if (name == NULL) {
-        (void)command_fail("the name is not valid UTF-8");
-        return COMMAND_USAGE;
-    }
-    if (!warn_of_minority(member)) {
-        json_decref(name);
-        return COMMAND_FAILURE;
-    }
-    char done[128];
-    json_t *request = command_request("evict");
-    json_put(request, "name", name);
-    snprintf(done, sizeof(done), "has evicted %.63s", member);
-    return command_ask_for_change(request, done);
+    struct eviction eviction = {.names = json_object()};
+    command_parse(&argp, argc, argv, &eviction);
+    const int code = evict(&eviction);
+    json_decref(eviction.names);
+    return code;
 }
