@@ -4,7 +4,8 @@ henge_room(runtime
         api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
         api/node_maintain.c api/reader.c api/reconfigure.c api/runtime.c api/runtime_parts.c
-        api/primary.c api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
+        api/ffi.c api/primary.c
+        api/routing.c api/runtime_tables.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c

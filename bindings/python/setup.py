@@ -1,4 +1,4 @@
-"""Builds libhenge with CMake from the enclosing repository, and bundles it next to henge.py.
+"""Builds libhenge with CMake from the enclosing repository, and bundles it next to the package.
 
 With HENGE_USE_SYSTEM=1, or without the C sources, the package uses an installed libhenge instead.
 """
@@ -44,6 +44,6 @@ class BuildLibrary(build_ext):
 
 has_sources = (ROOT / "include/henge/henge.h").exists()
 is_bundled = has_sources and os.environ.get("HENGE_USE_SYSTEM") != "1"
-setup(py_modules=["henge", "henge_admin"],
+setup(packages=["henge"], py_modules=["henge_admin"],
       ext_modules=[Extension("_libhenge", sources=[])] if is_bundled else [],
       cmdclass={"build_ext": BuildLibrary})

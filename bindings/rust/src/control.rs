@@ -39,7 +39,7 @@ impl Member<'_> {
     }
 }
 
-fn check(action: &str, status: u32) -> Result<(), Error> {
+pub(crate) fn check(action: &str, status: u32) -> Result<(), Error> {
     explained(|_| status, OK).map_err(|error| Error(format!("cannot {action}: {error}")))
 }
 

@@ -20,7 +20,7 @@
 use std::ffi::{CStr, CString};
 use std::os::raw::c_char;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::{fmt, marker::PhantomData, mem::MaybeUninit, net::SocketAddr, ptr};
+use std::{fmt, marker::PhantomData, mem::MaybeUninit, net::SocketAddr, ptr, sync::Arc};
 use sys::*;
 
 #[cfg(feature = "admin")]
@@ -30,6 +30,9 @@ mod callback;
 mod config;
 mod control;
 mod events;
+mod follower;
+mod health;
+mod installed;
 #[cfg(feature = "replica")]
 pub mod replica;
 mod routing;
@@ -44,7 +47,10 @@ pub mod sys;
 
 pub use control::{RingState, Severity};
 pub use events::{Event, EventKind, Events};
-pub use routing::{Endpoint, Owner, Route};
+pub use follower::{Follower, Publisher};
+pub use health::{Condition, Health, Watchdog};
+pub use installed::RingMember;
+pub use routing::{key_hash, Endpoint, Owner, Route};
 
 const OK: u32 = HENGE_OK;
 const TIMEOUT: u32 = HENGE_TIMEOUT;
@@ -142,17 +148,27 @@ impl Node {
         Ok(Node(node))
     }
 
-    /// A reader for one thread.
+    /// A reader for one thread. It borrows the node, so use [`Node::owned_reader`] with `thread::spawn`.
     pub fn reader(&self) -> Result<Reader<'_>, Error> {
+        self.create_reader(None)
+    }
+
+    /// A reader that keeps the node running, so that it can move into a spawned thread or task.
+    pub fn owned_reader(self: &Arc<Self>) -> Result<Reader<'static>, Error> {
+        self.create_reader(Some(Arc::clone(self)))
+    }
+
+    /// Without an owner, `'node` must be a borrow of this node.
+    fn create_reader<'node>(&self, owner: Option<Arc<Node>>) -> Result<Reader<'node>, Error> {
         let mut reader = ptr::null_mut();
         explained(|_| unsafe { henge_reader_create(self.0, b"rust\0".as_ptr().cast(), &mut reader) }, OK)?;
-        Ok(Reader { raw: reader, is_in_section: AtomicBool::new(false), node: PhantomData })
+        Ok(Reader { raw: reader, is_in_section: AtomicBool::new(false), node: PhantomData, _owner: owner })
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // SAFETY: readers borrow the node, so there are none.
+        // SAFETY: readers borrow or share the node, so there are none.
         unsafe { henge_close(self.0, 1000) }
     }
 }
@@ -162,6 +178,7 @@ pub struct Reader<'node> {
     raw: *mut henge_reader,
     is_in_section: AtomicBool, // a Cell would cost Reader and Section their unwind safety
     node: PhantomData<&'node Node>,
+    _owner: Option<Arc<Node>>, // dropped after `raw` has been destroyed
 }
 
 // SAFETY: one thread at a time may use a reader, and it need not be the same.
@@ -175,7 +192,7 @@ impl Reader<'_> {
         // SAFETY: the mutable borrow keeps sections of one reader apart.
         unsafe { henge_reader_begin(self.raw, &mut view) };
         self.is_in_section.store(true, Relaxed);
-        Section { reader: self.raw, view, is_open: &self.is_in_section }
+        Section { view, reader: Some((self.raw, &self.is_in_section)) }
     }
 
     /// Safe code can skip the destructor of a `Section`, for example with `mem::forget`.
@@ -196,9 +213,8 @@ impl Drop for Reader<'_> {
 
 /// The members and the ring at one moment.
 pub struct Section<'reader> {
-    reader: *mut henge_reader,
     view: *const henge_view,
-    is_open: &'reader AtomicBool,
+    reader: Option<(*mut henge_reader, &'reader AtomicBool)>, // with its is_in_section; a follower has none
 }
 
 impl Section<'_> {
@@ -209,18 +225,28 @@ impl Section<'_> {
     }
 
     pub fn owner(&self, key: &[u8]) -> Option<Member<'_>> {
+        self.owner_of_hash(key_hash(key))
+    }
+
+    /// Like [`Section::owner`], for a hash.
+    pub fn owner_of_hash(&self, hash: u64) -> Option<Member<'_>> {
         // SAFETY: the section is open; a slot that no member has is an ordinary result.
         unsafe {
-            let slot = henge_ring_owner_hash(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr().cast(), key.len()));
+            let slot = henge_ring_owner_hash(henge_view_ring(self.view, 0), hash);
             self.found(|member| henge_members_by_slot(self.view, slot, member))
         }
     }
 
     /// The first owners of a key, in order: fewer than `count` if there are fewer members.
     pub fn owners(&self, key: &[u8], count: usize) -> impl Iterator<Item = Member<'_>> {
+        self.owners_of_hash(key_hash(key), count)
+    }
+
+    /// Like [`Section::owners`], for a hash.
+    pub fn owners_of_hash(&self, hash: u64, count: usize) -> impl Iterator<Item = Member<'_>> {
         let mut slots = [0; OWNERS_MAX];
         let found = unsafe {
-            henge_ring_walk(henge_view_ring(self.view, 0), henge_ring_hash(key.as_ptr().cast(), key.len()), count.min(OWNERS_MAX), slots.as_mut_ptr())
+            henge_ring_walk(henge_view_ring(self.view, 0), hash, count.min(OWNERS_MAX), slots.as_mut_ptr())
         };
         (0..found).filter_map(move |i| self.found(|member| unsafe { henge_members_by_slot(self.view, slots[i].into(), member) }))
     }
@@ -238,8 +264,10 @@ impl Section<'_> {
 
 impl Drop for Section<'_> {
     fn drop(&mut self) {
-        self.is_open.store(false, Relaxed);
-        unsafe { henge_reader_end(self.reader) }
+        if let Some((reader, is_in_section)) = self.reader {
+            is_in_section.store(false, Relaxed);
+            unsafe { henge_reader_end(reader) }
+        }
     }
 }
 

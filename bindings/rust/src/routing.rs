@@ -12,6 +12,10 @@ const BATCH_KEYS: usize = 32;
 pub struct Endpoint(henge_endpoint);
 
 impl Endpoint {
+    fn if_found(raw: henge_endpoint) -> Option<Self> {
+        (raw.id != 0).then_some(Endpoint(raw))
+    }
+
     /// Changes when the member restarts or moves, or its slot is reused. Store it with a connection, and reconnect if
     /// it differs.
     pub fn id(&self) -> u64 {
@@ -34,7 +38,7 @@ impl Endpoint {
 pub struct Owner {
     /// For [`Section::endpoint`] and [`Section::member`].
     pub slot: u16,
-    /// Whether the member was alive when the route was computed.
+    /// Whether the member was alive and serving, or just alive if no live owner was serving.
     pub is_up: bool,
 }
 
@@ -67,7 +71,8 @@ impl Route {
 type BatchLookup<T> =
     unsafe extern "C" fn(*const henge_view, *const u64, usize, usize, *mut T) -> henge_status;
 
-fn hash(key: &[u8]) -> u64 {
+/// The hash by which a key is placed: 64-bit XXH3. A hash of your own must also use all 64 bits.
+pub fn key_hash(key: &[u8]) -> u64 {
     // SAFETY: the pointer and the length are those of a slice.
     unsafe { henge_ring_hash(key.as_ptr().cast(), key.len()) }
 }
@@ -94,12 +99,17 @@ impl Section<'_> {
         self.found(|member| unsafe { henge_members_by_slot(self.view, slot.into(), member) })
     }
 
-    /// The first of a key's `replicas` owners that is up. Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
+    /// The first of a key's `replicas` owners that is up and serving. Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
     pub fn locate(&self, key: &[u8], replicas: usize) -> Option<Endpoint> {
+        self.locate_hash(key_hash(key), replicas)
+    }
+
+    /// Like [`Section::locate`], for a hash.
+    pub fn locate_hash(&self, hash: u64, replicas: usize) -> Option<Endpoint> {
         check_replicas(replicas);
         let mut found = henge_endpoint::default();
         // SAFETY: the section is open.
-        (unsafe { henge_view_locate(self.view, hash(key), replicas, &mut found) } == OK)
+        (unsafe { henge_view_locate(self.view, hash, replicas, &mut found) } == OK)
             .then_some(Endpoint(found))
     }
 
@@ -109,8 +119,18 @@ impl Section<'_> {
         keys: &'a [K],
         replicas: usize,
     ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
-        self.in_batches(keys, replicas, henge_view_locate_many)
-            .map(|found| (found.id != 0).then_some(Endpoint(found)))
+        self.in_batches(keys, |key| key_hash(key.as_ref()), replicas, henge_view_locate_many)
+            .map(Endpoint::if_found)
+    }
+
+    /// Like [`Section::locate_many`], for hashes.
+    pub fn locate_hashes<'a>(
+        &'a self,
+        hashes: &'a [u64],
+        replicas: usize,
+    ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
+        self.in_batches(hashes, |hash| *hash, replicas, henge_view_locate_many)
+            .map(Endpoint::if_found)
     }
 
     /// The route of each key, which has no owners if the ring is empty. Panics as [`Section::locate`] does.
@@ -119,12 +139,23 @@ impl Section<'_> {
         keys: &'a [K],
         replicas: usize,
     ) -> impl Iterator<Item = Route> + 'a {
-        self.in_batches(keys, replicas, henge_view_route_many).map(Route)
+        self.in_batches(keys, |key| key_hash(key.as_ref()), replicas, henge_view_route_many)
+            .map(Route)
     }
 
-    fn in_batches<'a, K: AsRef<[u8]>, T: Copy + Default + 'a>(
+    /// Like [`Section::route_many`], for hashes.
+    pub fn route_hashes<'a>(
+        &'a self,
+        hashes: &'a [u64],
+        replicas: usize,
+    ) -> impl Iterator<Item = Route> + 'a {
+        self.in_batches(hashes, |hash| *hash, replicas, henge_view_route_many).map(Route)
+    }
+
+    fn in_batches<'a, K, T: Copy + Default + 'a>(
         &'a self,
         keys: &'a [K],
+        hash: impl Fn(&K) -> u64 + 'a,
         replicas: usize,
         look_up: BatchLookup<T>,
     ) -> impl Iterator<Item = T> + 'a {
@@ -134,7 +165,7 @@ impl Section<'_> {
             let mut hashes = [0; BATCH_KEYS];
             let mut results = [T::default(); BATCH_KEYS];
             for (hashed, key) in hashes.iter_mut().zip(batch) {
-                *hashed = hash(key.as_ref());
+                *hashed = hash(key);
             }
             // SAFETY: the iterator borrows the section, and both arrays hold a batch. The call fails only for an empty
             // ring, and then leaves the results zeroed.

@@ -1,18 +1,23 @@
 //! Two nodes on loopback: one changes, and the other observes it.
 
 use henge::{Config, Error, Event, EventKind, Events, Node, Preset, RingState};
+use henge::{Follower, Health, Publisher, RingMember, Section, Severity};
 use std::time::{Duration, Instant};
+use std::{fs, sync::Arc, thread};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn open(name: &str, seed: Option<&Node>) -> Result<Node, Error> {
-    let mut config = Config::new(Preset::Local);
+    open_with(&mut Config::new(Preset::Local), name, seed)
+}
+
+fn open_with(config: &mut Config, name: &str, seed: Option<&Node>) -> Result<Node, Error> {
     config.set("name", name)?.set("bind", "127.0.0.1:0")?.set("insecure", "yes")?;
     if let Some(seed) = seed {
         let address = seed.reader()?.section().members().next().unwrap().address();
         config.set("join", &address.to_string())?;
     }
-    Node::open(&config, 60_000)
+    Node::open(config, 60_000)
 }
 
 /// Consumes events until one satisfies the condition.
@@ -118,5 +123,120 @@ fn bad_metadata_is_rejected() -> Result<(), Error> {
     let error = node.set_metadata("disk", &"x".repeat(2000)).unwrap_err();
     assert!(error.to_string().contains("\"disk\""), "{error}");
     assert!(node.set_metadata("disk", "a\0b").is_err());
+    Ok(())
+}
+
+fn until(mut condition: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < PATIENCE);
+        thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// The first live owner of each of 100 keys, as a string of their one-letter names.
+fn servers(view: &Section<'_>) -> String {
+    let name = |key| Some(view.member(view.locate(&[key], 2)?.slot())?.name());
+    (0..100).map(|key| name(key).unwrap_or("-")).collect()
+}
+
+#[test]
+fn an_owned_reader_moves_into_a_thread_and_keeps_its_node() -> Result<(), Error> {
+    let node = Arc::new(open("a", None)?);
+    let (mut reader, watchdog) = (node.owned_reader()?, node.owned_watchdog()?);
+    let weak = Arc::downgrade(&node);
+    drop(node);
+    let worker = thread::spawn(move || {
+        watchdog.progress();
+        drop(watchdog);
+        servers(&reader.section())
+    });
+    assert_eq!(worker.join().unwrap(), "a".repeat(100));
+    assert!(weak.upgrade().is_none());
+    Ok(())
+}
+
+#[test]
+fn an_installed_ring_is_looked_up_by_hash() -> Result<(), Error> {
+    let node = open("a", None)?;
+    let mut reader = node.reader()?;
+    let own = reader.section().members().next().unwrap().ring_member();
+    let ring = [own, RingMember { weight: 2, ..RingMember::new("absent") }];
+    assert!(node.install_ring(7, &ring)? && !node.install_ring(6, &ring)?);
+    assert!(node.install_ring(7, &ring[..1]).is_err());
+    assert!(node.install_ring(8, &[RingMember::new("a\0")]).is_err());
+
+    let view = reader.section();
+    let hashes: Vec<_> = (0..100).map(|key| henge::key_hash(&[key])).collect();
+    let is_own: Vec<_> = (0..100).map(|key| view.locate(&[key], 1).is_some()).collect();
+    assert!(view.installed_version() == 7 && is_own.contains(&true) && is_own.contains(&false));
+    assert!(view.locate_hashes(&hashes, 1).map(|found| found.is_some()).eq(is_own.clone()));
+    for (i, route) in view.route_hashes(&hashes, 2).enumerate() {
+        assert!(route.owners().map(|owner| owner.is_up).eq([is_own[i], !is_own[i]]));
+        assert_eq!(view.locate_hash(hashes[i], 1).is_some(), is_own[i]);
+        assert_eq!(view.owners_of_hash(hashes[i], 1).count() == 1, is_own[i]);
+    }
+    drop(view);
+    assert!(node.install_ring(8, &[])?);
+    assert_eq!(reader.section().installed_version(), 0);
+    Ok(())
+}
+
+#[test]
+fn health_reaches_another_member() -> Result<(), Error> {
+    let a = open("a", None)?;
+    let b = open_with(Config::new(Preset::Local).set("health.stall_ms", "200")?, "b", Some(&a))?;
+    let mut reader = a.reader()?;
+    let mut await_serving = |wanted| {
+        until(|| {
+            let view = reader.section();
+            let is_serving = view.members().nth(1).map(|member| member.is_serving());
+            is_serving == Some(wanted) && servers(&view).contains('b') == wanted
+        })
+    };
+    for is_serving in [true, false, true] {
+        b.set_serving(is_serving)?;
+        await_serving(is_serving);
+    }
+    let watchdog = b.watchdog()?;
+    watchdog.progress();
+    await_serving(false);
+    watchdog.idle();
+    await_serving(true);
+
+    b.set_health(Health::Failing)?;
+    until(|| reader.section().members().any(|b| b.health() == Health::Failing && b.is_reduced()));
+    until(|| {
+        let conditions = a.conditions().unwrap();
+        conditions.iter().any(|c| c.name == "members_failing" && c.severity == Severity::Warning)
+    });
+    Ok(())
+}
+
+#[test]
+fn a_follower_outlives_its_publisher_and_a_damaged_file() -> Result<(), Error> {
+    let directory = std::env::temp_dir().join(format!("henge-follower-{}", std::process::id()));
+    fs::create_dir_all(&directory).unwrap();
+    let path = directory.join("view");
+    let mut follower = Follower::new(&path)?;
+    assert!(follower.refresh(0).is_err() && follower.age().is_none());
+    assert_eq!(servers(&follower.view()), "-".repeat(100));
+    let mut config = Config::new(Preset::Local);
+    config.set("view_file", path.to_str().unwrap())?.set("weight", "0")?;
+    for name in ["a", "b"] {
+        let server = open(name, None)?;
+        let publisher = open_with(&mut config, "router", Some(&server))?;
+        until(|| {
+            matches!(follower.refresh(0), Ok(Publisher::Running))
+                && servers(&follower.view()) == name.repeat(100)
+        });
+        drop(publisher);
+        assert_eq!(follower.refresh(0)?, Publisher::Stopped);
+        fs::write(&path, "damaged").unwrap();
+        assert!(follower.refresh(0).is_err() && follower.age().is_some());
+        assert_eq!(servers(&follower.view()), name.repeat(100));
+        fs::remove_file(&path).unwrap(); // a new publisher would take it for an unrelated file
+    }
+    fs::remove_dir_all(directory).unwrap();
     Ok(())
 }

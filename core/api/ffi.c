@@ -1,0 +1,43 @@
+/* core/api/ffi.c - see henge/ffi.h. */
+#include "henge/ffi.h"
+#include "core/runtime/view_holders.h"
+#include "henge/routing.h"
+
+static uint64_t locate(const struct henge_view *view, uint64_t hash, unsigned replicas) {
+    struct henge_endpoint endpoint;
+    return henge_view_locate(view, hash, replicas, &endpoint) == HENGE_OK ? endpoint.id : 0;
+}
+
+/* A host may fork without running its interpreter's fork hooks, so a binding cannot always tell. */
+static bool may_begin(const struct henge_reader *reader) {
+    const struct henge_node *node = atomic_load_explicit(&reader->node, memory_order_relaxed);
+    return !node->runtime->is_inherited &&
+           atomic_load_explicit(&epoch_of(reader)->announced, memory_order_relaxed) ==
+               EPOCH_OUTSIDE;
+}
+
+uint64_t henge_reader_locate_hash(struct henge_reader *reader, uint64_t hash, unsigned replicas) {
+    const struct henge_view *view;
+    if (reader == NULL || !may_begin(reader)) {
+        return 0;
+    }
+    henge_reader_begin(reader, &view);
+    const uint64_t id = locate(view, hash, replicas);
+    henge_reader_end(reader);
+    return id;
+}
+
+uint64_t henge_reader_locate_key(struct henge_reader *reader, const void *key, unsigned key_bytes,
+                                 unsigned replicas) {
+    return henge_reader_locate_hash(reader, henge_ring_hash(key, key_bytes), replicas);
+}
+
+uint64_t henge_follower_locate_hash(const struct henge_follower *follower, uint64_t hash,
+                                    unsigned replicas) {
+    return follower != NULL ? locate(henge_follower_view(follower), hash, replicas) : 0;
+}
+
+uint64_t henge_follower_locate_key(const struct henge_follower *follower, const void *key,
+                                   unsigned key_bytes, unsigned replicas) {
+    return henge_follower_locate_hash(follower, henge_ring_hash(key, key_bytes), replicas);
+}
