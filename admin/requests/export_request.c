@@ -4,6 +4,11 @@
 
 #include <stdlib.h>
 
+#define NOT_SETTLED                                                                                \
+    "the topology is not settled, so this record may be out of date; if you can, run 'henge wait --settled' and export it again"
+#define NO_HOLD                                                                                    \
+    "the topology has no hold, so a restore may refuse backups that are taken at different moments; run 'henge topology hold' and export it again"
+
 json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
                        const json_t *request) {
     static const char digits[] = "0123456789abcdef";
@@ -36,10 +41,11 @@ void export_amend(struct henge_admin *admin, const json_t *request, json_t *repl
     (void)request;
     own_topology_observe(&admin->topology);
     json_t *summary = own_topology_summary(&admin->topology, true);
-    if (!json_flag(summary, "is_settled")) {
-        json_put_text(reply, "warning",
-                      "the topology is not settled, so this record may be out of date; if you can, "
-                      "run 'henge wait --settled' and export it again");
+    const bool is_settled = json_flag(summary, "is_settled");
+    if (!json_flag(summary, "is_held")) {
+        json_put_text(reply, "warning", is_settled ? NO_HOLD : NOT_SETTLED ". Also, " NO_HOLD);
+    } else if (!is_settled) {
+        json_put_text(reply, "warning", NOT_SETTLED);
     }
     json_decref(summary);
 }

@@ -168,10 +168,10 @@ struct henge_replica_options {
      * each minute of work, so by default it takes at most 2% of the time. Lower it to find damage
      * sooner. Missed writes do not wait for a pass. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
-    /* The minimum age of a tombstone that is collected. By default that is about 20 seconds in a
-     * healthy cluster, and otherwise an hour (docs/replication.md). Any value is safe. Raise it so
-     * that a disk which is rolled back by less than this can be repaired instead of refilled. While
-     * an owner is short of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
+    /* The minimum age of a tombstone that is collected. By default that is an hour, or about 20
+     * seconds if they pile up (docs/replication.md). Any value is safe. Set it so that a disk which
+     * is rolled back by less than this can be repaired instead of refilled. While an owner is short
+     * of disk space, a few seconds are enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */

@@ -49,6 +49,7 @@ static enum henge_status open_member(void *self, struct server_settings *setting
     struct store *store = &cluster->store;
     allocator_prefer_huge_pages(store->tables, sizeof(store->tables));
     cluster->stream_bytes_per_s = settings->stream_mb << 20;
+    cluster->tombstone_age_s = settings_tombstone_age_s(settings);
     cluster->allows_gossip_mode = settings->mode == MODE_AUTO;
     store->slot_hash = settings_use_slots(settings) ? slot_hash : NULL;
     store->sizes.bytes_max = settings->sizes_mb << 20;

@@ -344,6 +344,7 @@ struct cluster {
     struct henge_shard *shard;
     struct storage storage;
     uint64_t stream_bytes_per_s; /* initially */
+    uint32_t tombstone_age_s;
     struct store store;
 };
 

@@ -31,6 +31,7 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = UPDATE_ARGUMENT_MAX,
                                             .stream_bytes_per_s = cluster->stream_bytes_per_s,
+                                            .tombstone_age_s = cluster->tombstone_age_s,
                                             .messenger = cluster->messenger,
                                             .measure_space = measure_space};
     if (cluster->allows_gossip_mode && cluster->store.slot_hash == NULL) {

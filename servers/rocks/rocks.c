@@ -104,6 +104,7 @@ static enum henge_status open_replica(struct member *member, const struct server
                                             .measure_space = measure_space,
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = UPDATE_ARGUMENT_MAX,
+                                            .tombstone_age_s = settings_tombstone_age_s(settings),
                                             .stream_bytes_per_s = settings->stream_mb << 20};
     const char *directories[HENGE_SHARDS_MAX]; /* each may be a mount point or a link */
     for (uint32_t i = 0; i < member->shards; i++) {

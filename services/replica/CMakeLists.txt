@@ -16,15 +16,15 @@ henge_room(replica
         network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
-        recovery/witness.c
         recovery/missed.c recovery/notices.c recovery/outage.c
         recovery/track.c recovery/trust.c recovery/watch.c
+        recovery/issuer.c recovery/receipt_file.c recovery/removals.c recovery/witness.c
         requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c
         requests/primary.c requests/queue.c requests/round.c requests/serve.c requests/waiting.c
         rules/budgets.c rules/continuity.c rules/floor.c rules/flows.c rules/gap.c rules/lag_judge.c
         rules/clock_judge.c rules/garbage_index.c rules/pieces.c rules/shares.c rules/throttle.c
-        rules/unsettled.c
+        rules/history.c rules/ledger.c rules/unsettled.c
         scans/candidates.c scans/gather.c scans/read_part.c scans/survey.c
         space/space.c space/space_level.c space/space_meter.c space/volumes.c
         state/fence.c

@@ -6,6 +6,7 @@
 #include "ring/partitions.h"
 #include "services/replica/background/background.h"
 #include "services/replica/load/load.h"
+#include "services/replica/recovery/receipts.h"
 #include <stdio.h>
 #include <unistd.h>
 
@@ -116,6 +117,9 @@ static enum henge_status replica_open(struct henge_replica *replica,
     }
     if (status == HENGE_OK) {
         stamp_open(replica);
+        status = receipt_files_open(replica, reason);
+    }
+    if (status == HENGE_OK) {
         status = lease_file_open(replica, reason);
     }
     if (status == HENGE_OK) {

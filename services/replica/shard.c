@@ -9,6 +9,7 @@
 #include "services/replica/recovery/list_file.h"
 #include "services/replica/recovery/outage.h"
 #include "services/replica/recovery/missed.h"
+#include "services/replica/recovery/receipts.h"
 #include "services/replica/recovery/watch.h"
 #include "services/replica/scans/gather.h"
 #include "services/replica/scans/read_part.h"
@@ -41,7 +42,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     parcels_init(shard);
     answers_init(shard);
     relay_init(shard);
-    garbage_index_init(&shard->garbage.index, &shard->blocks);
+    garbage_init(shard);
     storage_init(shard, storage);
     task_init(&shard->storage.write_probe, probe_writes);
     commit_init(shard);
@@ -50,6 +51,8 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     watches_init(shard);
     missed_init(shard);
     notices_init(shard);
+    issuer_init(shard);
+    removals_init(shard);
     collect_init(shard);
     catch_up_init(shard);
 
@@ -151,6 +154,9 @@ void shard_destroy(struct henge_shard *shard) {
     rounds_free(shard);
     serve_free(shard);
     settle_free(shard);
+    removals_free(shard);
+    issuer_free(shard);
+    receipt_file_free(shard);
     notices_free(shard);
     unsettled_free(&shard->unsettled);
     commit_free(shard);
@@ -234,7 +240,10 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         serial_receive(shard, event->slot, &request, event->id);
         break;
     case REQUEST_WITNESS:
-        witness_receive(shard, event->slot, &request, event->id);
+        witness_receive(shard, sender, &request, event->id);
+        break;
+    case REQUEST_RECEIPT:
+        issuer_receive(shard, &request, event->id);
         break;
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
@@ -444,6 +453,9 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     catch_up_step(shard);
     settle_step(shard);
     checkpoint_step(shard);
+    receipt_file_step(shard);
+    issuer_step(shard);
+    removals_step(shard);
     rescan_step(shard);
     restore_step(shard);
     sweep_step(shard);

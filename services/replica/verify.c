@@ -88,7 +88,8 @@ static uint64_t walk(const struct henge_shard *shard) {
 
 static bool is_serving(const struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
-    return commit->applying != NULL || !list_is_empty(&commit->queued) ||
+    return !list_is_empty(&shard->removals.waiting) || !list_is_empty(&shard->removals.batch) ||
+           commit->applying != NULL || !list_is_empty(&commit->queued) ||
            !list_is_empty(&commit->applied) || !list_is_empty(&commit->syncing) ||
            !list_is_empty(&shard->reads) || !list_is_empty(&shard->checks.waiting) ||
            !list_is_empty(&shard->scans.surveyed);

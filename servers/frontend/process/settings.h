@@ -23,6 +23,7 @@ struct server_settings {
     uint64_t mode, sigterm, exit_code_on_conflict;
     uint64_t scripts, multi_across_keys;
     uint64_t timeout_ms, delay_ms_max, stream_mb, sizes_mb;
+    uint64_t tombstone_age_s;
     uint64_t map_mb;                /* kv */
     uint64_t cache_mb, memtable_mb; /* rocks */
     uint64_t shards;                /* 1 in kv */
@@ -39,6 +40,11 @@ struct server_settings {
 
 static inline bool settings_use_slots(const struct server_settings *settings) {
     return settings->cluster_port != SETTING_UNSET;
+}
+
+/* As in struct henge_replica_options. */
+static inline uint32_t settings_tombstone_age_s(const struct server_settings *settings) {
+    return settings->tombstone_age_s != SETTING_UNSET ? (uint32_t)settings->tombstone_age_s : 0;
 }
 
 #endif

@@ -81,6 +81,12 @@ const struct setting_row setting_rows[] = {
     {NUMBER(stream_mb, 1, STREAM_MB_MAX), .fallback = "32",
      .description = "Budget for moving ranges and for repair, in MiB/s. Raise it to rebalance "
                     "faster, at the cost of latency."},
+    {NUMBER(tombstone_age_s, 1, MOST),
+     .description = "How long a managed cluster keeps the tombstone of a deleted or expired key, "
+                    "unless a disk is almost full. By default that is an hour, or about 20 seconds "
+                    "if they pile up. Set it on all members to more than the time between their "
+                    "snapshots, so that none is refused in a restore. Tombstones take disk space "
+                    "and slow scans down."},
     {NUMBER(sizes_mb, 1, MOST), .fallback = "256",
      .description = "Limit of a cache that spares writes a lookup, in MiB. The default suits "
                     "about 25 million keys."},

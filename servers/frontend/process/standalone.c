@@ -28,6 +28,7 @@ static bool is_harmless(const char *key, size_t size) {
                                        "timeout_ms",
                                        "delay_ms_max",
                                        "sizes_mb",
+                                       "tombstone_age_s",
                                        "map_mb",
                                        "cache_mb",
                                        "memtable_mb",

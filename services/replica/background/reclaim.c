@@ -6,7 +6,7 @@
  * A tombstone's age is not enough to collect it, because an owner that missed the deletion would
  * bring the key back. And removing a tombstone exposes its deletion, so that must have committed.
  * The key's primary therefore asks the owners to remove only a tombstone that is settled. An owner
- * refuses while it is copying that key (serve.c).
+ * first saves the others' receipts (receipts.h), and refuses while it is copying the key (serve.c).
  *
  * A list that overflows, as it does next to an older release or on a full disk, cannot show that a
  * tombstone is settled. The primary then rewrites it, unless it has committed it itself, and sends
@@ -147,11 +147,19 @@ static bool are_all_verified(struct henge_shard *shard, const struct henge_quoru
     return are_verified || MUTANT(FORGETS_ON_UNVERIFIED);
 }
 
+/* A receipt from after a restart covers no copy from before it, and members may restart during a
+ * backup. So even old tombstones stay for as long as a backup may take. */
+static bool may_be_in_backup(const struct henge_shard *shard) {
+    const uint64_t held_ns = shard->garbage.reclaims.held_ns;
+    return shard->view->topology->record.is_held && !MUTANT(COLLECTS_DURING_HOLD) &&
+           (held_ns == 0 || shard->now_ns - held_ns < garbage_age_ns(shard));
+}
+
 /* While its range is moving, a tombstone may be the only thing that hides a stale copy. Once the
  * range starts to move, its new token fences a FORGET that is still in flight. */
 static bool may_collect(struct henge_shard *shard, const struct henge_quorum *quorum) {
     return quorum->voters[HENGE_RING_NEXT] == quorum->voters[HENGE_RING_CURRENT] &&
-           are_all_up(shard, quorum);
+           are_all_up(shard, quorum) && !may_be_in_backup(shard);
 }
 
 /* Rule 11: every owner must refuse to run on a copy that lacks the tombstone. The members of a
@@ -164,7 +172,7 @@ static bool may_collect_early(struct henge_shard *shard, const struct henge_quor
                 MUTANT(COLLECTS_UNWITNESSED)) &&
                are_all_verified(shard, quorum, tombstone->hash);
     for (uint32_t i = 0; may && i < quorum->count; i++) {
-        may = peer_at(shard, quorum->slots[i])->detects_collections;
+        may = peer_at(shard, quorum->slots[i])->has_receipts;
     }
     return may;
 }
@@ -348,6 +356,11 @@ void reclaims_step(struct henge_shard *shard) {
     struct reclaims *reclaims = &shard->garbage.reclaims;
     const uint64_t now_ns = shard_steady_ns(shard);
     aged_floor_note(&reclaims->floor, shard->now_ns, shard->floor.value);
+    if (shard->view->topology == NULL || !shard->view->topology->record.is_held) {
+        reclaims->held_ns = 0;
+    } else if (reclaims->held_ns == 0) {
+        reclaims->held_ns = shard->now_ns;
+    }
     if (reclaims->waiting_until_ns != 0) {
         const bool is_waiting = now_ns < reclaims->waiting_until_ns;
         reclaims->waiting_until_ns = is_waiting ? reclaims->waiting_until_ns : 0;

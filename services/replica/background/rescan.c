@@ -112,7 +112,8 @@ bool rescan_create(struct henge_shard *shard) {
 static void take_saved_list(struct henge_shard *shard) {
     shard->rescan->has_begun = true;
     bool is_sealed = false;
-    if (!list_file_load(shard, &is_sealed)) {
+    /* An accepted copy may lack writes, however it was stopped. */
+    if (!list_file_load(shard, &is_sealed) || shard->receipt_file.origin == ORIGIN_ACCEPTED) {
         return;
     }
     continuity_note_saved_list(&shard->continuity, is_sealed);

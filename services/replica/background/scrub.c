@@ -20,7 +20,8 @@
  * a minute.
  *
  * An unverified storage (continuity.h) is compared by a retry of all hashes. That includes the
- * owners that are catching up, and a piece fails unless it has been compared with some owner. */
+ * owners that are catching up, and a piece fails unless it has been compared with some owner. That
+ * one may have lost the same writes, so the pieces are retried when a skipped owner returns. */
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "services/replica/background/background.h"
@@ -32,7 +33,7 @@
 #define RETRY_PAUSE_NS (5 * NS_PER_S)
 /* Periodic passes read values with at most one part in this many of stream_bytes_per_s. */
 enum { BUDGET_PARTS = 10 };
-enum { RANGES_PER_STEP = 1024 };
+enum { RANGES_PER_STEP = 1024, ABSENTEES_MAX = 16 };
 
 /* The hashes that remain to be visited. */
 struct walk {
@@ -63,6 +64,13 @@ struct scrub {
     uint64_t step_began_ns, retry_began_ns;
     uint64_t worked_ns, read_bytes; /* by the pass, since its last pause */
     uint64_t request;               /* replica->repair_requests when the pass began */
+
+    /* The owners that a verification has skipped. Any more are left to the next pass. */
+    struct absentee {
+        uint32_t slot;
+        struct hash_range range;
+    } absentees[ABSENTEES_MAX];
+    uint32_t absentees_count;
 
     /* Any thread may read these. */
     counter served_request; /* `request` of the last pass that has ended */
@@ -295,6 +303,32 @@ static bool may_compare_with(struct henge_shard *shard, uint32_t slot) {
            henge_view_is_up(shard->view, slot) && !link_is_failing(shard, slot);
 }
 
+static void note_absentee(struct scrub *scrub, uint32_t slot, struct hash_range piece) {
+    for (uint32_t i = 0; i < scrub->absentees_count; i++) {
+        struct hash_range *range = &scrub->absentees[i].range;
+        if (scrub->absentees[i].slot == slot) {
+            *range = (struct hash_range){min_of(range->first, piece.first),
+                                         max_of(range->last, piece.last)};
+            return;
+        }
+    }
+    if (scrub->absentees_count < ABSENTEES_MAX && !MUTANT(SKIPPED_OWNER_FORGOTTEN)) {
+        scrub->absentees[scrub->absentees_count++] = (struct absentee){slot, piece};
+    }
+}
+
+static void retry_absentees(struct henge_shard *shard) {
+    struct scrub *scrub = shard->scrub;
+    for (uint32_t i = scrub->absentees_count; i-- > 0;) {
+        const struct absentee absentee = scrub->absentees[i];
+        if (continuity_is_verified(&shard->continuity) &&
+            roster_is_up(shard->view, absentee.slot) && !link_is_failing(shard, absentee.slot)) {
+            scrub_repair_soon(shard, absentee.range.first, absentee.range.last);
+            scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
+        }
+    }
+}
+
 static bool compare_next(struct henge_shard *shard) {
     struct scrub *scrub = shard->scrub;
     struct piece *piece = &scrub->piece;
@@ -309,6 +343,9 @@ static bool compare_next(struct henge_shard *shard) {
                                              .owner = piece};
         if (slot == shard->self) {
             continue;
+        }
+        if (!continuity_is_verified(&shard->continuity) && !may_compare_with(shard, slot)) {
+            note_absentee(scrub, slot, (struct hash_range){options.first, options.last});
         }
         /* Without digests, every pass would transfer all keys. */
         if (!may_compare_with(shard, slot) || !peer_understands(shard, slot, REQUEST_COMPARE)) {
@@ -415,6 +452,7 @@ void scrub_step(struct henge_shard *shard) {
         continuity_note_compared(&shard->continuity, shard->storage.calls_begun,
                                  oldest_call(&shard->storage));
     }
+    retry_absentees(shard);
     if (shard->epoch == 0 || scrub->piece.walk != NULL || task_is_scheduled(&scrub->task)) {
         return;
     }

@@ -335,7 +335,10 @@ static void run(struct henge_shard *shard, struct task *task) {
                               .until = serving->until};
     task_cancel(&serving->expiry);
     const bool is_wanted = is_awaited(shard, serving);
-    if (is_wanted && serving->wants_values) {
+    if (is_wanted &&
+        !witness_has_heard(shard, link_for(shard, serving->sender, page->lane.first))) {
+        task_schedule_as(shard, task, serving->class, shard->now_ns + TICK_NS);
+    } else if (is_wanted && serving->wants_values) {
         get_next(shard, serving);
     } else if (!is_wanted || !is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {

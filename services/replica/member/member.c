@@ -1,5 +1,6 @@
 /* member.c - drives the topology on shard 0, and turns its events into orders. */
 #include "services/replica/background/background.h"
+#include "services/replica/recovery/receipts.h"
 #include "services/topology/member/extensions.h"
 #include <stdio.h>
 
@@ -79,7 +80,7 @@ static void poll_topology(struct henge_shard *shard) {
 
 enum henge_status member_advertise(struct henge_replica *replica, bool wants_expiry) {
     char text[32];
-    (void)snprintf(text, sizeof(text), "%u+%d+%s", replica->options.shards,
+    (void)snprintf(text, sizeof(text), "%u+%d+%s" REPLICA_HAS_RECEIPTS, replica->options.shards,
                    replica->options.messenger != NULL ? 0 : HENGE_SERVICE_SHARDS,
                    !replica->allows_expiry ? ""
                    : wants_expiry          ? REPLICA_WANTS_EXPIRY
@@ -103,9 +104,12 @@ static void check_conflicts(struct henge_replica *replica) {
         replica_end(replica, HENGE_CONFLICT);
     } else if (atomic_load_explicit(&replica->is_outdated, memory_order_relaxed)) {
         (void)snprintf(replica->reason, sizeof(replica->reason),
-                       "the storage lacks writes that it had synced, so it was probably restored "
-                       "from a backup or a snapshot. Restore the right volume, or move all of the "
-                       "member's data aside to rejoin as an empty member");
+                       "the disk was probably restored from a backup or a snapshot, and may have "
+                       "keys that were deleted since. Move all of the member's data aside to "
+                       "rejoin as an empty member. If other members are refused too, keep the "
+                       "data and see docs/backup.md. To run on it although those keys return, "
+                       "create %.400s/%s." ACCEPTANCE_SUFFIX " and restart",
+                       replica->env->config->data_dir, henge_node_name(replica->node));
         replica_end(replica, HENGE_CONFLICT);
     } else if (!replica->allows_expiry && expiry_is_enabled(replica->shards[0])) {
         (void)snprintf(replica->reason, sizeof(replica->reason),

@@ -2,7 +2,8 @@
  *
  * A member advertises `henge.replica = SHARDS+SERVICE+` in its metadata, and its shard i serves
  * SERVICE + i. Release 0.2 writes `SHARDS SERVICE`, and lacks kinds 17 and up. A member appends e
- * if its engine allows expiry, and E to ask the coordinators to enable it.
+ * if its engine allows expiry, and E to ask the coordinators to enable it. An r means that it
+ * issues and honors receipts.
  *
  * Small requests may overtake large ones on a connection. The exceptions are a FORGET, and the
  * other requests that every owner must answer: they arrive after all earlier WRITEs, which could
@@ -29,6 +30,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
         shard_offer_of(&member, shard->replica->options.messenger != NULL);
     peer.protocol = offer.protocol;
     peer.detects_collections = offer.detects_collections;
+    peer.has_receipts = offer.has_receipts;
     if (member.status > HENGE_SUSPECT) {
         return peer;
     }
@@ -127,14 +129,18 @@ static uint64_t link_key(uint32_t slot, uint32_t index) {
     return (uint64_t)slot * HENGE_SHARDS_MAX + index;
 }
 
+struct peer_link *link_find(struct henge_shard *shard, uint32_t slot, uint32_t index) {
+    const uint32_t *found =
+        index < HENGE_SHARDS_MAX ? map_find(&shard->peers.link_index, link_key(slot, index)) : NULL;
+    return found != NULL ? shard->peers.links[*found] : NULL;
+}
+
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index) {
-    const uint64_t key = link_key(slot, index);
     if (index >= peer_at(shard, slot)->shards) {
         return NULL;
     }
-    const uint32_t *found = map_find(&shard->peers.link_index, key);
-    struct peer_link *link =
-        found != NULL ? shard->peers.links[*found] : link_create(shard, key, slot, index);
+    struct peer_link *link = link_find(shard, slot, index);
+    link = link != NULL ? link : link_create(shard, link_key(slot, index), slot, index);
     shard->peers.by_slot[slot].recent_link = link;
     return link;
 }

@@ -13,9 +13,9 @@ struct peer {
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
     enum shard_protocol protocol;
-    bool detects_collections; /* see shard_offer */
-    bool is_hung;             /* according to its own report */
-    bool loses_replies;       /* it reports that its large packets to this member are dropped */
+    bool detects_collections, has_receipts; /* see shard_offer */
+    bool is_hung;                           /* according to its own report */
+    bool loses_replies; /* it reports that its large packets to this member are dropped */
     enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
     struct peer_link *recent_link; /* spares most calls of link_for their search */
     /* This shard's latest version when the member last acknowledged one of its writes, or when
@@ -54,6 +54,7 @@ struct peer_link {
     struct lease lease;
     struct link_lists lists;
     struct link_floor floor;
+    struct link_receipts receipts;
 };
 
 /* An outstanding request to another shard, or to this one. */
@@ -119,6 +120,8 @@ static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
                                     enum request_kind kind) {
     return protocol_has_request(peer_at(shard, slot)->protocol, kind);
 }
+/* Returns NULL unless the link exists, whether or not the member has such a shard now. */
+struct peer_link *link_find(struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Returns NULL if the member has no such shard, or if out of memory. */
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Like link_at, for the shard that stores this hash. */

@@ -91,7 +91,8 @@ static uint32_t open_envelope(const struct henge_shard *shard, struct request *r
     const uint32_t kind = bytes_get_u32(&reader);
     *index_out = bytes_get_u32(&reader);
     const char *name = (const char *)bytes_get(&reader, HENGE_NAME_BYTES);
-    if (reader.failed || name[HENGE_NAME_BYTES - 1] != '\0' || !request_serves_clients(kind) ||
+    if (reader.failed || name[HENGE_NAME_BYTES - 1] != '\0' ||
+        !(request_serves_clients(kind) || kind == REQUEST_WITNESS) ||
         henge_members_find(shard->view, name, &member) != HENGE_OK || member.is_self) {
         return HENGE_NO_SLOT;
     }

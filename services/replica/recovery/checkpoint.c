@@ -51,8 +51,7 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered) {
     const enum continuity_action action =
         continuity_note_witness(&shard->continuity, shard->floor.serial, remembered);
     if (action == CONTINUITY_FAIL) {
-        atomic_store_explicit(&shard->replica->is_outdated, true, memory_order_relaxed);
-        replica_wake_all(shard->replica);
+        replica_refuse_disk(shard->replica);
     } else if (action == CONTINUITY_COMPARE) {
         log_write(shard->replica->env->log, HENGE_LOG_WARN,
                   "%s: the storage of shard %u lacks writes that it had synced, so its keys are "
@@ -133,14 +132,15 @@ void checkpoint_init(struct henge_shard *shard, uint32_t stamp, struct topology_
         env_wall_ms(shard->replica->env);
     continuity_init(&shard->continuity,
                     (struct continuity_start){.is_new = shard->storage.engine.state.disk_id == 0,
-                                              .is_inherited = is_inherited,
-                                              .predates_tombstones = predates_tombstones});
+                                              .is_inherited = is_inherited});
     gap_init(&shard->gap, floor->value);
     if (damage_count(&shard->storage.damage) > 0) {
         gap_inherit_damage(&shard->gap);
     }
-    shard->checkpoint = (struct checkpoint){
-        .first_floor = finite_floor(shard), .run = runs.current, .previous_run = runs.previous};
+    shard->checkpoint = (struct checkpoint){.first_floor = finite_floor(shard),
+                                            .predates_tombstones = predates_tombstones,
+                                            .run = runs.current,
+                                            .previous_run = runs.previous};
     task_init(&shard->checkpoint.task, run);
 }
 

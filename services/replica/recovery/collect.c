@@ -57,21 +57,6 @@ static uint64_t page_flags(const struct henge_shard *shard) {
     return !is_complete ? 0 : PAGE_IS_COMPLETE | (is_ready ? PAGE_IS_AUTHORITATIVE : 0);
 }
 
-/* A tombstone is collected before tombstone_age_s by default, and if space is short. A floor that
- * has only an epoch has no age at all. In either case, an earlier process of this member may have
- * collected one too. Early collections follow so soon that clocks which differ by seconds could put
- * one below the floor, so any of them counts. */
-bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
-    const bool is_early = shard->replica->collects_early;
-    bool has_collected =
-        ((uint32_t)floor == 0 || is_early) && floor >> 32 < fence_start_epoch(shard);
-    for (size_t i = 0; i < BUDGET_IDS; i++) {
-        const struct henge_record_version version = shard->relaying.forgotten[i];
-        has_collected |= version.high != 0 && (is_early || !floor_is_above(floor, version));
-    }
-    return has_collected;
-}
-
 /* Returns false if out of memory. */
 static bool put_entries(struct henge_shard *shard, const struct requester *requester,
                         uint64_t *cursor, struct byte_buffer *body) {
@@ -172,13 +157,9 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
     if (answer->status != ANSWER_DONE || reader.failed) {
         return;
     }
-    if ((flags & PAGE_HAS_COLLECTED) != 0) {
-        continuity_note_collection(&shard->continuity);
-    }
-    if (!serial_verify(shard, serial)) {
+    if (!witness_take_serial(shard, link, serial, (flags & PAGE_HAS_COLLECTED) != 0)) {
         return;
     }
-    link->floor.witness = WITNESS_HEARD;
     link->lists.is_verified &= !answer->is_unverified;
     link->lists.is_authoritative &= (flags & PAGE_IS_AUTHORITATIVE) != 0;
     while (wire_get_record(&reader, &record)) {
@@ -201,6 +182,7 @@ static void page_received(struct henge_shard *shard, void *owner, const struct a
 
 void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up) {
     if (link->lists.transfer == NULL) {
+        (void)witness_has_heard(shard, link); /* before a client has to wait for that */
         link->lists.is_authoritative = is_catching_up;
         link->lists.is_verified = true;
         request_page(shard, link, 0);

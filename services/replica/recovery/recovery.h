@@ -63,10 +63,22 @@ bool serial_verify(struct henge_shard *shard, uint64_t remembered);
 
 void witness_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                      uint64_t id);
+/* Returns whether this member may have removed a tombstone that is not below the floor. */
+bool has_collected_since(const struct henge_shard *shard, uint64_t floor);
+/* Like serial_verify. Where there are no receipts, it goes by the peer's has_collected_since. */
+bool witness_take_serial(struct henge_shard *shard, const struct peer_link *link, uint64_t serial,
+                         bool has_collected);
+bool witness_ask(struct henge_shard *shard, struct peer_link *link);
+/* Returns whether the shard may send its records to the peer, or count its votes. If not, it asks
+ * the peer, and the answer unblocks the link. `link` may be NULL. */
+static inline bool witness_has_heard(struct henge_shard *shard, struct peer_link *link) {
+    return link != NULL ? link->receipts.is_heard || witness_ask(shard, link)
+                        : shard->receipt_file.origin == ORIGIN_NEW;
+}
 bool witnesses_hear(struct henge_shard *shard, uint64_t hash);
-/* Returns whether the shard may use or send its records of this hash. If not, it soon will. */
+/* Returns whether the shard has waited long enough for all owners of this hash. */
 static inline bool may_reveal(struct henge_shard *shard, uint64_t hash) {
-    return shard->collection.has_returned || !shard->continuity.is_inherited ||
+    return shard->collection.has_returned || shard->receipt_file.origin == ORIGIN_NEW ||
            witnesses_hear(shard, hash);
 }
 
@@ -170,8 +182,6 @@ void collect_init(struct henge_shard *shard);
  * progress. With `is_catching_up` it also requests those of the peer's keys, which can then set the
  * link's authoritative_epoch. A transfer that fails is not repeated. */
 void collect_from(struct henge_shard *shard, struct peer_link *link, bool is_catching_up);
-/* Returns whether this member may have removed a tombstone that is not below the floor. */
-bool has_collected_since(const struct henge_shard *shard, uint64_t floor);
 void collect_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                      uint64_t id);
 /* Call this before the shard switches to a view with another epoch. */

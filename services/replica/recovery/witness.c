@@ -1,52 +1,122 @@
-/* witness.c - keeps a restarted shard from revealing records until the other owners have said that
- * it is not an old copy (rule 11).
+/* witness.c - keeps a restarted shard from using its records with a peer until it has honored the
+ * receipt which that peer holds (receipts.h).
  *
- * Such a copy may have a key whose tombstone has been collected, which one read would bring back
- * for good. The exchange of lists detects that, but only in later epochs. So until it has ended,
- * the shard first asks the key's other owners for the serials that they remember. It asks each of
- * them once, and does not wait for one that is down or slow.
+ * An old copy may have a key whose tombstone has been collected, which one read would bring back
+ * for good. The shard also gives all of a key's owners a moment to answer before it uses the key
+ * with any of them, since two old copies could form a quorum.
  *
  *     request  the token is the floor with which the sender has started, and the flags are the
- *              index of its shard
- *     answer   `next` is the serial; u8 whether a tombstone may have been collected since */
-#include "services/replica/recovery/recovery.h"
+ *              index of its shard; the receipt that it holds
+ *     answer   `next` is the serial that the target remembers; u8 whether it may have collected a
+ *              tombstone since that floor, and the receipt that it holds
+ *
+ * Release 0.4 sends no receipts, and is asked only once. */
+#include "services/replica/network/relay.h"
+#include "services/replica/recovery/receipts.h"
 
-enum { WITNESS_MS = 500 };
+enum { WITNESS_MS = 5000 };
+#define PATIENCE_NS (500 * NS_PER_MS)
+/* A request may be stuck on a link for which there is a relay by now. */
+#define REPEAT_NS (250 * NS_PER_MS)
+#define RETRY_NS (20 * NS_PER_MS)
+
+/* --- Without receipts --- */
+
+/* An earlier process of this member may have collected one too, and a floor that has only an epoch
+ * has no age. Early collections follow so soon that clocks which differ by seconds could put one
+ * below the floor, so any of them counts. */
+bool has_collected_since(const struct henge_shard *shard, uint64_t floor) {
+    const bool is_early = shard->replica->collects_early;
+    bool has_collected =
+        ((uint32_t)floor == 0 || is_early) && floor >> 32 < fence_start_epoch(shard);
+    for (size_t i = 0; i < BUDGET_IDS; i++) {
+        const struct henge_record_version version = shard->relaying.forgotten[i];
+        has_collected |= version.high != 0 && (is_early || !floor_is_above(floor, version));
+    }
+    return has_collected;
+}
+
+bool witness_take_serial(struct henge_shard *shard, const struct peer_link *link, uint64_t serial,
+                         bool has_collected) {
+    const enum disk_origin origin = shard->receipt_file.origin;
+    const bool lacks_receipts =
+        origin == ORIGIN_UNRECORDED ||
+        (origin == ORIGIN_RECORDED && !peer_at(shard, link->slot)->has_receipts);
+    if (lacks_receipts && (has_collected || shard->checkpoint.predates_tombstones)) {
+        continuity_note_collection(&shard->continuity);
+    }
+    return serial_verify(shard, serial);
+}
+
+/* --- The exchange --- */
 
 void witness_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                      uint64_t id) {
-    const struct peer_link *link = link_at(shard, sender, request->flags);
-    const uint8_t has_collected = has_collected_since(shard, request->token);
-    respond(shard, (struct respondent){.id = id, .deadline_ns = deadline_of(shard, request)},
+    const struct respondent respondent = {.id = id, .deadline_ns = deadline_of(shard, request)};
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    /* Gossip may not have announced the sender's shards yet. */
+    struct peer_link *link = link_find(shard, sender, request->flags);
+    uint8_t body[1 + RECEIPT_BYTES] = {has_collected_since(shard, request->token)};
+    struct bytes_writer writer = bytes_writer_of(body + 1, RECEIPT_BYTES);
+    if (sender == HENGE_NO_SLOT) {
+        respond_with(shard, respondent, ANSWER_REJECTED);
+        return;
+    }
+    if (link != NULL) {
+        removals_note_restart(shard, link);
+    }
+    (void)receipt_honor(shard, receipt_get(&reader));
+    receipt_put(&writer, receipt_held(shard, sender, request->flags));
+    respond(shard, respondent,
             &(struct answer){.next = link != NULL ? link->floor.serial : 0,
-                             .body = &has_collected,
-                             .body_bytes = sizeof(has_collected)});
+                             .body = body,
+                             .body_bytes = sizeof(body)});
 }
 
 static void answered(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct peer_link *link = owner;
-    if (answer->status == ANSWER_DONE && answer->body_bytes > 0 &&
-        answer->next > shard->floor.serial) {
-        if (*(const uint8_t *)answer->body != 0) {
-            continuity_note_collection(&shard->continuity);
-        }
-        if (!serial_verify(shard, answer->next)) {
-            return;
-        }
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    const bool has_collected = bytes_get_u8(&reader) != 0;
+    if (answer->status != ANSWER_DONE || reader.failed) {
+        link->receipts.patient_ns = shard->now_ns;
+        link->receipts.ask_ns = time_earlier(link->receipts.ask_ns, shard->now_ns + RETRY_NS);
+        return;
     }
-    link->floor.witness = WITNESS_HEARD;
+    link->receipts.is_heard = receipt_honor(shard, receipt_get(&reader)) &&
+                              (answer->next <= shard->floor.serial ||
+                               witness_take_serial(shard, link, answer->next, has_collected));
 }
 
-static bool hear(struct henge_shard *shard, struct peer_link *link) {
+static void send_request(struct henge_shard *shard, struct peer_link *link) {
+    struct link_receipts *state = &link->receipts;
+    uint8_t body[RECEIPT_BYTES];
+    struct bytes_writer writer = bytes_writer_of(body, sizeof(body));
+    receipt_put(&writer, receipt_held(shard, link->slot, link->index));
     const struct request request = {.kind = REQUEST_WITNESS,
                                     .token = shard->checkpoint.first_floor,
                                     .flags = shard->index,
+                                    .body = body,
+                                    .body_bytes = sizeof(body),
                                     .timeout_ms = WITNESS_MS};
-    if (link != NULL && link->floor.witness == WITNESS_UNASKED &&
-        call_send(shard, link, &request, answered, link) != NULL) {
-        link->floor.witness = WITNESS_ASKED;
+    const bool is_sent = call_send(shard, link, &request, answered, link) != NULL;
+    const bool is_relayed = link_is_failing(shard, link->slot) &&
+                            relay_send(shard, link, &request, answered, link) != NULL;
+    state->ask_ns = shard->now_ns + (is_sent || is_relayed ? REPEAT_NS : RETRY_NS);
+    state->patient_ns = state->patient_ns != 0 ? state->patient_ns : shard->now_ns + PATIENCE_NS;
+}
+
+SLOW_PATH bool witness_ask(struct henge_shard *shard, struct peer_link *link) {
+    const struct peer *peer = peer_at(shard, link->slot);
+    const bool has_receipts = peer->has_receipts;
+    if (shard->receipt_file.origin == ORIGIN_NEW) {
+        link->receipts.is_heard = true;
+        return true;
     }
-    return link != NULL && link->floor.witness == WITNESS_HEARD;
+    if (has_receipts ? shard->now_ns >= link->receipts.ask_ns
+                     : peer->detects_collections && link->receipts.ask_ns == 0) {
+        send_request(shard, link);
+    }
+    return !has_receipts || MUTANT(UNHEARD_OWNER_USED);
 }
 
 bool witnesses_hear(struct henge_shard *shard, uint64_t hash) {
@@ -54,13 +124,15 @@ bool witnesses_hear(struct henge_shard *shard, uint64_t hash) {
     bool has_all = true;
     for (uint32_t i = 0; i < owners.count; i++) {
         const uint32_t slot = owners.slots[i];
-        if (slot == shard->self || !peer_at(shard, slot)->detects_collections ||
-            !owner_is_available(shard, slot, REQUEST_WITNESS)) {
+        if (slot == shard->self || !owner_is_available(shard, slot, REQUEST_WITNESS)) {
             continue;
         }
         const struct shard_span span = lane_span(shard_lane(shard), peer_at(shard, slot)->shards);
         for (uint32_t index = span.first; index <= span.last; index++) {
-            has_all &= hear(shard, link_at(shard, slot, index));
+            struct peer_link *link = link_at(shard, slot, index);
+            (void)witness_has_heard(shard, link);
+            has_all &= link != NULL &&
+                       (link->receipts.is_heard || shard->now_ns >= link->receipts.patient_ns);
         }
     }
     return has_all || MUTANT(REVEALS_UNWITNESSED);

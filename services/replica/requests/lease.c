@@ -61,7 +61,7 @@ static struct call *send_request(struct henge_shard *shard, struct peer_link *ta
                                     .body = body,
                                     .body_bytes = sizeof(body),
                                     .timeout_ms = REQUEST_MS};
-    if (!henge_view_is_up(shard->view, target->slot)) {
+    if (!henge_view_is_up(shard->view, target->slot) || !witness_has_heard(shard, target)) {
         return NULL;
     }
     return call_send(shard, target, &request, answered, duration_ms != 0 ? &target->lease : NULL);

@@ -166,7 +166,8 @@ static void count_status(struct henge_shard *shard, struct ballot *ballot,
 
 static void barrier_join(struct henge_shard *shard, struct ballot *ballot,
                          struct peer_link *target) {
-    if (target == NULL || (!ballot->round->needs_relay && link_is_failing(shard, target->slot))) {
+    if (target == NULL || !witness_has_heard(shard, target) ||
+        (!ballot->round->needs_relay && link_is_failing(shard, target->slot))) {
         count_status(shard, ballot, ANSWER_NONE);
         return;
     }
@@ -251,11 +252,12 @@ static bool ask(struct henge_shard *shard, struct ballot *ballot, struct peer_li
     struct round *round = ballot->round;
     const uint64_t remaining_ns = time_later(round->deadline_ns, shard->now_ns + 1) - shard->now_ns;
     round->request.timeout_ms = (uint32_t)((remaining_ns + NS_PER_MS - 1) / NS_PER_MS);
-    if (target != NULL) {
-        target->is_full = false;
+    ballot->call = NULL;
+    /* Waiting to hear an owner is like waiting for its link. */
+    if (target != NULL && !(target->is_full = !witness_has_heard(shard, target))) {
+        ballot->call = (round->needs_relay ? relay_send : call_send)(shard, target, &round->request,
+                                                                     count, ballot);
     }
-    ballot->call = (round->needs_relay ? relay_send : call_send)(shard, target, &round->request,
-                                                                 count, ballot);
     if (ballot->call == NULL && target != NULL && target->is_full && round->is_persistent) {
         if (list_is_empty(&ballot->link)) {
             list_insert_last(line_of(round, target), &ballot->link);
@@ -354,6 +356,8 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
     }
     if (options->kind == REQUEST_WRITE) {
         list_write(shard, round, options);
+    } else if (options->kind == REQUEST_FORGET) {
+        round->request.flags = forget_flags(round->request.token, round->quorum.epoch);
     }
     if (options->record != NULL) {
         round->request.body = options->record->bytes;

@@ -1,6 +1,7 @@
 /* serve.c - an owner's side of a round: checks the fence, and reads or writes the
  * local copy. */
 #include "services/replica/network/relay.h"
+#include "services/replica/recovery/receipts.h"
 #include "services/replica/requests/requests.h"
 
 /* A READ or a CHECK. */
@@ -52,6 +53,12 @@ static void send_newer(struct henge_shard *shard, void *owner, const struct answ
     read_free(shard, read);
 }
 
+static bool may_send_record(struct henge_shard *shard, const struct read *read) {
+    return may_reveal(shard, read->hash) &&
+           (read->sender == shard->self ||
+            witness_has_heard(shard, link_for(shard, read->sender, read->hash)));
+}
+
 /* `next` indicates whether the two versions differ, and a READ gets a record that is newer than the
  * primary's. Rule 1: whatever the primary will rely on must be durable here. */
 static void answer_read(struct henge_shard *shard, struct read *read, struct byte_buffer *output) {
@@ -65,7 +72,7 @@ static void answer_read(struct henge_shard *shard, struct read *read, struct byt
         byte_buffer_move(&shard->blocks, &read->record, output);
         if (MUTANT(READ_OF_UNSYNCED)) {
             send_newer(shard, read, &(struct answer){.status = ANSWER_DONE});
-        } else if (!is_intact || !may_reveal(shard, read->hash) ||
+        } else if (!is_intact || !may_send_record(shard, read) ||
                    !read_wait(shard, read, NULL, send_newer)) {
             read_fail(shard, read, ANSWER_REJECTED);
         }
@@ -185,6 +192,36 @@ static bool is_being_pulled(const struct henge_shard *shard, uint64_t hash) {
     return false;
 }
 
+/* The request has waited for receipts, so it is admitted again. */
+static void remove_tombstone(struct henge_shard *shard, const struct forget *forget) {
+    const struct henge_record *tombstone = &forget->tombstone;
+    const uint64_t epoch =
+        fence_admit(shard, tombstone->hash, forget->sender, forget->token, false);
+    struct batch *batch = NULL;
+    if (epoch != 0 && (!is_being_pulled(shard, tombstone->hash) || MUTANT(FORGETS_DURING_COPY))) {
+        relay_note_forget(shard, forget->sender, tombstone->version);
+        batch = commit_open(shard, BATCH_REMOVE, epoch);
+    }
+    if (batch == NULL || !commit_add(shard, batch, tombstone) ||
+        !commit_wait(shard, batch, forget->respondent)) {
+        respond_with(shard, forget->respondent, ANSWER_REJECTED);
+    }
+}
+
+SLOW_PATH static bool begin_forget(struct henge_shard *shard, uint32_t sender,
+                                   const struct request *request,
+                                   const struct henge_record *tombstone,
+                                   struct respondent respondent) {
+    const struct forget forget = {.tombstone = *tombstone,
+                                  .sender = sender,
+                                  .token = request->token,
+                                  .epoch = request->flags != 0 ? request->token + request->flags - 1
+                                                               : shard->epoch,
+                                  .respondent = respondent,
+                                  .carry_out = remove_tombstone};
+    return removal_begin(shard, &forget);
+}
+
 void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
                   uint64_t hash, const struct henge_record *record, struct respondent respondent) {
     const bool is_write = request->kind == REQUEST_WRITE;
@@ -203,11 +240,8 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
     } else if (epoch != 0 && is_write) {
         is_begun = space_accept_write(shard, sender, &hashed) &&
                    begin_write(shard, epoch, request, &hashed, respondent);
-    } else if (epoch != 0 && (!is_being_pulled(shard, hash) || MUTANT(FORGETS_DURING_COPY))) {
-        relay_note_forget(shard, sender, record->version);
-        struct batch *batch = commit_open(shard, BATCH_REMOVE, epoch);
-        is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
-                   commit_wait(shard, batch, respondent);
+    } else if (epoch != 0) {
+        is_begun = begin_forget(shard, sender, request, &hashed, respondent);
     }
     if (!is_begun) { /* `next` promises that the request has had no effect */
         respond(shard, respondent, &(struct answer){.status = ANSWER_REJECTED, .next = epoch == 0});

@@ -1,9 +1,7 @@
-/* aged_floor.h - tells which versions have been settled for so long that a rollback to before them
- * would be detected (rule 11 of tests/model/recovery/README.md).
+/* aged_floor.h - tells which versions have been settled for several seconds.
  *
- * An owner that has stored a version advances its serial at its next checkpoint, and advertises it
- * at one of the two that follow. That takes at most 4.5 s, so a version has to stay below the floor
- * for longer. Only the shard's thread may call these functions. */
+ * Only those are collected early. By then every owner has a receipt ready for them, and a disk that
+ * loses its last few seconds is repaired. Only the shard's thread may call these functions. */
 #ifndef SERVICES_REPLICA_RULES_AGED_FLOOR_H
 #define SERVICES_REPLICA_RULES_AGED_FLOOR_H
 

@@ -30,7 +30,6 @@ static void transition(struct continuity *continuity, enum event event) {
 void continuity_init(struct continuity *continuity, struct continuity_start start) {
     *continuity =
         (struct continuity){.is_inherited = start.is_inherited,
-                            .predates_tombstones = start.predates_tombstones,
                             .is_serial_checked = !start.is_inherited,
                             .verification = start.is_new ? VERIFICATION_DONE : VERIFICATION_DUE};
 }

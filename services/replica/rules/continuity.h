@@ -9,7 +9,7 @@
  * The serial reveals a copy that is more than a few seconds old. If a peer remembers a later one
  * than a restarted shard has, or no peer remembers it after a crash, the member also compares all
  * keys before it is up. A copy that may lack a tombstone which has since been collected would bring
- * a deleted key back, so the replica fails instead. */
+ * a deleted key back, so the replica fails instead. Receipts normally decide that (witness.c). */
 #ifndef SERVICES_REPLICA_RULES_CONTINUITY_H
 #define SERVICES_REPLICA_RULES_CONTINUITY_H
 
@@ -39,9 +39,8 @@ enum verification {
 
 /* What a shard finds at its start. */
 struct continuity_start {
-    bool is_new;              /* the storage has never acknowledged anything */
-    bool is_inherited;        /* the serial continues that of the previous process */
-    bool predates_tombstones; /* the stored floor is older than tombstone_age_s */
+    bool is_new;       /* the storage has never acknowledged anything */
+    bool is_inherited; /* the serial continues that of the previous process */
 };
 
 struct continuity {
@@ -56,7 +55,7 @@ struct continuity {
 void continuity_init(struct continuity *continuity, struct continuity_start start);
 /* The previous process has left its list. Call this before continuity_take_comparison. */
 void continuity_note_saved_list(struct continuity *continuity, bool is_sealed);
-/* A peer has removed a tombstone that is not below the floor which the shard found at its start. */
+/* A peer may have removed a tombstone that an old copy would lack, and has no receipt for it. */
 void continuity_note_collection(struct continuity *continuity);
 /* Compares the storage's serial with the one that a peer remembers, which is 0 if it has none. */
 enum continuity_action continuity_note_witness(struct continuity *continuity, uint64_t serial,

@@ -235,6 +235,14 @@ void garbage_index_hasten(struct garbage_index *index) {
     }
 }
 
+void garbage_index_hasten_ranges(struct garbage_index *index, uint64_t now_ns) {
+    for (uint64_t i = 0; i < GARBAGE_RANGES; i++) {
+        if (index->range_due_ns[i] != TIME_NEVER) {
+            garbage_index_mark(index, i << RANGE_SHIFT, i << RANGE_SHIFT, now_ns);
+        }
+    }
+}
+
 /* Keys that are due already, such as those that a scan has found, have a reserve. The one that
  * reaches its limit is still admitted, so that one of any size can be. */
 static bool admits(const struct garbage_index *index, size_t key_bytes, uint64_t due_ns,

@@ -54,6 +54,8 @@ void garbage_index_mark(struct garbage_index *index, uint64_t first, uint64_t la
                         uint64_t due_ns);
 /* Makes the listed tombstones due. It takes O(keys) time. */
 void garbage_index_hasten(struct garbage_index *index);
+/* Makes the ranges due that have any garbage which is not listed. */
+void garbage_index_hasten_ranges(struct garbage_index *index, uint64_t now_ns);
 
 /* Takes the key that is due first, or returns NULL if none is due. It stays listed until it is
  * returned with its next due time. TIME_NEVER frees it, unless it has been added meanwhile. */

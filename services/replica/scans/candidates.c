@@ -2,6 +2,7 @@
 #include "services/replica/scans/candidates.h"
 #include "services/replica/recovery/recovery.h"
 #include "services/replica/requests/clocks.h"
+#include "services/replica/storage/garbage.h"
 #include <stdlib.h>
 
 static struct position position_at(const struct candidates *candidates, size_t index) {
@@ -51,11 +52,13 @@ static void add_stored(struct henge_shard *shard, struct candidates *candidates,
                        const struct henge_quorum *quorum) {
     struct bytes_reader reader = bytes_reader_of(candidates->stored.bytes, candidates->stored.size);
     struct henge_record record;
+    uint64_t tombstones = 0;
     while (listing_next(&reader, &record)) {
         const bool is_settled =
             trust_of(shard, quorum, &record) == TRUST_SETTLED ||
             (MUTANT(PAGE_TRUSTS_GAP) && unsettled_find(&shard->unsettled, &record) == NULL);
         if (is_settled && record.is_deleted && !MUTANT(PAGE_RETURNS_TOMBSTONES)) {
+            tombstones++;
             continue;
         }
         struct candidate *candidate = add(candidates, &record);
@@ -63,6 +66,7 @@ static void add_stored(struct henge_shard *shard, struct candidates *candidates,
             vouch(shard, candidate, record, &candidates->listing);
         }
     }
+    garbage_note_page(shard, tombstones, candidates->count);
 }
 
 static void add_unknown(struct candidates *candidates, const struct byte_buffer *keys) {

@@ -6,6 +6,7 @@
 #include "services/replica/rules/aged_floor.h"
 #include "services/replica/rules/garbage_debt.h"
 #include "services/replica/rules/garbage_index.h"
+#include "services/replica/rules/pressure.h"
 
 /* Returns the memory that a key takes while it is being reclaimed. */
 static inline uint64_t reclaim_bytes(size_t key_bytes) {
@@ -18,6 +19,7 @@ struct reclaims {
     uint32_t count;
     uint64_t bytes; /* that they are estimated to occupy */
     struct aged_floor floor;
+    uint64_t held_ns; /* since when this process has seen a hold, or 0 */
     /* The oldest tombstone that has been postponed, and when it will have been examined again. */
     uint64_t waiting_since_ns, waiting_until_ns;
 };
@@ -26,6 +28,7 @@ struct reclaims {
  * background/sweep.c takes from both. Times are those of shard_steady_ns. */
 struct garbage {
     struct garbage_debt debt;
+    struct pressure pressure;
     struct reclaims reclaims;
     struct sweep *sweep;
     struct garbage_index index;

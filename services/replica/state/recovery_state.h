@@ -9,11 +9,12 @@
 
 struct checkpoint {
     struct task task;
-    uint64_t advertised;  /* a serial */
-    uint64_t epoch;       /* in which it was advertised */
-    uint32_t next_link;   /* to advertise it on */
-    bool is_unsynced;     /* no sync has been requested since the last save */
-    uint64_t first_floor; /* the storage had every tombstone below it at the start */
+    uint64_t advertised;      /* a serial */
+    uint64_t epoch;           /* in which it was advertised */
+    uint32_t next_link;       /* to advertise it on */
+    bool is_unsynced;         /* no sync has been requested since the last save */
+    uint64_t first_floor;     /* the storage had every tombstone below it at the start */
+    bool predates_tombstones; /* that floor was older than tombstone_age_s */
 
     uint64_t closing_ns; /* since when a graceful stop has admitted no requests, or 0 */
     bool is_closed;      /* it has made its last save, or failed to */
@@ -36,7 +37,6 @@ struct catch_up {
 struct link_floor {
     uint64_t serial;      /* the latest that the peer has advertised */
     struct gap_mark mark; /* when this shard last requested the list of the peer's keys */
-    enum { WITNESS_UNASKED = 0, WITNESS_ASKED, WITNESS_HEARD } witness;
 };
 
 #endif

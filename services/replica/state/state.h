@@ -32,6 +32,10 @@
  *                 notices.c           settles acknowledged writes, and notifies the other owners
  *                 list_file.c         keeps the list across a graceful stop
  *                 checkpoint.c        raises the floor, and advances the serial
+ *                 receipt_file.c      keeps the disk's history, and the co-owners' receipts
+ *                 issuer.c            gives receipts for tombstones
+ *                 removals.c          obtains them before a tombstone is removed
+ *                 witness.c           checks them after a restart
  *                 collect.c           a new primary collects the owners' lists
  *                 catch_up.c          a returning member collects the primaries' lists
  *   requests/     serve.c             an owner's side of a round
@@ -124,6 +128,7 @@
 #include "services/replica/state/list_state.h"
 #include "services/replica/state/load_state.h"
 #include "services/replica/state/missed_state.h"
+#include "services/replica/state/receipt_state.h"
 #include "services/replica/state/recovery_state.h"
 #include "services/replica/state/scan_state.h"
 #include "services/replica/state/space_state.h"
@@ -333,6 +338,9 @@ struct henge_shard {
     struct shard_load load;
     struct garbage garbage;
     struct missed missed;
+    struct removals removals;
+    struct receipt_file receipt_file;
+    struct issuer issuer;
 
     _Alignas(CACHE_LINE_BYTES) struct handoff handoff;
 };
@@ -397,7 +405,7 @@ struct henge_replica {
 
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
     _Atomic bool is_open, has_no_successor;
-    _Atomic bool is_outdated;  /* a peer remembers a later serial than a storage has */
+    _Atomic bool is_outdated;  /* a storage is a copy that may lack a collected deletion */
     _Atomic bool is_closing;   /* a graceful stop is about to end */
     _Atomic bool wants_expiry; /* a write is waiting for it */
     counter stop_timeout_ms;   /* plus 1; 0: no stop was requested */
@@ -447,6 +455,12 @@ static inline void replica_wake_all(const struct henge_replica *replica) {
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         messenger_wake(replica->shards[i]->messenger);
     }
+}
+
+/* Any shard. Has shard 0 end the replica. */
+static inline void replica_refuse_disk(struct henge_replica *replica) {
+    atomic_store_explicit(&replica->is_outdated, true, memory_order_relaxed);
+    replica_wake_all(replica);
 }
 
 /* Shard 0. Ends the replica, unless it has ended already. */

@@ -17,6 +17,7 @@
 #include "services/replica/storage/commit.h"
 #include "services/replica/state/fence.h"
 #include "services/replica/storage/engine.h"
+#include "services/replica/storage/garbage.h"
 #include "services/replica/tasks/tasks.h"
 
 enum {
@@ -120,6 +121,9 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
             records[i].key = at;
             records[i].value = at + records[i].key_bytes;
             at += records[i].key_bytes + records[i].value_bytes;
+        }
+        if (records[i].is_deleted && batch->kind == BATCH_MERGE) {
+            ledger_note_tombstone(&shard->issuer.ledger, tombstone_written_ns(records[i].version));
         }
     }
     shard->commit.limit.applied_bytes += batch->large_bytes == 0 ? batch_bytes(batch) : 0;

@@ -3,10 +3,36 @@
 #include "base/min_max.h"
 
 enum { SCARCE_AGE_S = 3 };
+/* The budget of pressure.h is this part of the shard's memory, so that the index can list what is
+ * kept. A tombstone is charged this much in addition to its key. */
+enum { BUDGET_DIVISOR = 64, TOMBSTONE_BYTES = 64 };
+enum { SLOW_PAGE_TOMBSTONES = 256 };
 /* By this age, a tombstone has normally been below the floor for long enough (aged_floor.h). */
 #define EARLY_AGE_NS (20 * NS_PER_S)
 /* Collecting a tombstone may write it again, which must not start the next attempt immediately. */
 #define OVERDUE_DELAY_NS NS_PER_S
+
+void garbage_init(struct henge_shard *shard) {
+    garbage_index_init(&shard->garbage.index, &shard->blocks);
+    shard->garbage.pressure =
+        (struct pressure){.bytes_max = shard->blocks.bytes_max / BUDGET_DIVISOR,
+                          .period_ns = shard->replica->options.tombstone_age_s * NS_PER_S};
+}
+
+static void charge(struct henge_shard *shard, uint64_t bytes) {
+    const uint64_t now_ns = shard_steady_ns(shard);
+    if (shard->replica->collects_early &&
+        pressure_charge(&shard->garbage.pressure, now_ns, bytes)) {
+        garbage_index_hasten(&shard->garbage.index);
+        garbage_index_hasten_ranges(&shard->garbage.index, now_ns);
+    }
+}
+
+void garbage_note_page(struct henge_shard *shard, uint64_t tombstones, uint64_t keys) {
+    if (tombstones >= max_of(keys, SLOW_PAGE_TOMBSTONES) && !MUTANT(SCANS_ADD_NO_PRESSURE)) {
+        charge(shard, tombstones * TOMBSTONE_BYTES);
+    }
+}
 
 uint64_t garbage_age_ns(const struct henge_shard *shard) {
     const uint64_t age_s = shard->replica->options.tombstone_age_s;
@@ -30,7 +56,9 @@ static uint64_t tombstone_due_ns(const struct henge_shard *shard,
         version_epoch(tombstone->version) < token) {
         return now_ns;
     }
-    return written_ns + (shard->replica->collects_early ? min_of(age_ns, EARLY_AGE_NS) : age_ns);
+    const bool is_early =
+        written_ns < shard->garbage.pressure.until_ns || MUTANT(COLLECTS_WITHOUT_PRESSURE);
+    return written_ns + (is_early ? min_of(age_ns, EARLY_AGE_NS) : age_ns);
 }
 
 uint64_t garbage_due_ns(const struct henge_shard *shard, const struct henge_record *record) {
@@ -58,6 +86,9 @@ void garbage_note_merge(struct henge_shard *shard, const struct henge_record *re
         if (!record_is_garbage(record) || !garbage_is_own(shard, record->hash) ||
             (!record->is_deleted && MUTANT(EXPIRY_NOT_SWEPT))) {
             continue;
+        }
+        if (record->is_deleted && !MUTANT(DELETIONS_ADD_NO_PRESSURE)) {
+            charge(shard, TOMBSTONE_BYTES + record->key_bytes);
         }
         const uint64_t due_ns =
             record->is_deleted ? tombstone_due_ns(shard, record) : expiry_due_ns(shard, *record);

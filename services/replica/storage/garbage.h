@@ -21,6 +21,7 @@ static inline uint64_t tombstone_written_ns(struct henge_record_version version)
     return version.high >= VERSION_MANAGED ? version_sequence(version) : version.high;
 }
 
+void garbage_init(struct henge_shard *shard);
 /* Returns the age at which a tombstone is collected on any condition, or TIME_NEVER. */
 uint64_t garbage_age_ns(const struct henge_shard *shard);
 /* Returns when a record is worth examining, or TIME_NEVER. Its value is not used. */
@@ -29,6 +30,8 @@ uint64_t garbage_due_ns(const struct henge_shard *shard, const struct henge_reco
 /* Call this when the engine has merged the records. */
 void garbage_note_merge(struct henge_shard *shard, const struct henge_record *records,
                         size_t count);
+/* A page of a client's scan has passed this many tombstones and keys. */
+void garbage_note_page(struct henge_shard *shard, uint64_t tombstones, uint64_t keys);
 /* Any record may be garbage that the index lacks. */
 void garbage_mark_all(struct henge_shard *shard);
 /* Call this when garbage_age_ns has fallen. */

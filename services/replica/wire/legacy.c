@@ -36,6 +36,7 @@ struct shard_offer shard_offer_of(const struct henge_member *member, bool shares
         offer.protocol = *end == '+' ? PROTOCOL_HANDOFF : PROTOCOL_NO_REPLICA;
     }
     const unsigned long service = strtoul(end, &end, 10);
+    offer.has_receipts = is_0_4 && strstr(end, REPLICA_HAS_RECEIPTS) != NULL;
     if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
         offer.shards = (uint16_t)shards;
         offer.service = (uint16_t)service;
@@ -54,7 +55,7 @@ bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind) 
     case PROTOCOL_HANDOFF:
         break;
     }
-    return kind <= REQUEST_WITNESS; /* but see detects_collections */
+    return kind <= REQUEST_RECEIPT; /* but see struct shard_offer */
 }
 
 /* A current member also looks like such a kv until gossip has delivered its metadata, so the

@@ -29,7 +29,10 @@ struct shard_offer {
     /* Since 0.4: it refuses a rolled-back storage once a peer has collected a later tombstone, and
      * understands REQUEST_WITNESS. */
     bool detects_collections;
+    bool has_receipts; /* it understands REQUEST_RECEIPT */
 };
+
+#define REPLICA_HAS_RECEIPTS "r"
 
 /* `shares_messenger` is true if this replica uses the application's messenger. */
 struct shard_offer shard_offer_of(const struct henge_member *member, bool shares_messenger);

@@ -22,7 +22,7 @@ enum { WIRE_MESSAGE_BYTES_MAX = 96 << 20 }; /* fits the largest key and value */
 enum request_kind {
     REQUEST_READ = 3,    /* fenced; a record without a value */
     REQUEST_WRITE,       /* fenced; a record */
-    REQUEST_FORGET,      /* fenced; a tombstone to remove */
+    REQUEST_FORGET,      /* fenced; a tombstone to remove; see forget_flags */
     REQUEST_FORWARD,     /* one record per operation */
     REQUEST_COMPARE = 9, /* a page and its digests; the token is the receiver's epoch */
     REQUEST_COPY,        /* a page and keys; likewise */
@@ -40,12 +40,13 @@ enum request_kind {
     REQUEST_SERIAL,  /* the token is the serial, and the flags are the index of its shard */
     REQUEST_COMPARE_SLICE, /* a COMPARE that may begin and end within a hash */
     REQUEST_SURVEY,        /* fenced; see survey.h */
-    REQUEST_WITNESS        /* see witness.c */
+    REQUEST_WITNESS,       /* see witness.c */
+    REQUEST_RECEIPT        /* see issuer.c */
 };
 
 static inline bool request_is_known(uint32_t kind) {
     return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
-           (kind >= REQUEST_COMPARE && kind <= REQUEST_WITNESS);
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_RECEIPT);
 }
 
 enum request_flag {
@@ -54,6 +55,11 @@ enum request_flag {
     REQUEST_WANTS_FLOOR = 1 << 2, /* COPY: the answer's records are followed by a u64 floor */
     REQUEST_WANTS_TIME = 1 << 3   /* BARRIER: see clocks.h */
 };
+
+/* The flags of a FORGET give the sender's epoch, relative to the token. Release 0.4 sends 0. */
+static inline uint32_t forget_flags(uint64_t token, uint64_t epoch) {
+    return epoch - token < UINT32_MAX ? (uint32_t)(epoch - token) + 1 : 0;
+}
 
 static inline bool request_serves_clients(uint32_t kind) {
     return kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||

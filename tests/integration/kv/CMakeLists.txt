@@ -54,7 +54,7 @@ henge_kv_test(gossip_durability kv_adverse TIER ci SANITIZED long)
 henge_kv_test(leftovers kv_adverse TIER ci SANITIZED long)
 henge_kv_test(full_log kv_adverse TIER ci SANITIZED long)
 henge_kv_test(tombstones kv_hurried TIER ci SANITIZED long)
-foreach(scenario failures ring_changes mistakes)
+foreach(scenario failures ring_changes mistakes snapshots)
     henge_integration_test(kv_backup_${scenario} TIER ci SANITIZED long SCRIPT backup.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_backup_${scenario})

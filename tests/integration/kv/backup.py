@@ -300,7 +300,31 @@ def check_rejections(site, old, early):
     assert "kv-2.peers" in before.keys() - files(late).keys()
 
 
+def snapshots(site):
+    """A tombstone is collected between the snapshots, because there is no hold."""
+    os.mkdir(f"{site.directory}/old")
+    with KvCluster(site.program, f"{site.directory}/old", controlled=True,
+                   variables={"KV_TOMBSTONE_AGE_S": "1"}) as cluster:
+        oldest, other, _ = cluster.members
+        assert "has no hold" in other.henge("topology", "export", site.export).stderr
+        other.ask.write({"deleted": "v", "kept": "v"})
+        snapshot(oldest, site.vault)
+        assert other.ask("del", "deleted") == 1
+        until(lambda: not any(member.info()["tombstones_collected"] for member in cluster.members)
+              and "the tombstone remains")
+        cluster.crash()
+        oldest.restore(f"{site.vault}/{oldest.name}")
+        cluster.restart(cluster.members[1:])
+        oldest.expect_refusal("deleted")
+        oldest.wipe()
+        oldest.start()
+        cluster.settle()
+        oldest.ask.check({"deleted": None, "kept": "v"})
+        until(lambda: other.henge("topology", "hold").returncode and "there is no hold")
+        until(lambda: other.henge("topology", "export", site.export).stderr)
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {"failures": failures, "ring_changes": ring_changes, "mistakes": mistakes}[sys.argv[2]](
-            Site(os.path.abspath(sys.argv[1]), scratch))
+        scenarios = {each.__name__: each for each in (failures, ring_changes, mistakes, snapshots)}
+        scenarios[sys.argv[2]](Site(os.path.abspath(sys.argv[1]), scratch))

@@ -9,7 +9,7 @@ endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls garbage inspect
         leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
-        clocks rollbacks stage scans storage walk)
+        clocks restores rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -42,6 +42,9 @@ foreach(fault lost_writes rebuild wrong_clock)
     henge_sim_test(data_oracle_${fault} TIER ci
         PROGRAM data_oracle ARGUMENTS --replica --only ${fault} --seeds ${seeds})
 endforeach()
+henge_seeds(seeds 30)
+henge_sim_test(data_oracle_restores TIER ci
+    PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
 henge_seeds(seeds 13)
 henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
@@ -249,6 +252,9 @@ if(TARGET mutant_protocol)
         STAMP_CLEARED_LATE:downgraded_owner RESTORE_UNDETECTED:restored_storage
         SERIAL_ADVANCES_EARLY:restored_storage SERIAL_SENT_UNSYNCED:unsynced_serial
         SERIAL_RESTARTS_AT_ZERO:downgraded_owner
+        # Receipts refuse the copies that lack a collected deletion, and no others.
+        FORGETS_WITHOUT_RECEIPTS=restores RECEIPTS_NOT_LOADED=restores RECEIPT_IGNORES_RUN=restores
+        RECEIPT_TOO_OLD=restores RECEIPT_TOO_NEW=restores
         # A page is confirmed, needs a ready primary and intact storage, and leaves to gets the keys
         # that are in the gap or listed at any time.
         PAGE_UNCONFIRMED:page_of_deposed_primary PAGE_WITHOUT_LISTS:page_without_list

@@ -10,7 +10,7 @@ static const char *const checks[] = {
     "crash_loop",  "dead_joiners",     "failover_check", "firewall_check", "gray_check",
     "load",        "maintenance",      "overload",       "planned_work",   "rollback",
     "split_check", "wrong_conversion", "expiry",         "old_engine",     "scans",
-    "groups",      "lost_writes",      "wrong_clock",    "rebuild"};
+    "groups",      "lost_writes",      "wrong_clock",    "rebuild",        "restores"};
 
 static const char *names[NAMES_MAX];
 static uint32_t names_count;

@@ -1,7 +1,7 @@
 add_subdirectory(rules)
 
 henge_unit_test(test_replica TIER quick SANITIZED long
-    SOURCES test_behind.c test_conditions.c test_create.c test_damage.c test_tombstones.c
+    SOURCES test_behind.c test_conditions.c test_create.c test_damage.c test_receipts.c test_tombstones.c
         test_hash.c test_large_values.c test_leases.c test_name_conflict.c test_operations.c
         test_newest.c test_requests.c test_restarts.c test_scrub.c test_space.c test_streaming.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
@@ -21,7 +21,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
-        test_behind.c test_damage.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        test_behind.c test_damage.c test_receipts.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     foreach(source health/copies.c health/status.c maintenance/stop_set.c)
         target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/topology/${source})
@@ -70,6 +70,7 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(UNVERIFIED_SOURCE_COUNTS rollbacks/a_joiner_copies_from_the_other_owner_too)
     replica_finds(FORGETS_ON_UNVERIFIED rollbacks/a_tombstone_stays_until_the_owner_has_it_again)
     replica_finds(VERIFIED_WITHOUT_SOURCE rollbacks/the_comparison_needs_some_other_owner)
+    replica_finds(SKIPPED_OWNER_FORGOTTEN rollbacks/the_comparison_is_repeated)
     replica_finds(STOP_SEALS_UNVERIFIED rollbacks/a_graceful_stop_seals_only_a_verified_storage)
     replica_finds(SEAL_KEEPS_SERIAL rollbacks/a_copy_from_just_before_a_graceful_stop_is_unverified)
     replica_finds(EARLY_COLLECTION_IGNORED rollbacks/a_copy_that_predates_an_early_collection_is_refused)
@@ -81,6 +82,15 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(COLLECTS_UNWITNESSED garbage/a_tombstone_stays_for_a_while)
     replica_finds(REVEALS_UNWITNESSED rollbacks/a_refused_copy_brings_no_key_back)
     replica_finds(COLLECTS_DURING_HOLD garbage/a_hold_keeps_tombstones)
+    replica_finds(COLLECTS_WITHOUT_PRESSURE garbage/tombstones_stay_by_default)
+    replica_finds(DELETIONS_ADD_NO_PRESSURE garbage/tombstones_beyond_the_budget)
+    replica_finds(SCANS_ADD_NO_PRESSURE garbage/tombstones_that_slow_scans_down)
+    replica_finds(RECEIPT_IGNORES_STORAGE receipts/survive_a_restart)
+    replica_finds(UNHEARD_OWNER_USED receipts/no_record_goes)
+    replica_finds(ACCEPTANCE_IS_PERMANENT receipts/an_acceptance)
+    replica_finds(FORGETS_BEFORE_SAVE receipts/a_tombstone_stays)
+    replica_finds(RECEIPT_ACROSS_RESTART receipts/none_is_issued)
+    replica_finds(LATE_RECEIPT_COUNTS receipts/one_that_a_restart)
     replica_finds(TAKEOVER_NOT_SWEPT garbage/a_new_primary_finds)
     replica_finds(WRITES_DO_NOT_PAY garbage/stays_bounded_under_writes_that_saturate)
     replica_finds(WRITES_NOT_LIMITED garbage/stays_bounded_under_more_writes)

@@ -4,6 +4,7 @@
 
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 /* Makes all members appear to run release 0.2. See test_operations.c. */
 extern bool runs_0_2;
@@ -23,6 +24,15 @@ static inline void submit_to(uint32_t index, struct henge_operation operation) {
     struct henge_shard *shard = henge_replica_shard(replicas.members[index].replica, 0);
     operation.size_bytes = sizeof(operation);
     cr_assert_eq(henge_shard_submit(shard, &operation), HENGE_OK);
+}
+
+/* Makes a shard's disk look like one of release 0.4, which is judged without receipts. */
+static inline void remove_history(uint32_t index, uint32_t shard) {
+    char path[HENGE_PATH_BYTES];
+    const char *name = henge_node_name(replicas.members[index].node);
+    (void)snprintf(path, sizeof(path), "%s/%s/%s.receipts-%u", replicas_directory(), name, name,
+                   shard);
+    cr_assert_eq(remove(path), 0);
 }
 
 #endif

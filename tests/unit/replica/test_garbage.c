@@ -1,5 +1,6 @@
 /* What reclaiming expired keys and tombstones costs, when it happens, and that it keeps up.
  * CMakeLists.txt names the mutants that these cases catch. */
+#include "henge/scan.h"
 #include "services/replica/state/state.h"
 #include "services/replica/storage/batch.h"
 #include "tests/support/tier.h"
@@ -43,6 +44,13 @@ static void execute(enum henge_operation_kind kind, uint32_t first, uint32_t cou
     REPLICAS_AWAIT(in_flight == 0);
 }
 
+static void set_budget(uint64_t bytes) {
+    for (uint32_t i = 0; i < replicas.init_members; i++) {
+        henge_replica_shard(replicas.members[i].replica, 0)->garbage.pressure.bytes_max = bytes;
+    }
+}
+
+/* Any tombstone exceeds the budget. */
 static void form(uint32_t members) {
     replicas.options.repair_interval_s = UINT32_MAX;
     replicas.init_members = replicas.copies = members;
@@ -52,6 +60,7 @@ static void form(uint32_t members) {
         cr_assert_eq(replicas_open(member, 1), HENGE_OK);
     }
     REPLICAS_AWAIT(replicas_are_settled());
+    set_budget(0);
 }
 
 static void form_with_tombstones(void) {
@@ -127,7 +136,48 @@ Test(garbage, a_new_primary_finds_the_keys_that_expire) {
 
 /* --- Early collection --- */
 
-Test(garbage, tombstones_are_collected_within_a_minute_by_default) {
+Test(garbage, tombstones_stay_by_default, TIER_CI) {
+    replicas_form(MEMBERS, (uint32_t[]){1, 1, 1});
+    execute(HENGE_OP_PUT, 0, KEYS, 0);
+    execute(HENGE_OP_DELETE, 0, KEYS, 0);
+    replicas_run(MINUTE_MS);
+    cr_expect_eq(records(), (uint64_t)MEMBERS * KEYS);
+}
+
+static void scanned_page(void *context, const struct henge_page *page) {
+    (void)context;
+    cr_assert_eq(page->status, HENGE_OK);
+    in_flight--;
+}
+
+static uint64_t hash_in_one_range(const void *key, size_t key_bytes) {
+    return henge_ring_hash(key, key_bytes) >> 16;
+}
+
+/* The index lists only some of them. */
+Test(garbage, tombstones_that_slow_scans_down_are_collected_early, TIER_CI) {
+    enum { MANY = 500, SCANS = 20 };
+    replicas.options.hash = hash_in_one_range;
+    replicas.options.hash_id = 1;
+    form(1);
+    struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
+    shard->garbage.index.bytes_max = 10000;
+    set_budget(100000);
+    execute(HENGE_OP_PUT, 0, MANY, 0);
+    execute(HENGE_OP_DELETE, 0, MANY, 0);
+    replicas_run(30000);
+    cr_assert_eq(replicas_count(0), MANY);
+    for (uint32_t i = 0; i < SCANS; i++) {
+        const struct henge_scan scan = {.size_bytes = sizeof(scan), .done = scanned_page};
+        cr_assert_eq(henge_shard_scan(shard, &scan), HENGE_OK);
+        in_flight++;
+        REPLICAS_AWAIT(in_flight == 0);
+    }
+    replicas_run(10000);
+    cr_expect_eq(replicas_count(0), 0);
+}
+
+Test(garbage, tombstones_beyond_the_budget_are_collected_within_a_minute) {
     form_with_tombstones();
     replicas_run(15000);
     cr_expect_eq(records(), (uint64_t)MEMBERS * KEYS);
@@ -184,7 +234,17 @@ Test(garbage, a_hold_keeps_tombstones) {
     REPLICAS_AWAIT(records() == 0);
 }
 
-/* A copy of its disk from just before would otherwise be taken for a current one. */
+Test(garbage, old_tombstones_stay_for_as_long_as_a_backup_may_take, TIER_CI) {
+    replicas.options.tombstone_age_s = 20;
+    form_with_tombstones();
+    replicas_run(15000);
+    change(HENGE_CHANGE_HOLD);
+    replicas_run(15000);
+    cr_assert_eq(records(), (uint64_t)MEMBERS * KEYS);
+    REPLICAS_AWAIT(records() == 0);
+}
+
+/* That owner would otherwise be refused if it lost its last few seconds. */
 Test(garbage, a_tombstone_stays_for_a_while_after_the_last_owner_has_stored_it) {
     form(MEMBERS);
     execute(HENGE_OP_PUT, 0, KEYS, 0);
@@ -194,6 +254,8 @@ Test(garbage, a_tombstone_stays_for_a_while_after_the_last_owner_has_stored_it) 
         execute(HENGE_OP_DELETE, key, 1, 0);
         replicas_run(1000);
     }
+    /* It takes over tombstones that it has not written. */
+    henge_replica_shard(replicas.members[2].replica, 0)->garbage.pressure.until_ns = TIME_NEVER;
     replicas.members[2].is_blocked = false;
     replicas_run(6000);
     cr_assert_eq(records(), (uint64_t)MEMBERS * KEYS);

@@ -226,7 +226,7 @@ Test(restarts, an_engine_may_drop_the_unused_words) {
     expect_no_floor();
 }
 
-Test(restarts, a_copy_that_may_lack_deletions_is_refused) {
+Test(restarts, a_copy_without_a_history_that_may_lack_deletions_is_refused) {
     form((uint32_t[]){1, 3, 2}, 0);
     replicas.options.tombstone_age_s = QUIET_MS / 1000;
     const struct henge_storage_state copy = subject->tables[1].state;
@@ -235,6 +235,7 @@ Test(restarts, a_copy_that_may_lack_deletions_is_refused) {
     cr_assert_eq(subject->tables[1].state.epoch, copy.epoch);
     replicas_close(subject);
     subject->tables[1].state = copy;
+    remove_history(2, 1);
     subject->may_end = true;
     start(subject);
     REPLICAS_AWAIT(subject->status != HENGE_OK);

@@ -269,6 +269,19 @@ Test(rollbacks, the_comparison_skips_an_owner_that_is_down) {
     cr_expect_eq(replicas_count(VICTIM), KEYS);
 }
 
+Test(rollbacks, the_comparison_is_repeated_when_a_skipped_owner_returns) {
+    (void)form();
+    replicas_close(&replicas.members[HOLDER]);
+    REPLICAS_AWAIT(status_of(VICTIM).down == 1);
+    lose(PRIMARY, 0, KEYS);
+    lose(VICTIM, 0, KEYS);
+    shard_of(VICTIM)->continuity.verification = VERIFICATION_DUE;
+    REPLICAS_AWAIT(is_verified(VICTIM));
+    cr_assert_eq(replicas_open(&replicas.members[HOLDER], 1), HENGE_OK);
+    replicas_run(UINT64_C(2) * CHECKPOINTS_MS);
+    cr_expect_eq(replicas_count(VICTIM), KEYS);
+}
+
 Test(rollbacks, the_comparison_needs_some_other_owner) {
     replicas.copies = 2;
     (void)form();
@@ -304,6 +317,8 @@ Test(rollbacks, a_copy_from_just_before_a_graceful_stop_is_unverified) {
     cr_expect_not(is_verified(VICTIM));
 }
 
+/* --- Copies that have no history. test_receipts.c has the others. --- */
+
 /* A member that is short of space collects tombstones long before tombstone_age_s. */
 Test(rollbacks, a_copy_that_predates_an_early_collection_is_refused) {
     const uint32_t key = form();
@@ -312,11 +327,15 @@ Test(rollbacks, a_copy_that_predates_an_early_collection_is_refused) {
     replicas_run(CHECKPOINTS_MS);
     relay_note_forget(shard_of(HOLDER), 0, replicas_find(HOLDER, &key, sizeof(key))->version);
     replicas_close(&replicas.members[VICTIM]);
+    remove_history(VICTIM, 0);
     table_of(VICTIM)->state = snapshot;
     replicas.members[VICTIM].may_end = true;
-    start_victim();
-    replicas_run(CHECKPOINTS_MS);
-    cr_expect_eq(replicas.members[VICTIM].status, HENGE_CONFLICT);
+    for (uint32_t starts = 0; starts < 2; starts++) {
+        start_victim();
+        replicas_run(CHECKPOINTS_MS);
+        cr_expect_eq(replicas.members[VICTIM].status, HENGE_CONFLICT);
+        replicas_close(&replicas.members[VICTIM]);
+    }
 }
 
 /* Only the holder remembers the victim's serial, and it answers last. */
@@ -326,9 +345,11 @@ Test(rollbacks, a_refused_copy_brings_no_key_back) {
     struct henge_record old = *replicas_find(VICTIM, &key, sizeof(key));
     old.key = &key;
     old.value = NULL;
+    shard_of(PRIMARY)->garbage.pressure.bytes_max = 0;
     (void)execute(HENGE_OP_DELETE, key, 1);
     REPLICAS_AWAIT(replicas_find(HOLDER, &key, sizeof(key)) == NULL);
     replicas_close(&replicas.members[VICTIM]);
+    remove_history(VICTIM, 0);
     table_of(VICTIM)->state = snapshot;
     replicas_store(VICTIM, old);
     replicas_run(CHECKPOINTS_MS);
@@ -363,6 +384,7 @@ Test(rollbacks, a_cold_backup_that_predates_a_collection_is_refused) {
     REPLICAS_AWAIT(replicas_find(HOLDER, &key, sizeof(key)) == NULL);
     replicas_run(CHECKPOINTS_MS);
     replicas_close(&replicas.members[VICTIM]);
+    remove_history(VICTIM, 0);
     memcpy(table_of(VICTIM)->state.unused, backup.unused, sizeof(backup.unused));
     start_victim();
     replicas_run(CHECKPOINTS_MS);

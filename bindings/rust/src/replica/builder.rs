@@ -152,7 +152,8 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// The minimum age of a tombstone that is collected (1 hour). Any value is safe.
+    /// The minimum age of a tombstone that is collected (1 hour, unless they pile up). Any value
+    /// is safe.
     pub fn tombstone_age(mut self, age: Duration) -> Self {
         self.replica.tombstone_age_s = convert::seconds(age);
         self

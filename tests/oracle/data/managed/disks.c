@@ -5,6 +5,7 @@
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
+#include <stdlib.h>
 #include <string.h>
 
 static struct member *foreign_member;
@@ -114,4 +115,19 @@ void disks_roll_back(const struct member *member) {
 void disks_discard_spare(void) {
     data_dir_discard(spare.files);
     spare = (struct volume){0};
+}
+
+struct volume *disks_copy(const struct member *member) {
+    struct volume *copy = malloc(sizeof(*copy));
+    if (copy == NULL) {
+        abort();
+    }
+    *copy = volume_save(member);
+    return copy;
+}
+
+void disks_restore(const struct member *member, struct volume *copy) {
+    spare = *copy;
+    free(copy);
+    disks_roll_back(member);
 }

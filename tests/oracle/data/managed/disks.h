@@ -23,4 +23,8 @@ void disks_snapshot(const struct member *member);
 void disks_roll_back(const struct member *member);
 void disks_discard_spare(void);
 
+/* Any number of snapshots. Restoring one frees it, and needs the spare disk to be unused. */
+struct volume *disks_copy(const struct member *member);
+void disks_restore(const struct member *member, struct volume *copy);
+
 #endif

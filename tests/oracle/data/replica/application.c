@@ -16,6 +16,7 @@
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/restores.h"
 #include "tests/oracle/data/replica/rollbacks.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
@@ -119,6 +120,9 @@ static bool open_replica(struct member *member) {
         return false;
     }
     require(status, "henge_replica_create");
+    if (!member->is_older) {
+        inspect_limit_tombstones(process->replica, replica_settings.tombstones_max);
+    }
     if (shape.shares_connections && !member->is_older) {
         inspect_share_connections(process->replica);
     }
@@ -170,7 +174,9 @@ static void exit_with(struct member *member, enum henge_status status) {
     } else {
         member_stop(member, STOP_CLOSE, world.now_ms + draw(DICE_APPLICATION, 2000));
     }
-    if (status == HENGE_CONFLICT) {
+    if (status == HENGE_CONFLICT && restores_are_selected()) {
+        restores_note_refusal(member);
+    } else if (status == HENGE_CONFLICT) {
         if (host_of(member)->disk_changes < 2) {
             fail(FAILURE_API, "%s refuses the only disk that it has ever had", member->name);
         }
@@ -269,7 +275,7 @@ static uint64_t ranges_damaged(void) {
 }
 
 static void audit(uint32_t key, member_set owners, member_set voters) {
-    voters &= ~rollbacks_victims();
+    voters &= restores_are_selected() ? 0 : ~rollbacks_victims();
     storage_audit(key, owners, voters);
     recovery_audit(key, owners & voters);
 }

@@ -24,6 +24,7 @@ struct process {
 /* What a seed chooses for all members. */
 struct replica_settings {
     uint32_t tombstone_age_s, repair_interval_s;
+    uint32_t tombstones_max; /* see inspect_limit_tombstones */
     uint64_t stream_bytes_per_s;
 };
 

@@ -18,6 +18,22 @@ void inspect_limit_garbage(struct henge_shard *shard, uint32_t keys) {
     shard->garbage.index.bytes_max = (uint64_t)keys * ENTRY_BYTES;
 }
 
+void inspect_limit_tombstones(struct henge_replica *replica, uint32_t count) {
+    for (uint32_t i = 0; i < replica->options.shards && replica->collects_early; i++) {
+        struct pressure *pressure = &replica->shards[i]->garbage.pressure;
+        pressure->bytes_max = count > 0 ? (uint64_t)count * ENTRY_BYTES : UINT64_MAX;
+        pressure->until_ns = count > 0 ? 0 : TIME_NEVER;
+    }
+}
+
+bool inspect_is_reclaiming(const struct henge_replica *replica) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        count += replica->shards[i]->garbage.reclaims.count;
+    }
+    return count > 0;
+}
+
 void inspect_limit_listings(struct henge_shard *shard, uint32_t records) {
     shard->storage.listed_records_max = records;
 }

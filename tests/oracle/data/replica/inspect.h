@@ -32,4 +32,8 @@ bool inspect_is_below_floor(const struct henge_shard *shard,
 void inspect_limit_garbage(struct henge_shard *shard, uint32_t keys);
 void inspect_limit_listings(struct henge_shard *shard, uint32_t records);
 
+/* Sets about how many tombstones a shard keeps. With 0, even inherited ones are under pressure. */
+void inspect_limit_tombstones(struct henge_replica *replica, uint32_t count);
+bool inspect_is_reclaiming(const struct henge_replica *replica);
+
 #endif

@@ -13,8 +13,6 @@
 #include "tests/oracle/data/tally.h"
 #include <string.h>
 
-/* By then, the other owners remember a later serial than the snapshot has. */
-enum { DETECTED_MS = 8000 };
 enum { AFTERMATH_MS = 4000, HOLD_MS = 100 };
 
 enum part {
@@ -68,8 +66,8 @@ static void roll_back(struct member *victim, enum part parts) {
     victims = set_of(victim->index);
 }
 
-/* Runs until the victim has stopped, and returns the parts that may be rolled back. Only the serial
- * keeps a deletion from being undone once its tombstone has been collected. */
+/* Runs until the victim has stopped, and returns the parts that may be rolled back. If the engine
+ * stores no serial, only the data_dir shows that a collected deletion is missing. */
 static enum part run_and_stop(struct member *victim) {
     const uint32_t age_ms = TICK_MS + roll(roll(4) == 0 ? 30000 : roll(2) == 0 ? 3000 : 500);
     world_run(age_ms - age_ms % TICK_MS);
@@ -82,13 +80,11 @@ static enum part run_and_stop(struct member *victim) {
     }
     victim->start_ms = NEVER;
     world_run(roll(2) == 0 ? TICK_MS : roll(3000));
-    /* By default, no tombstone is collected before such a rollback would be detected. */
-    const bool is_detected = (age_ms >= DETECTED_MS || replica_settings.tombstone_age_s == 0) &&
-                             !set_has(shape.without_floors, victim->index);
-    return collected_key() < model.keys && !is_detected ? PART_DATA_DIR
-           : roll(5) == 0                               ? PART_DATA_DIR
-           : roll(2) == 0                               ? PART_STORAGE
-                                                        : PART_BOTH;
+    const bool needs_data_dir =
+        collected_key() < model.keys && set_has(shape.without_floors, victim->index);
+    return roll(5) == 0                      ? PART_DATA_DIR
+           : roll(2) == 0 && !needs_data_dir ? PART_STORAGE
+                                             : PART_BOTH;
 }
 
 /* A start that is refused gets a new disk, as its message says. */

@@ -70,6 +70,7 @@
 #include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/rebuilds.h"
 #include "tests/oracle/data/replica/recovery.h"
+#include "tests/oracle/data/replica/restores.h"
 #include "tests/oracle/data/replica/rollbacks.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
@@ -517,8 +518,13 @@ void replica_scenario_run(void) {
     world.mode = &replica_mode;
     model.workload = &replica_workload;
     choose_settings();
-    if (managed_form_cluster() &&
-        (directed != NULL ? survives_directed_schedule() : survives_random_schedule())) {
+    if (restores_are_selected()) {
+        restores_choose();
+        if (managed_form_cluster()) {
+            restores_run();
+        }
+    } else if (managed_form_cluster() &&
+               (directed != NULL ? survives_directed_schedule() : survives_random_schedule())) {
         check_quiescence();
         if (directed == NULL && only_selects("failover_check", roll(3) == 0)) {
             check_failover();
@@ -528,7 +534,7 @@ void replica_scenario_run(void) {
         operations_at(id)->must_succeed = false;
     }
     member_stop_all();
-    for (uint32_t key = 0; key < model.keys; key++) {
+    for (uint32_t key = 0; key < model.keys && !restores_are_selected(); key++) {
         operations_check(key);
     }
     store_reset();

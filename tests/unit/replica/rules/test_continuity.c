@@ -59,13 +59,6 @@ Test(continuity, no_proof_outweighs_a_rollback) {
     cr_expect_not(continuity_may_skip_comparison(&continuity));
 }
 
-Test(continuity, a_copy_that_predates_the_tombstones_fails) {
-    continuity_init(&continuity,
-                    (struct continuity_start){.is_inherited = true, .predates_tombstones = true});
-    cr_expect_eq(witness(SERIAL), CONTINUITY_PROCEED);
-    cr_expect_eq(witness(SERIAL + 1), CONTINUITY_FAIL);
-}
-
 Test(continuity, a_collection_matters_only_to_an_old_copy) {
     continuity_note_collection(&continuity);
     cr_expect_eq(witness(SERIAL), CONTINUITY_PROCEED);

@@ -1,0 +1,58 @@
+/* receipts.h - keeps a restored disk from undoing a deletion whose tombstone has been collected.
+ * docs/replication.md has the design, and tests/model/receipts.c a model of it.
+ *
+ * Invariant: a disk that has stored a deletion has either its tombstone, or a receipt (history.h)
+ * from each co-owner that no copy without the deletion can honor. witness.c presents the receipts
+ * after a restart. Only the shard's thread may call these functions. */
+#ifndef SERVICES_REPLICA_RECOVERY_RECEIPTS_H
+#define SERVICES_REPLICA_RECOVERY_RECEIPTS_H
+
+#include "services/replica/recovery/recovery.h"
+
+/* --- receipt_file.c: the shard's history, and the receipts that it holds --- */
+
+/* An operator creates this file in data_dir to run on a disk that has been refused. */
+#define ACCEPTANCE_SUFFIX "accept-rollback"
+
+/* Loads the files of all shards, and blocks. Call it after stamp_open. */
+enum henge_status receipt_files_open(struct henge_replica *replica,
+                                     char reason[HENGE_REASON_BYTES]);
+/* Returns a zeroed receipt if the shard holds none from that peer. */
+struct receipt receipt_held(const struct henge_shard *shard, uint32_t slot, uint32_t index);
+/* Returns false if out of memory. The receipt is durable once `saved` has reached `changes`. */
+bool receipt_hold(struct henge_shard *shard, const struct peer_link *link, struct receipt receipt);
+/* Adds a synced serial to the history, which is saved likewise. */
+struct receipt receipt_create(struct henge_shard *shard, uint64_t serial);
+/* Takes a receipt that a peer holds. Returns false, and has the replica ended, if the disk is a
+ * copy from before it. */
+bool receipt_honor(struct henge_shard *shard, struct receipt receipt);
+void receipt_file_step(struct henge_shard *shard);
+void receipt_file_free(struct henge_shard *shard);
+
+/* --- issuer.c: gives receipts to the co-owners --- */
+
+void issuer_init(struct henge_shard *shard);
+void issuer_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void issuer_step(struct henge_shard *shard);
+void issuer_free(struct henge_shard *shard);
+
+/* --- removals.c: delays a FORGET until the shard has saved their receipts --- */
+
+struct forget {
+    struct henge_record tombstone; /* with its hash */
+    uint32_t sender;
+    uint64_t token;
+    uint64_t epoch; /* in which the sender knew that every owner had the tombstone */
+    struct respondent respondent;
+    void (*carry_out)(struct henge_shard *shard, const struct forget *forget);
+};
+
+void removals_init(struct henge_shard *shard);
+/* Returns false if out of memory. Otherwise the request is later carried out or rejected. */
+bool removal_begin(struct henge_shard *shard, const struct forget *forget);
+/* The peer may have restarted, so a receipt that is in flight must not count. */
+void removals_note_restart(struct henge_shard *shard, struct peer_link *link);
+void removals_step(struct henge_shard *shard);
+void removals_free(struct henge_shard *shard);
+
+#endif

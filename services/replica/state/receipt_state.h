@@ -1,0 +1,64 @@
+/* receipt_state.h - the state behind recovery/receipts.h. Only the shard's thread may use it. */
+#ifndef SERVICES_REPLICA_STATE_RECEIPT_STATE_H
+#define SERVICES_REPLICA_STATE_RECEIPT_STATE_H
+
+#include "core/background/offload.h"
+#include "henge/config.h"
+#include "services/replica/memory/blocks.h"
+#include "services/replica/rules/history.h"
+#include "services/replica/rules/ledger.h"
+#include "services/replica/state/task_state.h"
+
+enum disk_origin {
+    ORIGIN_NEW = 0,    /* the storage was empty at the start */
+    ORIGIN_RECORDED,   /* it has a history */
+    ORIGIN_UNRECORDED, /* it has records from before its history, as after an upgrade */
+    ORIGIN_ACCEPTED    /* an operator has said that it may be an old copy */
+};
+
+/* receipt_file.c */
+struct receipt_file {
+    struct receipt_job {
+        struct offload offload; /* must be first */
+        const struct henge_config *config;
+        uint32_t index;
+        struct byte_buffer text;
+        int error;
+    } job;
+    enum disk_origin origin;
+    uint64_t changes;       /* counts those of the last two fields */
+    uint64_t saving, saved; /* the values of that count */
+    uint64_t retry_ns;      /* 0 unless the last save has failed */
+    struct byte_buffer held;
+    struct disk_history history;
+};
+
+/* issuer.c */
+struct issuer {
+    struct task task;
+    struct list_link questions;
+    struct receipt latest;
+    uint64_t awaited_change; /* of the file, before `latest` may be given out; or 0 */
+    uint64_t retry_ns;
+    struct ledger ledger;
+};
+
+/* removals.c */
+struct removals {
+    struct list_link waiting, batch;
+    uint64_t batches;
+    uint32_t awaited;        /* answers */
+    uint64_t awaited_change; /* of the file */
+};
+
+/* In a peer_link. */
+struct link_receipts {
+    /* witness.c */
+    bool is_heard;
+    uint64_t patient_ns, ask_ns;
+    /* removals.c */
+    struct call *call;
+    uint64_t asked_batch, granted_batch;
+};
+
+#endif

@@ -1,0 +1,26 @@
+/* tests/oracle/data/replica/restores.h - `--only restores`: any number of disks return from
+ * snapshots of different moments, while keys are deleted and their tombstones collected.
+ *
+ * The whole cluster may restart before, with and after the restore, and some members may start
+ * late. Writes can be lost that way, so these checks replace linearizability:
+ *
+ * - A disk that has seen a deletion never gets the old value back. Once all members have started,
+ *   no read returns it either, unless every such disk has been refused. The exception is a value
+ *   that a restored quorum has rewritten while the owners that still had the tombstone were down.
+ * - A disk is refused only if its snapshot is from before a collected deletion, from the five
+ *   seconds after one, or from an earlier epoch.
+ * - If no disk is refused, every key is available. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_RESTORES_H
+#define TESTS_ORACLE_DATA_REPLICA_RESTORES_H
+
+#include "tests/oracle/data/managed/model.h"
+
+bool restores_are_selected(void);
+/* Overrides the seed's parameters. */
+void restores_choose(void);
+/* Needs a healthy cluster, and may leave it without a quorum. */
+void restores_run(void);
+/* The member has exited with HENGE_CONFLICT, and stays down. */
+void restores_note_refusal(struct member *member);
+
+#endif
