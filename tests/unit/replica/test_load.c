@@ -156,6 +156,7 @@ static uint64_t storage_reads(void) {
 }
 
 Test(load, few_keys_are_counted_and_an_idle_member_does_not_count_again) {
+    replicas.options.tombstone_age_s = 20;
     replicas_form(3, (uint32_t[]){2, 1, 1});
     run_on_keys(HENGE_OP_PUT, 1000);
     cr_expect_eq(load_of(0).key_count, HENGE_KEYS_UNKNOWN);

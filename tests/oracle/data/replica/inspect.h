@@ -35,5 +35,7 @@ void inspect_limit_listings(struct henge_shard *shard, uint32_t records);
 /* Sets about how many tombstones a shard keeps. With 0, even inherited ones are under pressure. */
 void inspect_limit_tombstones(struct henge_replica *replica, uint32_t count);
 bool inspect_is_reclaiming(const struct henge_replica *replica);
+/* Whether a read would wait for that member. */
+bool inspect_is_available(struct henge_shard *shard, const char *name);
 
 #endif

@@ -278,6 +278,16 @@ static void evicted_list(void) {
 
 /* --- Downgrades and restored copies --- */
 
+/* As on a disk of release 0.4, only the serial then decides whether it is refused. */
+static void reboot_without_history(struct member *member) {
+    for (uint32_t i = 0; i < process_shards(member); i++) {
+        struct text path = member_data_dir(world.directory, member->index);
+        text_append(&path, "/%s.receipts-%u", member->name, i);
+        PRECONDITION(unlink(path.chars) == 0);
+    }
+    stage_reboot(member);
+}
+
 /* One run is like that of an older release: it leaves the floor and the stamp as they were. */
 static void downgraded_owner(void) {
     struct member *member = stage.second;
@@ -299,7 +309,7 @@ static void downgraded_owner(void) {
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
         memcpy(host_of(member)->states[i].unused, states[i].unused, sizeof(states[i].unused));
     }
-    stage_reboot(member);
+    reboot_without_history(member);
     world_run(500);
 }
 
@@ -318,7 +328,7 @@ static void restored_storage(void) {
     memcpy(host->states, states, sizeof(states));
     const uint32_t disk_changes = ++host->disk_changes;
     host->disk_epoch = NEVER;
-    stage_reboot(member);
+    reboot_without_history(member);
     stage_hold_streams(stage.second, member); /* until after its first checkpoint */
     stage_hold_streams(stage.third, member);
     world_run(3000);
@@ -337,7 +347,7 @@ static void unsynced_serial(void) {
     stage_pause_effects(stage.second, CALL_SYNC);
     world_run(3500);
     process_of(stage.second)->cache_fate = CACHE_LOST;
-    stage_reboot(stage.second);
+    reboot_without_history(stage.second);
     stage_resume(stage.second);
     world_run(2000);
 }

@@ -16,13 +16,16 @@
 
 /* The first keys are deleted at most once. Writes to the others make the serials advance. */
 enum { DOOMED_KEYS = 24, DISKS_MAX = 5 };
-enum { MARGIN_MS = 5000, STEP_MS = 250, TIMEOUT_MS = 2000, SETTLE_MS = 20000 };
+enum { MARGIN_MS = 5000, STEP_MS = 250, TIMEOUT_MS = 2000, SETTLE_MS = 20000, ROUND_MS = 1000 };
 
 static struct doomed {
     struct copy original;
     uint64_t deleted_ms; /* 0: it has not been */
     member_set owners;
-    member_set witnesses, collectors; /* whose disks, after the restore, lack the value; or both */
+    member_set witnesses;  /* the owners whose disks have the deletion after the restore */
+    member_set collectors; /* those of them that have removed its tombstone */
+    bool is_rewritten;
+    member_set absent; /* at that time */
 } doomed[DOOMED_KEYS];
 
 static struct snapshot {
@@ -33,6 +36,7 @@ static struct snapshot {
 static member_set restored, refused, late;
 static uint64_t collected_ms; /* when the newest collected tombstone was written */
 static uint64_t crash_epoch;
+static uint64_t absent_ms[DISKS_MAX]; /* when a restored member last could not count on it */
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
@@ -187,16 +191,41 @@ void restores_note_refusal(struct member *member) {
 
 /* --- Afterwards --- */
 
+/* Returns the members that a read which ends now may have had to do without. */
+static member_set note_absences(void) {
+    member_set absent = late;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        for (uint32_t j = 0; j < world.stores_used; j++) {
+            const struct member *observer = &world.members[j];
+            if (set_has(restored, j) && observer->is_open &&
+                !(world.members[i].is_open &&
+                  inspect_is_available(henge_replica_shard(process_of(observer)->replica, 0),
+                                       world.members[i].name))) {
+                absent_ms[i] = world.now_ms;
+            }
+        }
+        absent |= world.now_ms <= absent_ms[i] + ROUND_MS ? set_of(i) : 0;
+    }
+    return absent;
+}
+
+static void note_rewrites(void) {
+    const member_set absent = note_absences();
+    for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
+        struct doomed *state = &doomed[key];
+        for (uint32_t i = 0; i < world.stores_used && !state->is_rewritten; i++) {
+            const struct copy copy = model.hosts[i].disk[key];
+            state->is_rewritten = copy.value != 0 && copy_is_newer(copy, state->original);
+            state->absent = absent;
+        }
+    }
+}
+
 /* Nothing can tell a restored quorum of a tombstone that only an absent member has. */
 static bool is_overwritten(uint32_t key) {
     const struct doomed *state = &doomed[key];
-    bool is_rewritten = false;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        const struct copy copy = model.hosts[i].disk[key];
-        is_rewritten |= copy.value != 0 && copy_is_newer(copy, state->original);
-    }
-    return is_rewritten && (state->collectors & ~refused) == 0 &&
-           (state->witnesses & ~refused & ~late) == 0;
+    return state->is_rewritten && (state->collectors & ~refused) == 0 &&
+           (state->witnesses & ~refused & ~state->absent) == 0;
 }
 
 static void check_disks(void) {
@@ -214,7 +243,10 @@ static void run_clients(uint32_t duration_ms) {
     for (uint32_t ms = 0; ms < duration_ms && failures == 0; ms += STEP_MS) {
         (void)submit(roll(DOOMED_KEYS), ACTION_GET);
         (void)submit(DOOMED_KEYS + roll(MANAGED_KEYS - DOOMED_KEYS), ACTION_PUT);
-        world_run(STEP_MS);
+        for (uint32_t tick = 0; tick < STEP_MS / TICK_MS; tick++) {
+            world_run(TICK_MS);
+            note_rewrites();
+        }
         check_disks();
     }
 }
@@ -229,6 +261,7 @@ static void check_reads(void) {
         reads[key] = submit(key, ACTION_GET);
     }
     AWAIT(clients_in_flight() == 0);
+    note_rewrites();
     for (uint32_t key = 0; key < DOOMED_KEYS && failures == 0; key++) {
         if (reads[key] == NULL || reads[key]->outcome != HENGE_DONE) {
             tally("deleted keys", "unavailable");
