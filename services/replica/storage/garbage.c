@@ -3,9 +3,8 @@
 #include "base/min_max.h"
 
 enum { SCARCE_AGE_S = 3 };
-/* The budget of pressure.h is this part of the shard's memory, so that the index can list what is
- * kept. A tombstone is charged this much in addition to its key. */
-enum { BUDGET_DIVISOR = 64, TOMBSTONE_BYTES = 64 };
+/* The budget of pressure.h, and what a tombstone is charged in addition to its key. */
+enum { BUDGET_BYTES = 2 << 20, TOMBSTONE_BYTES = 64 };
 enum { SLOW_PAGE_TOMBSTONES = 256 };
 /* By this age, a tombstone has normally been below the floor for long enough (aged_floor.h). */
 #define EARLY_AGE_NS (20 * NS_PER_S)
@@ -14,9 +13,8 @@ enum { SLOW_PAGE_TOMBSTONES = 256 };
 
 void garbage_init(struct henge_shard *shard) {
     garbage_index_init(&shard->garbage.index, &shard->blocks);
-    shard->garbage.pressure =
-        (struct pressure){.bytes_max = shard->blocks.bytes_max / BUDGET_DIVISOR,
-                          .period_ns = shard->replica->options.tombstone_age_s * NS_PER_S};
+    shard->garbage.pressure = (struct pressure){
+        .bytes_max = BUDGET_BYTES, .period_ns = shard->replica->options.tombstone_age_s * NS_PER_S};
 }
 
 static void charge(struct henge_shard *shard, uint64_t bytes) {
