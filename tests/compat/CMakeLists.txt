@@ -53,6 +53,11 @@ foreach(program test_compat test_compat_first)
     target_link_libraries(${program} PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
 endforeach()
 
+# Runs the simulator's scenarios on two releases, for bench/stability/run.
+henge_test_program(mixed_cluster mixed/library.c mixed/member.c mixed/mixed_cluster.c)
+target_link_libraries(mixed_cluster PRIVATE sim_runs simulation ${CMAKE_DL_LIBS})
+add_dependencies(mixed_cluster henge_shared henge_sim)
+
 # Every new release gets these tests.
 henge_compat_tests(build released FIRST 55b2cf1)
 henge_compat_tests(programs programs.sh FIRST 55b2cf1 NEEDS henge_admin_shared)
@@ -60,6 +65,7 @@ henge_compat_tests(applications applications.py FIRST 0c7c3da NEEDS example_kv)
 henge_compat_tests(daemons daemons.sh FIRST 0c7c3da WAITS 50 ARGUMENTS $<TARGET_FILE:test_compat> <TAP>)
 henge_compat_tests(messengers messengers.sh FIRST fd04e62 NEEDS henge_shared)
 henge_compat_tests(oracle oracle.sh FIRST be3b84a NEEDS data_oracle)
+henge_compat_tests(stability stability.sh FIRST 3827b09 NEEDS mixed_cluster)
 henge_compat_tests(kv kv_upgrade.py FIRST e68fd72 NEEDS example_kv WAITS 10)
 henge_compat_tests(blocks blocks.py FIRST 0c7c3da NEEDS example_kv WAITS 10)
 henge_compat_tests(rocks rocks_upgrade.py FIRST be3b84a NEEDS example_rocks WAITS 20)

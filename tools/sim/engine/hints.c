@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "tools/sim/engine/engine.h"
 
-enum { REQUESTS_PER_INTERVAL = 16, SEED_HINTS = 0x68696e74 };
+enum { SEED_HINTS = 0x68696e74 };
 
 /* A hint is dropped if the detector is stalled, since it would be outdated afterwards. */
 void hints_give(struct host *host, int64_t whom) {
@@ -39,7 +39,7 @@ static bool is_answered(const struct host *client, const struct host *server) {
 /* Returns the server of the first request that will time out, or NULL. */
 static struct host *send_requests(const struct host *client) {
     struct sim *sim = client->sim;
-    for (uint32_t i = 0; i < REQUESTS_PER_INTERVAL; i++) {
+    for (uint32_t i = 0; i < SIM_REQUESTS_PER_INTERVAL; i++) {
         struct host *server = &sim->hosts[random_below(&sim->hints_random, sim->settings.hosts)];
         if (server == client || !sim_is_owner(sim, server->number) || is_answered(client, server)) {
             continue;

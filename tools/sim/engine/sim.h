@@ -23,6 +23,7 @@ enum {
     SIM_HOSTS_MAX = 16384,
     /* Sealing, as on the real wire; IP and UDP headers are not counted. */
     SIM_PACKET_OVERHEAD = 52,
+    SIM_REQUESTS_PER_INTERVAL = 16, /* of a host that gives hints */
     SIM_MILLION = 1000000
 };
 

@@ -1,0 +1,230 @@
+/* tests/compat/mixed/mixed_cluster.c - runs a simulator scenario on the shared libraries of two
+ * releases, in simulated time, and prints its impact as JSON. bench/stability/run compares them.
+ *
+ *     henge sim --scenario rack-returns --actions | mixed_cluster LIBHENGE.SO LIBHENGE.SO
+ *
+ * The hosts take the libraries in turn, and the seed decides which is first. The network has a
+ * delay of 1 ms. The supported actions are start, crash, cut and link-delay.
+ *
+ * Exit codes: 0 printed, 2 invalid usage, library or scenario. */
+#include "base/hash.h"
+#include "tests/compat/mixed/member.h"
+#include "tools/sim/engine/sim_memory.h"
+#include "tools/sim/impact/impact_report.h"
+#include "tools/sim/scenario/scenario.h"
+#include <err.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#define TICK_NS NS_PER_MS
+
+enum { POLLS_PER_TICK = 100, WINDOW_BYTES = 256 * 1024 };
+
+struct mixed_host {
+    uint64_t due_ns;
+    uint64_t requests_ns; /* when it next sends requests, as in tools/sim/engine/hints.c */
+    uint32_t overdue;     /* the server that has not answered, or SIM_NOBODY */
+    bool is_machine_down;
+    struct mixed_member member;
+};
+
+static struct scenario scenario;
+static struct mixed_world world;
+static struct mixed_host *hosts;
+
+/* The network. */
+
+static bool is_active(const struct sim_action *action) {
+    return action->at_ns <= world.now_ns &&
+           (action->duration_ns == 0 || world.now_ns < action->at_ns + action->duration_ns);
+}
+
+static struct simnet_link link_of(void *context, uint32_t from, uint32_t to) {
+    bool is_down = hosts[from].is_machine_down || hosts[to].is_machine_down;
+    uint64_t delay_ns = TICK_NS;
+    (void)context;
+    for (size_t i = 0; i < scenario.count; i++) {
+        const struct sim_action *action = &scenario.actions[i];
+        if (sim_is_of_links(action->kind) && is_active(action) &&
+            sim_hosts_has(&action->who, from) && sim_hosts_has(&action->other, to)) {
+            is_down |= action->kind == SIM_CUT;
+            delay_ns = time_later(delay_ns, TICK_NS + (uint64_t)action->amount);
+        }
+    }
+    return (struct simnet_link){.faults = is_down ? SIMNET_DOWN : 0,
+                                .datagram_delay_ns = delay_ns,
+                                .stream_delay_ns = delay_ns};
+}
+
+static void on_input(void *context, uint32_t host, uint64_t at_ns) {
+    (void)context;
+    hosts[host].due_ns = time_earlier(hosts[host].due_ns, at_ns);
+}
+
+static enum reach_state state_of(const void *context, uint32_t host) {
+    (void)context;
+    return hosts[host].member.runtime != NULL ? REACH_WORKING : REACH_DOWN;
+}
+
+static bool is_owner(const void *context, uint32_t host) {
+    (void)context;
+    return scenario.settings.config.weight > 0 && !sim_hosts_has(&scenario.settings.routers, host);
+}
+
+static bool delivers(const void *context, uint32_t from, uint32_t to) {
+    (void)context;
+    return link_of(NULL, from, to).faults == 0;
+}
+
+/* The run. */
+
+static bool is_due(uint64_t at_ns) {
+    return at_ns <= world.now_ns && world.now_ns < at_ns + TICK_NS;
+}
+
+static void act(const struct sim_action *action, struct mixed_host *host) {
+    if (action->kind == SIM_START && host->member.runtime == NULL) {
+        host->is_machine_down = false;
+        host->due_ns = world.now_ns;
+        mixed_member_start(&host->member, &world, action->amount);
+    } else if (action->kind == SIM_CRASH) {
+        host->is_machine_down = true; /* nothing is sent while it exits */
+        mixed_member_stop(&host->member);
+        host->is_machine_down = !(action->flag & SIM_CRASH_PROCESS) &&
+                                hash64_pair(host->member.number, scenario.settings.seed) % 2 == 0;
+    }
+}
+
+static void apply_actions(void) {
+    static const struct reach_truth truth = {NULL, state_of, is_owner, delivers};
+    bool has_changed = false;
+    for (size_t i = 0; i < scenario.count; i++) {
+        const struct sim_action *action = &scenario.actions[i];
+        has_changed |= is_due(action->at_ns) || is_due(action->at_ns + action->duration_ns);
+        for (uint32_t k = 0; k < action->who.count && is_due(action->at_ns); k++) {
+            act(action, &hosts[action->who.first + k * action->who.step]);
+        }
+    }
+    if (has_changed) {
+        simnet_links_changed(world.network);
+        impact_truth(world.impact, &truth);
+    }
+}
+
+static void send_requests(struct mixed_host *host) {
+    const uint32_t client = host->member.number;
+    if (host->overdue != SIM_NOBODY) {
+        mixed_member_hint(&host->member, host->overdue);
+        host->due_ns = world.now_ns;
+    }
+    host->overdue = SIM_NOBODY;
+    host->requests_ns = world.now_ns + scenario.settings.hint_interval_ns;
+    for (uint32_t i = 0; i < SIM_REQUESTS_PER_INTERVAL && host->overdue == SIM_NOBODY; i++) {
+        const uint32_t server = (uint32_t)random_below(&scenario.random, scenario.settings.hosts);
+        const bool answers = hosts[server].member.runtime != NULL &&
+                             delivers(NULL, client, server) && delivers(NULL, server, client);
+        if (!answers && is_owner(NULL, server) && member_set_has(host->member.alive, server)) {
+            host->overdue = server;
+        }
+    }
+}
+
+static void run_host(struct mixed_host *host) {
+    if (host->requests_ns <= world.now_ns) {
+        send_requests(host);
+    }
+    for (uint32_t i = 0; i < POLLS_PER_TICK && host->due_ns <= world.now_ns; i++) {
+        const uint64_t due_ns = mixed_member_poll(&host->member, &world);
+        host->due_ns = time_earlier(due_ns, simnet_input_ns(world.network, host->member.number));
+    }
+}
+
+static void run(void) {
+    for (; world.now_ns < scenario.duration_ns; world.now_ns += TICK_NS) {
+        simnet_set_time(world.network, world.now_ns);
+        impact_advance(world.impact, world.now_ns);
+        if (is_due(scenario.mark_ns)) {
+            impact_mark(world.impact);
+        }
+        apply_actions();
+        for (uint32_t i = 0; i < scenario.settings.hosts; i++) {
+            if (hosts[i].member.runtime != NULL) {
+                run_host(&hosts[i]);
+            }
+        }
+    }
+}
+
+/* Setting up. */
+
+static void read_scenario(void) {
+    static char text[SCENARIO_BYTES_MAX + 1];
+    struct sim_settings defaults;
+    sim_settings_init(&defaults, 5, 1);
+    scenario_init(&scenario, &defaults);
+    scenario.duration_ns = SCENARIO_DURATION_USUAL_NS;
+    if (fread(text, 1, sizeof(text), stdin) == sizeof(text)) {
+        errx(2, "the scenario is longer than %d bytes", SCENARIO_BYTES_MAX);
+    }
+    if (!scenario_read(&scenario, "stdin", text) || !scenario_complete(&scenario)) {
+        errx(2, "%s", scenario.reason);
+    }
+    if (scenario.is_settling || scenario.settings.topology_stores > 0 ||
+        memcmp(&scenario.settings.network, &defaults.network, sizeof(defaults.network)) != 0) {
+        errx(2, "settle, stores and the settings of the network are not supported");
+    }
+    for (size_t i = 0; i < scenario.count; i++) {
+        const uint8_t kind = scenario.actions[i].kind;
+        if (kind != SIM_START && kind != SIM_CRASH && !sim_is_of_links(kind)) {
+            scenario_verb_write(&scenario.actions[i], stderr);
+            errx(2, "this action is not supported; use start, crash, cut and link-delay");
+        }
+    }
+}
+
+static void create_world(const struct library libraries[2]) {
+    const struct sim_settings *settings = &scenario.settings;
+    const struct simnet_options options = {.hosts = settings->hosts,
+                                           .window_bytes = WINDOW_BYTES,
+                                           .seed = settings->seed,
+                                           .link = link_of,
+                                           .on_input = on_input,
+                                           .reports_closed_ports = true};
+    world.settings = settings;
+    world.network = simnet_create(&options);
+    world.impact =
+        impact_create(settings->hosts, settings->zones > 0 ? (uint32_t)settings->zones : 1);
+    if (world.impact == NULL) {
+        sim_no_memory();
+    }
+    hosts = sim_zeroed(settings->hosts, sizeof(*hosts));
+    for (uint32_t i = 0; i < settings->hosts; i++) {
+        hosts[i].member.library = &libraries[(i + settings->seed) % 2];
+        hosts[i].member.number = i;
+        hosts[i].overdue = SIM_NOBODY;
+        hosts[i].requests_ns = settings->hint_interval_ns > 0
+                                   ? random_below(&scenario.random, settings->hint_interval_ns)
+                                   : TIME_NEVER;
+    }
+}
+
+int main(int argc, char **argv) {
+    static struct library libraries[2];
+    struct impact_result result;
+    struct rlimit files;
+    if (argc != 3) {
+        errx(2, "usage: mixed_cluster LIBHENGE.SO LIBHENGE.SO <SCENARIO");
+    }
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) { /* each runtime has a few descriptors */
+        files.rlim_cur = files.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+    }
+    library_load(&libraries[0], argv[1]);
+    library_load(&libraries[1], argv[2]);
+    read_scenario();
+    create_world(libraries);
+    run();
+    impact_finish(world.impact, &result);
+    json_t *report = json_pack("{s:o}", "impact", impact_json(&result));
+    return json_dumpf(report, stdout, JSON_COMPACT) == 0 && puts("") >= 0 ? 0 : 2;
+}

@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# tests/compat/stability.sh BUILD COMMIT: partitions a cluster in which half of the members run that
+# release. Every absent member must find out, and all must end with the right ring. Exit code 77:
+# the repository has no history of that release.
+set -euo pipefail
+released=$("$(dirname "$0")/released" "$1" "$2")
+for scenario in rack-returns zone-returns sides-meet thirds-meet; do
+    report=$("$1/tools/henge-sim" --scenario $scenario --nodes 18 --var HINTS=on --var CRASH=1 --var AFTER=40 --actions |
+        "$1/tests/compat/mixed_cluster" "$released/build/libhenge.so" "$1/libhenge.so")
+    if [[ $report != *'"real":'[1-9]*'"missed":0},"wrong_rings":0,'* ]]; then
+        echo "$scenario: $report"
+        exit 1
+    fi
+done
