@@ -2,14 +2,14 @@
 add_library(sim_stage STATIC stage.c intruder.c)
 target_link_libraries(sim_stage PUBLIC sim_checkers)
 
-henge_unit_test(test_checkers TIER quick SOURCES test_checkers.c LINK sim_checkers)
+henge_unit_test(test_checkers TIER quick SOURCES test_checkers.c test_incidents.c LINK sim_checkers)
 
 # The same sources once more, with the deliberate bugs of base/mutant.h. Not in sanitizer builds,
 # which look for other bugs than these.
 if(HENGE_SANITIZE STREQUAL "")
     add_library(mutant_protocol OBJECT EXCLUDE_FROM_ALL)
     henge_link_mutants(mutant_protocol
-        base ring membership config record node coordinator sim sim_checkers sim_stage)
+        base ring membership config record node coordinator reach sim sim_checkers sim_stage)
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)
     henge_sim_test(mutants TIER ci SOURCES mutants.c scenes.c LINK mutant_protocol)
     henge_sim_test(swarm_mutants TIER ci SOURCES swarm_mutants.c LINK mutant_protocol sim_runs)

@@ -15,14 +15,18 @@ add_library(sim_checkers STATIC
     checkers/i11_strangers.c checkers/i12_crashes.c checkers/i13_agreement.c
     checkers/i15_quiescence.c checkers/i16_restarts.c
     checkers/i17_broadcasts.c checkers/i18_installed.c checkers/watch.c checkers/watch_faults.c
-    checkers/i19_committed.c checkers/watch_columns.c checkers/watch_reach.c)
-target_link_libraries(sim_checkers PUBLIC sim m)
+    checkers/i19_committed.c checkers/watch_columns.c checkers/watch_reach.c
+    checkers/i20_evidence.c checkers/i21_majority.c checkers/i22_batching.c checkers/i23_routers.c
+    checkers/i24_absences.c checkers/incident.c)
+target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 
 # What faults cost a storage engine. It does not depend on the simulator.
+add_library(reach STATIC impact/reach.c)
+target_link_libraries(reach PUBLIC base)
 add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
-    impact/impact_report.c impact/impact_rings.c impact/key_shares.c impact/reach.c)
-target_link_libraries(impact PUBLIC base m PkgConfig::JANSSON)
+    impact/impact_report.c impact/impact_rings.c impact/key_shares.c)
+target_link_libraries(impact PUBLIC reach m PkgConfig::JANSSON)
 
 # Scenarios, runs and reports, on top of the engine and the checkers.
 file(GLOB scenarios CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tools/sim/scenarios/*.sim)
@@ -36,6 +40,7 @@ add_custom_command(OUTPUT ${catalog}
     COMMENT "Writing the catalog of scenarios")
 add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
     scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
+    scenario/swarm_correlated.c
     report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 

@@ -17,7 +17,19 @@ struct sight {
     uint8_t status;
     uint64_t payload_generation;
     uint32_t payload_version;
+    bool is_joining;
 };
+
+/* Returns whether a known host has just taken this status. */
+static inline bool sight_enters(const struct sight *sight, uint8_t status) {
+    return sight->status == status && sight->subject != SIM_NOBODY && !sight->change->is_new &&
+           !sight->change->is_forgotten && sight->change->before_status != status;
+}
+
+/* Returns whether a node has made itself JOINING. */
+static inline bool sight_leaves_ring(const struct sight *sight) {
+    return sight->subject == sight->host && sight->is_joining && sight->change->payload_changed;
+}
 
 struct packet_sight {
     uint32_t from, to; /* SIM_NOBODY: no host has the address */
@@ -40,6 +52,7 @@ struct checker {
     void (*on_send)(struct watch *watch, void *state, const struct packet_sight *packet);
     void (*on_boot)(struct watch *watch, void *state, uint32_t host, bool is_end);
     void (*on_step)(struct watch *watch, void *state, uint32_t host);
+    void (*on_absence)(struct watch *watch, void *state, uint32_t host);
     void (*on_sample)(struct watch *watch, void *state);
     void (*on_finish)(struct watch *watch, void *state);
 };
@@ -67,5 +80,10 @@ extern const struct checker checker_restarts;    /* I16 */
 extern const struct checker checker_broadcasts;  /* I17 */
 extern const struct checker checker_installed;   /* I18 */
 extern const struct checker checker_committed;   /* I19 */
+extern const struct checker checker_evidence;    /* I20 */
+extern const struct checker checker_majority;    /* I21 */
+extern const struct checker checker_batching;    /* I22 */
+extern const struct checker checker_routers;     /* I23 */
+extern const struct checker checker_absences;    /* I24 */
 
 #endif

@@ -9,7 +9,9 @@
  *     I7  checkers/i07_events.c        I15 checkers/i15_quiescence.c
  *     I8  checkers/i08_verdicts.c      I16 checkers/i16_restarts.c
  *     I17 checkers/i17_broadcasts.c    I18 checkers/i18_installed.c
- *     I19 checkers/i19_committed.c
+ *     I19 checkers/i19_committed.c     I20 checkers/i20_evidence.c
+ *     I21 checkers/i21_majority.c      I22 checkers/i22_batching.c
+ *     I23 checkers/i23_routers.c       I24 checkers/i24_absences.c
  *
  * What they share is in checkers/watch.h. */
 #include "tools/sim/checkers/checkers.h"
@@ -42,21 +44,29 @@ const struct invariant checkers_invariants[CHECKERS_INVARIANTS] = {
     {17, false, "I17 at-most-once", "no process receives the same broadcast twice"},
     {18, false, "I18 installed", "installed ring versions increase, and each identifies one ring"},
     {19, false, "I19 committed", "nodes hold only committed topology epochs, in increasing order"},
+    {20, false, "I20 fresh-evidence", "a cut that was short or has ended causes no death"},
+    {21, false, "I21 spared-majority",
+     "a minority's conclusions do not count against the majority"},
+    {22, false, "I22 one-ring", "simultaneous crashes are batched, and no ring waits forever"},
+    {23, false, "I23 only-owners", "a fault that hits only routers costs the owners nothing"},
+    {24, true, "I24 absences", "an owner that was dead to the majority finds out"},
 };
 
-enum { LISTED = 18 };
+enum { LISTED = 23 };
 static const struct checker *const listed[LISTED] = {
     &checker_monotone,  &checker_tombstone,  &checker_semilattice, &checker_issued,
     &checker_ring,      &checker_lookup,     &checker_events,      &checker_verdicts,
     &checker_waking,    &checker_bounds,     &checker_strangers,   &checker_crashes,
     &checker_agreement, &checker_quiescence, &checker_restarts,    &checker_broadcasts,
-    &checker_installed, &checker_committed,
+    &checker_installed, &checker_committed,  &checker_evidence,    &checker_majority,
+    &checker_batching,  &checker_routers,    &checker_absences,
 };
 
 /* What only profile henge promises. */
 static const uint32_t strict_only = CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) |
                                     CHECKERS_BIT(13) | CHECKERS_BIT(14) | CHECKERS_BIT(15) |
-                                    CHECKERS_BIT(16);
+                                    CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) |
+                                    CHECKERS_BIT(22) | CHECKERS_BIT(23) | CHECKERS_BIT(24);
 
 struct checkers {
     struct watch watch;
@@ -126,13 +136,14 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
         .version = member->version,
         .status = member->status,
         .payload_generation = member->record->generation,
-        .payload_version = member->record->payload_version};
+        .payload_version = member->record->payload_version,
+        .is_joining = member->record->ring_state == HENGE_RING_JOINING};
     if (change->slot == 0) {
         note_own(watch, &sight);
     } else if (sight.subject != SIM_NOBODY) {
         note_acquaintance(watch, &sight, member);
     }
-#pragma GCC unroll 17
+#pragma GCC unroll 23
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -147,7 +158,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     watch->now_ns = sim_now_ns(sim);
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
-#pragma GCC unroll 17
+#pragma GCC unroll 23
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -176,6 +187,21 @@ static void note_joined(struct watch *watch, uint32_t host) {
     }
 }
 
+static void note_views(struct checkers *checkers, uint32_t host) {
+    struct watch *watch = &checkers->watch;
+    struct host_facts *facts = &watch->hosts[host];
+    const struct gossip_node *node = sim_gossip(watch->sim, host);
+    const struct publication *publication = &node->publication;
+    facts->ring_held_ns =
+        publication_has_ring(publication) ? node->now_ns - publication->ring.first_ns : 0;
+    for (size_t i = 0; node->views.absences > facts->absences && i < LISTED; i++) {
+        if (listed[i]->on_absence != NULL) {
+            listed[i]->on_absence(watch, checkers->states[i], host);
+        }
+    }
+    facts->absences = node->views.absences;
+}
+
 static void on_step(void *context, struct sim *sim, uint32_t host) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
@@ -184,7 +210,8 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
         return;
     }
     note_joined(watch, host);
-#pragma GCC unroll 17
+    note_views(checkers, host);
+#pragma GCC unroll 23
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);
@@ -250,6 +277,13 @@ static void take_settings(struct watch *watch, struct sim *sim) {
     watch->is_strict = settings->profile == NULL || settings->profile == &profile_henge;
     watch->is_heavy_always = network->loss_ppm > WATCH_LOSS_LIGHT_PPM ||
                              network->delay_ns + network->delay_random_ns > WATCH_DELAY_LIGHT_NS;
+    watch->is_quiet = network->loss_ppm == 0 &&
+                      network->delay_ns + network->delay_random_ns <= WATCH_DELAY_QUIET_NS;
+    watch->incident.routers =
+        config->weight > 0 ? settings->routers : (struct sim_hosts){0, settings->hosts, 1};
+    if (watch->is_heavy_always || settings->topology_stores > 0) {
+        watch->incident.kind = INCIDENT_UNJUDGED;
+    }
     /* Until there is a table to ask. */
     watch->suspicion_min_ns = 3 * watch->period_ns;
     watch->suspicion_max_ns = watch->suspicion_min_ns * config->suspicion_max_factor;

@@ -4,10 +4,10 @@
 
 #include "tools/sim/engine/sim.h"
 
-enum { CHECKERS_INVARIANTS = 19, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
+enum { CHECKERS_INVARIANTS = 24, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
-    uint8_t number; /* 1..19, as in docs/testing.md */
+    uint8_t number; /* 1..24, as in docs/testing.md */
     bool is_liveness;
     const char *name;        /* "I8 no-false-death" */
     const char *description; /* one line */
@@ -25,7 +25,7 @@ struct violation {
 
 /* Which invariants are judged: bit 1 << number. */
 #define CHECKERS_BIT(number) (UINT32_C(1) << (number))
-#define CHECKERS_ALL UINT32_C(0xffffe)
+#define CHECKERS_ALL UINT32_C(0x1fffffe)
 
 /* Events that are counted, but are not violations. `verdicts` counts the times that a node itself
  * declared a member dead, as opposed to learning of the death through gossip. */

@@ -9,6 +9,7 @@
 #define TOOLS_SIM_CHECKERS_WATCH_H
 
 #include "tools/sim/checkers/findings.h"
+#include "tools/sim/checkers/incident.h"
 
 #define WATCH_NEVER UINT64_MAX
 
@@ -19,6 +20,7 @@ enum {
     WATCH_DRIFT_LIGHT_PPM = 10000
 };
 #define WATCH_DELAY_LIGHT_NS UINT64_C(100000000)
+#define WATCH_DELAY_QUIET_NS UINT64_C(5000000)
 
 /* The highest that a host said of itself under one generation. */
 struct issued {
@@ -54,6 +56,8 @@ struct host_facts {
     uint64_t fault_ns[SIM_ACTION_KINDS]; /* end of the fault of this kind; 0: none ever */
     struct ordered_boot ordered[WATCH_BOOTS_MAX];
     uint32_t ordered_next;
+    uint32_t absences;
+    uint64_t ring_held_ns; /* the age of its oldest unpublished ring change, at its last step */
 };
 
 struct watch {
@@ -77,9 +81,10 @@ struct watch {
     uint64_t network_ns[SIM_ACTION_KINDS]; /* end of SIM_LOSS, DUPLICATE, REPLAY */
     uint64_t heavy_ns;                     /* loss above 10 % ends */
     bool is_heavy_always; /* by the settings: loss above 10 %, or delays near the timeouts */
-    bool had_cut;         /* some hosts were cut apart for longer than a suspicion */
-    uint32_t up_count;    /* up and not leaving */
-    uint32_t missed;      /* crashed, and not yet judged by I12: members whom probes fail at */
+    bool is_quiet;     /* by the settings: no loss and little delay, so no probe fails by chance */
+    bool had_cut;      /* some hosts were cut apart for longer than a suspicion */
+    uint32_t up_count; /* up and not leaving */
+    uint32_t missed;   /* crashed, and not yet judged by I12: members whom probes fail at */
     uint64_t last_boot_ns;
     uint64_t last_join_ns; /* a node that is up was told to join: it asks for a snapshot */
     uint64_t last_act_ns;  /* last action, boot or end of a node */
@@ -108,6 +113,8 @@ struct watch {
     uint32_t *components; /* by host, at components_ns; 0: down */
     uint32_t *queue;
     uint64_t components_ns;
+
+    struct incident incident;
 
     struct checkers_counts counts;
     struct violation kept[CHECKERS_KEPT];

@@ -118,8 +118,15 @@ static struct ordered_boot order_of(const struct watch *watch, const struct host
     return (struct ordered_boot){.through = SIM_NOBODY};
 }
 
+static bool is_settled(const struct watch *watch) {
+    const uint64_t since_ns = watch->counts.agreed_since_ns;
+    return watch->up_count == watch->hosts_count && since_ns != WATCH_NEVER &&
+           since_ns + watch->period_ns <= watch->now_ns;
+}
+
 void watch_action(struct watch *watch, const struct sim_action *action) {
     uint64_t end_ns = end_of(watch, action);
+    incident_action(&watch->incident, action, watch->now_ns, is_settled(watch));
     if (action->kind == SIM_START || action->kind == SIM_RESTART) {
         note_order(watch, action);
     }

@@ -116,6 +116,8 @@ bool scenario_number_in(struct scenario *scenario, const char *what, const char 
  * "not". *words_out: how many words it took. */
 bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
                     struct host_list *hosts_out, uint32_t *words_out);
+/* Replaces the list with all other hosts. */
+void scenario_hosts_complement(const struct sim_settings *settings, struct host_list *list);
 /* The longest run with one step from `at` on: hosts of one action. */
 struct sim_hosts scenario_hosts_run(const struct host_list *hosts, uint32_t at);
 /* Writes a space and the hosts, of which there is at least one. */

@@ -140,7 +140,7 @@ static bool take_zone(struct scenario *scenario, const char *word, struct host_l
 }
 
 /* The complement of a zone is listed zone by zone, so that it takes few actions. */
-static void complement(const struct sim_settings *settings, struct host_list *list) {
+void scenario_hosts_complement(const struct sim_settings *settings, struct host_list *list) {
     bool is_listed[SIM_HOSTS_MAX] = {false};
     const bool is_zoned = list->count > 1 && scenario_hosts_run(list, 0).step == settings->zones;
     const uint32_t step = is_zoned ? (uint32_t)settings->zones : 1;
@@ -211,7 +211,7 @@ bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
         return false;
     }
     if (negated) {
-        complement(&scenario->settings, hosts_out);
+        scenario_hosts_complement(&scenario->settings, hosts_out);
         ++*words_out;
     }
     return true;

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "membership/rules/limits.h"
 #include "base/hash.h"
+#include "tools/sim/scenario/swarm_correlated.h"
 
 enum {
     HOSTS_MIN = 3,
@@ -208,7 +209,8 @@ static void add_core(struct scenario *scenario, uint64_t at_ns) {
     }
 }
 
-static void draw_faults(struct scenario *scenario) {
+/* Returns when they are healed. */
+static uint64_t draw_faults(struct scenario *scenario) {
     bool is_in[KINDS];
     uint32_t percent = (uint32_t)draw(scenario, 10, 50);
     uint32_t in = 0;
@@ -231,6 +233,7 @@ static void draw_faults(struct scenario *scenario) {
         scenario->duration_ns = healed_ns + CORE_S * NS_PER_S;
     }
     add_core(scenario, healed_ns);
+    return healed_ns;
 }
 
 /* In a third of the clusters rings are installed, each by some hosts. Drawn apart from the faults,
@@ -262,6 +265,7 @@ void swarm_draw(struct scenario *scenario, uint32_t hosts) {
     draw_network(scenario);
     scenario->is_settling = true;
     (void)scenario_complete(scenario);
-    draw_faults(scenario);
+    const uint64_t healed_ns = draw_faults(scenario);
     draw_installs(scenario);
+    swarm_correlate(scenario, BOOT_S * NS_PER_S, healed_ns);
 }

@@ -1,0 +1,78 @@
+/* tools/sim/checkers/i22_batching.c - I22: one event gives one ring, and no ring waits forever.
+ *
+ * If up to half of the members crash in an incident (incident.h) on a quiet network, no node
+ * publishes a ring while it still suspects one of them. A crash that it has not heard of by then
+ * takes another ring.
+ *
+ * Under any faults, a node outside the fault set holds a ring back for at most the longest
+ * suspicion and one period per member, beyond the delays that I5 allows. */
+#include "tools/sim/checkers/checker.h"
+#include <stdlib.h>
+
+struct batching {
+    struct suspects {
+        uint32_t count; /* of the crashed members */
+        uint64_t since_ns;
+    } * hosts;
+};
+
+static bool init(struct watch *watch, void *state) {
+    struct batching *own = state;
+    own->hosts = calloc(watch->hosts_count, sizeof(*own->hosts));
+    return own->hosts != NULL;
+}
+
+static void deinit(struct watch *watch, void *state) {
+    struct batching *own = state;
+    (void)watch;
+    free(own->hosts);
+}
+
+static void on_change(struct watch *watch, void *state, const struct sight *sight) {
+    struct batching *own = state;
+    struct suspects *suspects = &own->hosts[sight->host];
+    if (watch->incident.kind != INCIDENT_CRASH || !sight_enters(sight, sight->status) ||
+        watch->hosts[sight->subject].is_up) {
+        return;
+    }
+    if (sight->status == HENGE_SUSPECT && suspects->count++ == 0) {
+        suspects->since_ns = watch->now_ns;
+    }
+    suspects->count -= sight->change->before_status == HENGE_SUSPECT && suspects->count > 0;
+}
+
+static void on_event(struct watch *watch, void *state, uint32_t host, uint32_t subject,
+                     const struct henge_event *event) {
+    const struct batching *own = state;
+    const struct suspects *suspects = &own->hosts[host];
+    const struct incident *incident = &watch->incident;
+    const bool is_judged = incident->kind == INCIDENT_CRASH && watch->is_quiet &&
+                           2 * incident->crashes <= incident->hosts;
+    if (is_judged && event->type == HENGE_RING_CHANGED && suspects->count > 0 &&
+        suspects->since_ns < watch->now_ns) {
+        watch_report(watch, 22, host, subject,
+                     "a new ring while %u of %u crashed members are suspected", suspects->count,
+                     incident->crashes);
+    }
+}
+
+static void on_sample(struct watch *watch, void *state) {
+    const uint64_t limit_ns =
+        watch->publish_ns + watch->suspicion_max_ns + watch->hosts_count * watch->period_ns;
+    (void)state;
+    for (uint32_t host = 0; host < watch->hosts_count; host++) {
+        const uint64_t held_ns = watch->hosts[host].ring_held_ns;
+        if (held_ns > limit_ns && !watch_in_fault_set(watch, host)) {
+            watch_report(watch, 22, host, SIM_NOBODY, "has held a ring back for %llu ms",
+                         (unsigned long long)(held_ns / NS_PER_MS));
+        }
+    }
+}
+
+const struct checker checker_batching = {.number = 22,
+                                         .state_bytes = sizeof(struct batching),
+                                         .init = init,
+                                         .deinit = deinit,
+                                         .on_change = on_change,
+                                         .on_event = on_event,
+                                         .on_sample = on_sample};
