@@ -5,7 +5,7 @@
 set -euo pipefail
 released=$("$(dirname "$0")/released" "$1" "$2")
 for scenario in rack-returns zone-returns sides-meet thirds-meet; do
-    report=$("$1/tools/henge-sim" --scenario $scenario --nodes 18 --var HINTS=on --var CRASH=1 --var AFTER=40 --actions |
+    report=$("$1/tools/henge-sim" --scenario $scenario --nodes 18 --var HINTS=on --var CRASH=1 --var AFTER=90 --actions |
         "$1/tests/compat/mixed_cluster" "$released/build/libhenge.so" "$1/libhenge.so")
     if [[ $report != *'"real":'[1-9]*'"missed":0},"wrong_rings":0,'* ]]; then
         echo "$scenario: $report"
