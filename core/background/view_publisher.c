@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "core/background/offload.h"
 #include "core/runtime/runtime_internal.h"
+#include "core/view_file/disk.h"
 #include <stdio.h>
 
 #define HEARTBEAT_NS (500 * NS_PER_MS)
@@ -20,8 +21,11 @@ struct view_publisher {
     /* Gossip thread. */
     uint64_t offered_number; /* of the last view; 0: none yet */
     uint64_t due_ns;
+    uint64_t rejoin_deadline_ns; /* for finding the peers that are saved in data_dir; 0: none */
 
-    struct view_writer writer; /* the publisher's thread */
+    /* The publisher's thread. */
+    struct view_writer writer;
+    char path[PATH_MAX];
 
     /* The thread that starts or stops it. */
     pthread_t thread;
@@ -97,9 +101,15 @@ enum henge_status view_publisher_start(struct henge_node *node, char *reason, si
         return HENGE_NO_MEMORY;
     }
     node->view_publisher = publisher;
-    atomic_init(&publisher->written_ns, runtime_now_ns(runtime));
+    const uint64_t now_ns = runtime_now_ns(runtime);
+    atomic_init(&publisher->written_ns, now_ns);
+    if (node->former_count > 0) { /* they are first contacted after one probe period */
+        publisher->rejoin_deadline_ns =
+            now_ns + node->config.probe_period_ms * NS_PER_MS + TAKEOVER_WAIT_NS;
+    }
+    view_disk_resolve(node->config.view_file, publisher->path);
     view_writer_init(
-        &publisher->writer, &runtime->maintainer.memory, node->config.view_file,
+        &publisher->writer, &runtime->maintainer.memory, publisher->path,
         hash64_seeded(&node->address, sizeof(node->address), hash64_text(node->config.name)));
     publisher->is_running =
         offload_thread_create(runtime, &publisher->thread, publisher_main, node);
@@ -138,10 +148,11 @@ void view_publisher_member_changed(struct henge_node *node) {
 }
 
 /* Returns whether the node has its cluster's member list, and a view with the resulting ring. */
-static bool has_complete_view(const struct henge_node *node) {
+static bool has_complete_view(const struct henge_node *node, uint64_t now_ns) {
     const struct gossip_node *gossip = node->gossip;
     const struct condition_inputs *inputs = &node->conditions.inputs;
-    const bool expects_cluster = inputs->has_other_seeds || inputs->has_requested_join;
+    const bool expects_cluster = inputs->has_other_seeds || inputs->has_requested_join ||
+                                 now_ns < node->view_publisher->rejoin_deadline_ns;
     const bool has_list =
         gossip->has_joined && membership_join_state(gossip->membership) != JOIN_IN_PROGRESS;
     return (has_list || !expects_cluster) && !publication_has_members(&gossip->publication) &&
@@ -166,7 +177,7 @@ uint64_t view_publisher_step(struct henge_node *node, uint64_t now_ns) {
         return TIME_NEVER;
     }
     /* A node that was evicted or has lost its name receives no updates, so it has no heartbeat. */
-    if (gossip->is_silent || (publisher->offered_number == 0 && !has_complete_view(node)) ||
+    if (gossip->is_silent || (publisher->offered_number == 0 && !has_complete_view(node, now_ns)) ||
         !gossip_node_read(gossip, now_ns)) {
         unpin(atomic_exchange(&publisher->offer, NULL));
         return now_ns + HEARTBEAT_NS;

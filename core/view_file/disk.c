@@ -6,6 +6,18 @@
 
 enum { SLICE_BYTES = 16 * 1024, OPEN_FLAGS = O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY };
 
+#define TEMPORARY_SUFFIX ".henge-new"
+
+void view_disk_resolve(const char *path, char resolved_out[PATH_MAX]) {
+    const size_t rest = strlen(path) + sizeof(TEMPORARY_SUFFIX);
+    size_t at = 0;
+    if (path[0] != '/' && rest < PATH_MAX && getcwd(resolved_out, PATH_MAX - rest) != NULL) {
+        at = strlen(resolved_out);
+        resolved_out[at++] = '/';
+    }
+    (void)snprintf(resolved_out + at, PATH_MAX - at, "%s", path);
+}
+
 static bool write_part(int fd, const struct image_part *part) {
     return file_write_all(fd, (const char *)part->bytes, part->size);
 }
@@ -18,7 +30,7 @@ static bool write_states(int fd, const struct view_image *image) {
 
 bool view_disk_replace(const char *path, const struct view_image *image) {
     char temporary[PATH_MAX];
-    (void)snprintf(temporary, sizeof(temporary), "%s.henge-new", path);
+    (void)snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, path);
     (void)unlink(temporary); /* left by a publisher that was killed */
     const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | OPEN_FLAGS, 0644);
     if (fd < 0) {

@@ -5,6 +5,12 @@
 #define CORE_VIEW_FILE_DISK_H
 
 #include "core/view_file/image.h"
+#include <limits.h>
+
+/* Makes the path absolute, because a host changes its working directory when it daemonizes. It
+ * stays relative if that directory has no name, or the result would be too long. Followers use this
+ * too. */
+void view_disk_resolve(const char *path, char resolved_out[PATH_MAX]);
 
 /* Atomically replaces the file with a sealed image. On failure, errno has the cause. */
 bool view_disk_replace(const char *path, const struct view_image *image);

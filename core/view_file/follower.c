@@ -5,6 +5,7 @@
 #include "henge/follower.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "core/view_file/disk.h"
 #include "core/view_file/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -56,7 +57,7 @@ enum henge_status henge_follower_create(const char *path, const struct henge_all
     if (follower == NULL) {
         return HENGE_NO_MEMORY;
     }
-    memcpy(follower->path, path, strlen(path) + 1);
+    view_disk_resolve(path, follower->path);
     memory_init(&follower->memory, allocator);
     follower->store = record_store_create(&follower->memory);
     if (follower->store != NULL) {

@@ -6,25 +6,41 @@ static const char *name_at(const struct henge_view *view, uint32_t index) {
     return view_member_at(view, index)->record->name;
 }
 
+/* Which of the members that are up in the old view the node does not know. */
+enum missing { MISSING_NONE, MISSING_NON_OWNERS, MISSING_OWNERS };
+
 /* Both views are sorted by name. */
-static bool knows_live_members(const struct henge_view *old, const struct henge_view *own) {
+static enum missing find_missing(const struct henge_view *old, const struct henge_view *own) {
+    /* A file's only member is its publisher, which this node replaces, even under another name. */
+    if (old->count == 1) {
+        return MISSING_NONE;
+    }
+    enum missing missing = MISSING_NONE;
     uint32_t at = 0;
-    for (uint32_t i = 0; i < old->count; i++) {
+    for (uint32_t i = 0; i < old->count && missing != MISSING_OWNERS; i++) {
         while (at < own->count && strcmp(name_at(own, at), name_at(old, i)) < 0) {
             at++;
         }
+        const uint32_t slot = old->view_slots->shown_slots[i];
         const bool is_known = at < own->count && strcmp(name_at(own, at), name_at(old, i)) == 0;
-        if (!is_known && ring_slot_is_up(old->live_status->up, old->view_slots->shown_slots[i])) {
-            return false;
+        if (!is_known && ring_slot_is_up(old->live_status->up, slot)) {
+            const bool is_owner = henge_ring_name(old->ring->ring, slot) != NULL;
+            missing = is_owner ? MISSING_OWNERS : MISSING_NON_OWNERS;
         }
     }
-    return true;
+    return missing;
+}
+
+static bool may_give_up_on(enum missing missing, const struct henge_view *own) {
+    const bool has_peers = own->count > 1;
+    const bool has_owners = henge_ring_members_count(own->ring->ring) > 0;
+    return missing == MISSING_OWNERS ? has_peers && has_owners : has_peers || has_owners;
 }
 
 bool takeover_is_due(struct takeover *takeover, const struct henge_view *old,
                      const struct henge_view *own, uint64_t now_ns) {
-    const bool knows_members = knows_live_members(old, own);
-    if (!knows_members && own->count == 1) {
+    const enum missing missing = find_missing(old, own);
+    if (missing != MISSING_NONE && !may_give_up_on(missing, own)) {
         takeover->deadline_ns = 0;
         return false;
     }
@@ -33,5 +49,5 @@ bool takeover_is_due(struct takeover *takeover, const struct henge_view *old,
     }
     const bool has_ring = !own->is_ring_pending && own->primaries.epoch >= old->primaries.epoch &&
                           own->ring->installed_version >= old->ring->installed_version;
-    return (knows_members && has_ring) || now_ns >= takeover->deadline_ns;
+    return (missing == MISSING_NONE && has_ring) || now_ns >= takeover->deadline_ns;
 }

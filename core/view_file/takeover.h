@@ -5,8 +5,9 @@
  * followers keep the old view until the node has caught up with it. The node knows every member
  * that was up in it, has built their ring, and has an installed ring or epoch that is no older.
  *
- * Members may have gone for good in the meantime, so the wait ends once the node has been in touch
- * with others for TAKEOVER_WAIT_NS. A node that is alone waits indefinitely.
+ * Members may have gone for good in the meantime, so the wait ends after TAKEOVER_WAIT_NS. That
+ * time counts only while the node appears to be in its cluster. To give up on an owner, it must
+ * know another member and have a ring that is not empty. For members without keys, either will do.
  *
  * No I/O. One thread at a time. */
 #ifndef CORE_VIEW_FILE_TAKEOVER_H

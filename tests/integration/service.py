@@ -105,6 +105,13 @@ class Service(unittest.TestCase):
                          directive("RestartPreventExitStatus"))
         self.assertIsNone(holder.process.poll())
 
+    def test_the_documented_view_file_is_writable_and_survives_a_restart(self):
+        self.assertEqual(directive("RuntimeDirectoryPreserve"), ["yes"])
+        for page in ("packaging/henged.conf", "docs/followers.md", "bindings/python/README.md",
+                     "bindings/rust/README.md"):
+            [directory] = set(re.findall(r"/run/([\w-]+)/view", (ROOT / page).read_text()))
+            self.assertIn(directory, directive("RuntimeDirectory")[0].split())
+
     def test_reload_reports_failure(self):
         for control in ("", "control = {root}/moved.sock\n"):
             instance = Instance(self, "name = a\nbind = 127.0.0.1:0\n" + control)

@@ -39,7 +39,8 @@ def start_unit(name, ready):
     shell(f"systemd-analyze verify --man=no {path}")
     unit = dict(re.findall(r"(?m)^(\w+)=(.*)", path.read_text()))
     user = unit["User"]
-    shell(f"install -d -o {user} /run/{unit['RuntimeDirectory']}")
+    for directory in unit["RuntimeDirectory"].split():
+        shell(f"install -d -o {user} /run/{directory}")
     return start(name, ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
                         *unit["ExecStart"].split()], ready)
 

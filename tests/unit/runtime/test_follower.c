@@ -63,13 +63,18 @@ static void add_topology(void) {
     follow_record(&record);
 }
 
-static void restart_node(void) {
-    const struct record_fields self = fields_of("m0000", GENERATION + 1, 1000);
+static void restart_as(const char *name, uint16_t weight) {
+    struct record_fields self = fields_of(name, GENERATION + 1, 1000);
+    self.weight = weight;
     const struct gossip_node_settings settings = world_settings(&self);
     world_end();
     world_begin_as(&settings);
     view_writer_deinit(&followed.writer);
     view_writer_init(&followed.writer, &followed.memory, followed.path, 1);
+}
+
+static void restart_node(void) {
+    restart_as("m0000", 1);
 }
 
 static uint64_t offset_of(size_t section) {
@@ -253,6 +258,39 @@ Test(follower, is_taken_over_after_a_while_if_members_are_gone) {
     cr_assert_not(takes_over(0));
     cr_assert_not(takes_over(TAKEOVER_WAIT_NS - 1));
     cr_assert(takes_over(TAKEOVER_WAIT_NS));
+}
+
+static void add_router(void) {
+    struct record_fields fields = fields_of("router", GENERATION, 2000);
+    fields.weight = 0;
+    hear_member(&fields, 0, HENGE_ALIVE);
+    publish();
+}
+
+Test(follower, is_not_taken_over_by_routers_that_know_only_each_other) {
+    followed_write(view());
+    restart_as("m0000", 0);
+    add_router();
+    cr_assert_not(takes_over(0));
+    cr_assert_not(takes_over(100 * TAKEOVER_WAIT_NS));
+    add_member("b", 10);
+    cr_assert(takes_over(100 * TAKEOVER_WAIT_NS));
+}
+
+Test(follower, is_taken_over_by_the_only_owner_if_its_routers_are_gone) {
+    restart_node();
+    add_router();
+    followed_write(view());
+    restart_node();
+    cr_assert_not(takes_over(0));
+    cr_assert(takes_over(TAKEOVER_WAIT_NS));
+}
+
+Test(follower, is_taken_over_by_a_single_node_with_a_new_name) {
+    restart_node();
+    followed_write(view());
+    restart_as("renamed", 1);
+    cr_assert(takes_over(0));
 }
 
 /* Prints a line of tests/vectors/view_file/routes.txt. */

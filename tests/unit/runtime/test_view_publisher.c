@@ -3,6 +3,7 @@
 #include "tests/unit/runtime/followed_view.h"
 #include <criterion/criterion.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -120,6 +121,38 @@ Test(view_publisher, keeps_the_old_view_after_a_restart_without_seeds) {
     EVENTUALLY(shows_members(2) && !reports(node, ""));
     henge_node_destroy(node);
     cr_assert_eq(followed_refresh(), HENGE_STOPPED);
+}
+
+static int remove_entry(const char *path, const struct stat *file, int type, struct FTW *walk) {
+    (void)file;
+    (void)type;
+    return walk->level > 0 ? remove(path) : 0;
+}
+
+Test(view_publisher, waits_for_its_saved_peers_after_a_reboot_but_not_forever) {
+    set("data_dir", followed.directory);
+    henge_node_destroy(start_publisher());
+    henge_node_destroy(server);
+    cr_assert_eq(unlink(followed.path), 0);
+    const uint64_t started_ns = clock_monotonic_ns();
+    set("bind", "127.0.0.2:7946");
+    struct henge_node *node = nodes_start(runtime, &config, "router", NULL);
+    EVENTUALLY(shows_members(1));
+    cr_assert_geq(clock_monotonic_ns() - started_ns, TAKEOVER_WAIT_NS);
+    henge_node_destroy(node);
+    cr_assert_eq(nftw(followed.directory, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+Test(view_publisher, keeps_a_relative_path_when_the_host_changes_its_directory) {
+    cr_assert(chdir(followed.directory) == 0 && mkdir("elsewhere", 0700) == 0);
+    henge_follower_destroy(followed.follower);
+    cr_assert_eq(henge_follower_create("view", NULL, &followed.follower), HENGE_OK);
+    set("view_file", "view");
+    (void)start_publisher();
+    cr_assert_eq(chdir("elsewhere"), 0);
+    cr_assert_eq(henge_node_set_serving(server, false), HENGE_OK);
+    EVENTUALLY(shows_serving("server", false));
+    cr_assert(chdir("..") == 0 && rmdir("elsewhere") == 0);
 }
 
 Test(view_publisher, goes_stale_when_it_is_evicted) {
