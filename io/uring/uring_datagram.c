@@ -92,10 +92,11 @@ enum henge_status uring_receive_init(struct uring_loop *loop) {
     return provided_register(loop) ? HENGE_OK : HENGE_UNSUPPORTED;
 }
 
-/* The kernel may have filled buffers without reporting it, so which of them remain is unknown. */
+/* The kernel may have filled buffers without reporting it, so which of them remain is unknown.
+ * Those from used_count on are uninitialized. */
 bool uring_receive_renew(struct uring_loop *loop) {
     (void)io_uring_unregister_buf_ring(&loop->ring, RECEIVE_GROUP);
-    for (uint32_t i = 0; i < loop->received.count; i++) {
+    for (uint32_t i = 0; i < loop->received.used_count; i++) {
         struct buffer *buffer = &loop->received.buffers[i];
         if (buffer->is_provided) {
             buffer->is_provided = false;

@@ -2,6 +2,7 @@
  * it does the parent's node goes on. */
 #include "core/background/seed_names.h"
 #include "tests/support/held.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
 #include "tests/support/tier.h"
 #include <criterion/criterion.h>
@@ -189,13 +190,22 @@ Test(fork, an_unstarted_copy_of_a_runtime_holds_no_port, .timeout = CASE_LIMIT_S
     henge_runtime_destroy(runtime);
 }
 
+/* A host's heap has been used before, so its blocks are not zeroed. */
+static void *dirty_alloc(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
+    return memset(hooked_alloc(context, bytes, alignment, tag), 1, bytes);
+}
+
 /* As a program does that first reads its settings and then becomes a daemon. */
 static void start_in_the_child(enum henge_transport transport) {
     struct henge_config config = nodes_config("a", 3);
     struct henge_runtime *runtime;
     int status;
     config.transport = transport;
-    cr_assert_eq(henge_runtime_create(&config, NULL, &runtime, NULL, 0), HENGE_OK);
+    struct henge_allocator allocator = HOOKED_ALLOCATOR(NULL, NULL);
+    allocator.alloc = dirty_alloc;
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .allocator = &allocator};
+    cr_assert_eq(henge_runtime_create(&config, &options, &runtime, NULL, 0), HENGE_OK);
     const pid_t child = fork_bound();
     if (child == 0) {
         struct henge_runtime *other = nodes_runtime(&config);
