@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "membership/membership_internal.h"
+#include "membership/state/change.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/leave_proof.h"
@@ -416,7 +417,16 @@ uint64_t membership_fingerprint_since(const struct membership *membership) {
 }
 
 bool membership_is_suspecting(const struct membership *membership) {
-    return membership->state.suspicions.count > 0;
+    return membership->state.suspicions.count > 0 || membership->challenges.count > 0;
+}
+
+void membership_owners_changed(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    for (uint32_t slot = 0; slot < state->table.count; slot++) {
+        if (member_at(state, slot)->record != NULL) {
+            change_ownership(state, slot);
+        }
+    }
 }
 
 uint64_t membership_healing_until(const struct membership *membership) {
@@ -425,6 +435,11 @@ uint64_t membership_healing_until(const struct membership *membership) {
     return revived_ns == 0 ? 0
                            : revived_ns + settings->rejoin_hold_ns +
                                  RETURNS_PERIODS * settings->probe_period_ns;
+}
+
+bool membership_awaits_members(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    return state->table.statuses[HENGE_DEAD] + state->tombstones.count + state->table.joining > 0;
 }
 
 uint64_t membership_dissemination_bound_ns(const struct membership *membership) {

@@ -235,10 +235,15 @@ uint32_t membership_find_record(const struct membership *membership, const struc
 uint64_t membership_fingerprint(const struct membership *membership);
 /* When the fingerprint last changed. */
 uint64_t membership_fingerprint_since(const struct membership *membership);
-/* True while any suspicion is pending. Ring publication waits for the outcome. */
+/* True while any suspicion or deferred report is pending. Ring publication waits for the
+ * outcome. */
 bool membership_is_suspecting(const struct membership *membership);
+/* Call this when the observer's owns_keys may give other answers. O(members). */
+void membership_owners_changed(struct membership *membership);
 /* Until this time, members are returning from a partition or ending their rejoin holds. */
 uint64_t membership_healing_until(const struct membership *membership);
+/* False if no member is left that could return or end a hold. */
+bool membership_awaits_members(const struct membership *membership);
 /* D: the time for an update to reach all members with probability 1 - 10^-6 at 10% packet loss. */
 uint64_t membership_dissemination_bound_ns(const struct membership *membership);
 /* The minimum suspicion timeout at the current cluster size. */

@@ -20,22 +20,36 @@ static bool may_be_forgotten(const struct membership *membership, const struct m
             partition_healing_is_former(&membership->partition_healing, &member->record->address));
 }
 
+/* True if the member has returned while the ring without it was still waiting for other suspects. A
+ * rejoin hold would then move its keys for the first time. */
+static bool was_kept(const struct membership *membership, const struct member *member,
+                     uint64_t dead_ns) {
+    const struct node_state *state = &membership->state;
+    return member->record->ring_state == HENGE_RING_ACTIVE &&
+           dead_ns < suspicion_max_ns(state, table_size(&state->table)) &&
+           membership->comparison.ring_ns != 0 &&
+           dead_ns < state->now_ns - membership->comparison.ring_ns;
+}
+
 static void notice_schedule(struct membership *membership, const struct member *member,
                             const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     const bool is_refuted = transition_refutes_death(transition);
-    const struct own_side side = absence_side(&membership->absence, &membership->sides, state);
+    const uint64_t dead_ns =
+        transition_ends_death(transition) ? transition->before_age_ns : TIME_NEVER;
+    const struct own_side side =
+        absence_side(&membership->absence, &membership->sides, state, dead_ns);
     /* Older releases see only the status, and would accept a DEAD from a minority at face value. */
     const bool is_authoritative = is_refuted && side.is_majority && side.members > 1;
-    const struct return_notice notice = {
-        .name_hash = member->record->name_hash,
-        .liveness = {member_generation(member), is_refuted ? transition->before.version : 0,
-                     is_authoritative ? HENGE_DEAD : HENGE_ALIVE},
-        .dead_ms = transition_ends_death(transition) ? update_age_ms(transition->before_age_ns)
-                                                     : UINT32_MAX,
-        .voters = (uint16_t)side.voters,
-        .side = (uint16_t)side.members,
-        .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
+    const struct return_notice notice = {.name_hash = member->record->name_hash,
+                                         .liveness = {member_generation(member),
+                                                      is_refuted ? transition->before.version : 0,
+                                                      is_authoritative ? HENGE_DEAD : HENGE_ALIVE},
+                                         .dead_ms = update_age_ms(dead_ns),
+                                         .was_kept = was_kept(membership, member, dead_ns),
+                                         .voters = (uint16_t)side.voters,
+                                         .side = (uint16_t)side.members,
+                                         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
 
@@ -49,12 +63,15 @@ static void react_to_arrival(struct membership *membership, uint32_t slot,
     if (was_dead && membership->topology != NULL) {
         topology_spread_returned(membership->topology, state, slot);
     }
-    const bool is_found = (was_dead || may_be_forgotten(membership, member)) &&
-                          has_run_for(state, member, 2 * dissemination_bound_ns(state));
+    const bool knows_deaths =
+        was_dead || membership->sides.lost_ns != 0 || state->tombstones.has_dropped_dead;
+    const bool was_running =
+        knows_deaths && has_run_for(state, member, 2 * dissemination_bound_ns(state));
+    const bool is_found = was_running && (was_dead || may_be_forgotten(membership, member));
     /* An ordinary join or restart needs no notice. */
     if (!transition_refutes_death(transition) && !is_found) {
         if (is_new) {
-            sides_discovered(&membership->sides, state, slot);
+            sides_discovered(&membership->sides, state, slot, was_running);
         }
         if (was_dead) {
             sides_recovered(&membership->sides, state, slot);
@@ -80,6 +97,8 @@ void returns_react(struct membership *membership, uint32_t slot,
     struct node_state *state = &membership->state;
     if (transition_is_death(transition)) {
         sides_lost(&membership->sides, state, slot);
+    } else if (transition_is_leave(transition)) {
+        sides_left(&membership->sides, state, slot);
     } else if (transition_clears_suspicion(transition) && transition->before_age_ns > 0) {
         sides_refuted(&membership->sides, state, slot, transition->before_age_ns);
     } else if (transition_ends_death(transition) ||

@@ -147,6 +147,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                                            .on_firm_suspicion = on_firm_suspicion,
                                            .on_partitioned = on_partitioned,
                                            .on_broadcast = on_broadcast,
+                                           .owns_keys = gossip_placement_owns_keys,
                                            .on_ring = gossip_placement_on_ring,
                                            .on_topology = gossip_placement_on_topology,
                                            .on_convergence = on_convergence};

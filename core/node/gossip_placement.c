@@ -33,11 +33,19 @@ struct ring_source gossip_node_ring_source(const struct gossip_node *node, uint6
 
 /* Takes over the reference. NULL reverts to the membership. */
 static void install(struct gossip_node *node, struct installed_members *installed) {
-    if (node->installed != installed) {
-        publication_ring_installed(&node->publication, node->now_ns);
-    }
+    const bool is_new = node->installed != installed;
     installed_members_release(node->ring_cache, node->installed);
     node->installed = installed;
+    if (is_new) {
+        publication_ring_installed(&node->publication, node->now_ns);
+        membership_owners_changed(node->membership);
+    }
+}
+
+bool gossip_placement_owns_keys(void *context, const struct record *record) {
+    const struct gossip_node *node = context;
+    return node->installed != NULL ? installed_members_has_owner(node->installed, record->name)
+                                   : record->weight > 0;
 }
 
 enum henge_status gossip_placement_on_ring(void *context, struct installed_ring *ring) {

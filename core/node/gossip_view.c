@@ -186,6 +186,7 @@ static struct publication_facts facts_of(const struct gossip_node *node) {
         facts.is_suspecting = membership_is_suspecting(membership);
         facts.suspicion_min_ns = membership_suspicion_min_ns(membership);
         facts.healing_until_ns = membership_healing_until(membership);
+        facts.awaits_members = membership_awaits_members(membership);
         facts.alive = table->statuses[HENGE_ALIVE];
         facts.dead = table->statuses[HENGE_DEAD];
     }

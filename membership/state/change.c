@@ -64,6 +64,15 @@ static void notify_observer(const struct node_state *state, const struct member_
     }
 }
 
+void change_ownership(struct node_state *state, uint32_t slot) {
+    const struct membership_observer *observer = &state->observer;
+    const struct record *record = member_at(state, slot)->record;
+    const bool owns_keys = observer->owns_keys != NULL
+                               ? observer->owns_keys(observer->context, record)
+                               : record->weight > 0;
+    table_set_owner(&state->table, slot, owns_keys);
+}
+
 void change_member(struct node_state *state, uint32_t slot, const struct liveness *after,
                    struct record *record, const struct update *received,
                    enum change_origin origin) {
@@ -100,6 +109,9 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     report.is_evicted =
         after->status == HENGE_LEFT && leave_proof_of(state, slot).kind == PROOF_EVICTED;
     table_count(table, slot);
+    if (is_new || report.payload_changed) {
+        change_ownership(state, slot);
+    }
     if (slot == 0 && record != NULL) {
         targets_rezone(state);
     } else if (after->status <= HENGE_SUSPECT) {

@@ -25,7 +25,7 @@ static uint32_t own_suspects(const struct node_state *state) {
     for (uint32_t id = 0; id < suspicions->reached; id++) {
         const uint32_t slot = suspicions->entries[id].slot;
         count += slot != NO_SLOT && suspicion_has(suspicions, id, state->name_hash) &&
-                 (!has_owners || member_at(state, slot)->record->weight > 0);
+                 (!has_owners || state->table.slots[slot].owns_keys);
     }
     return count;
 }

@@ -128,6 +128,9 @@ struct membership_observer {
     /* A later topology record is about to be adopted; epochs may be skipped. The results are as for
      * on_ring. May be NULL. */
     enum henge_status (*on_topology)(void *context, struct topology_blob *record);
+    /* Whether this member owns keys, and so counts toward a side of a partition (sides.h). If NULL,
+     * those with a weight do. See also membership_owners_changed. */
+    bool (*owns_keys)(void *context, const struct record *record);
     /* This node's table and a peer's have converged after a change, which reached one of them
      * `apart_ns` before the other. May be NULL. */
     void (*on_convergence)(void *context, uint64_t apart_ns);

@@ -50,6 +50,12 @@ static inline bool transition_is_death(const struct member_transition *transitio
            transition->after.status == HENGE_DEAD;
 }
 
+/* An ALIVE member has become LEFT. */
+static inline bool transition_is_leave(const struct member_transition *transition) {
+    return transition->from == HELD_IN_TABLE && transition->before.status == HENGE_ALIVE &&
+           transition->after.status == HENGE_LEFT;
+}
+
 /* A DEAD or LEFT member that still had its slot is live again. */
 static inline bool transition_revives_slot(const struct member_transition *transition) {
     return transition->from == HELD_IN_TABLE && transition->before.status >= HENGE_DEAD &&

@@ -38,6 +38,7 @@ enum notice_kind {
 
 struct notice {
     uint8_t kind;    /* enum notice_kind */
+    bool was_kept;   /* the member never left the sender's ring; only with has_voters */
     bool has_voters; /* older releases state only `side` */
     uint16_t voters; /* how many the sender stayed in contact with (sides.h) */
     uint16_t side;   /* the same in members, including the sender */

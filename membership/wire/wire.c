@@ -20,7 +20,7 @@ enum {
     UPDATE_HAS_VOTERS = 128,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
-    VOTERS_BYTES = 2,
+    VOTERS_BYTES = 2 + 1,
     UPDATE_LENGTH_BYTES = 2,
     UPDATE_FIXED_BYTES = 1 + 4 + 1,
     UPDATE_BYTES_MAX =
@@ -65,6 +65,7 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
     }
     if (has_voters(update)) {
         bytes_put_u16(writer, update->notice.voters);
+        bytes_put_u8(writer, update->notice.was_kept);
     }
 }
 
@@ -174,6 +175,7 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
         update->notice.has_voters =
             (kind & UPDATE_HAS_VOTERS) != 0 && bytes_left(item) >= VOTERS_BYTES;
         update->notice.voters = update->notice.has_voters ? bytes_get_u16(item) : 0;
+        update->notice.was_kept = update->notice.has_voters && (bytes_get_u8(item) & 1) != 0;
     }
 }
 

@@ -31,7 +31,8 @@
  *                        may be absent
  *          bit 5 set:    u32 ms for which the sender has considered the member dead
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
- *          bit 7 set:    u16 voters; only with bit 6
+ *          bit 7 set:    u16 voters, u8 whose bit 0 says that the sender's ring kept the
+ *                        member; only with bit 6
  *
  * Trailing bytes belong to a later version and are skipped. */
 size_t wire_update_bytes(const struct update *update);

@@ -8,7 +8,7 @@
 #include "tools/sim/report/run.h"
 #include <stdio.h>
 
-enum { SEEDS = 4 };
+enum { SEEDS = 4, COMBINATION_SEEDS = 20 /* those clusters are small */ };
 
 extern enum mutant mutant_active;
 enum mutant mutant_active;
@@ -27,6 +27,10 @@ static bool majority_is_unharmed(const struct impact_result *impact) {
 
 static bool absences_are_found(const struct impact_result *impact) {
     return impact->absences.real > 0 && impact->absences.missed == 0;
+}
+
+static bool two_are_absent(const struct impact_result *impact) {
+    return impact->absences.counted == 2;
 }
 
 static bool gives_one_ring(const struct impact_result *impact) {
@@ -77,6 +81,22 @@ static const struct rule {
     {MUTANT_WITNESSES_IGNORED, "a rack that has not noticed its partition finds out",
      absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
+    /* Faults in combination. */
+    {MUTANT_NONE, "a paused member finds out from one that was paused before", absences_are_found,
+     "nodes 3\n duration 70\n at 10 mark\n at 10 pause 1 for 6\n at 20 pause 2 for 10\n"
+     "at 28 crash 0\n"},
+    {MUTANT_NONE, "an earlier partition does not shrink the majority", majority_is_unharmed,
+     "nodes 7\n duration 90\n at 10 mark\n at 10 cut 5..6 from 0..4 for 20\n"
+     "at 35 cut 3..4 from not 3..4 for 20\n"},
+    {MUTANT_NONE, "a member that joined the minority is no witness", majority_is_unharmed,
+     "nodes 10\n duration 90\n at 0 start 0..8\n at 10 mark\n"
+     "at 10 cut 7..9 from 0..6 for 40\n at 25 start 9 through 7\n"},
+    {MUTANT_NONE, "members that have left do not count", majority_is_unharmed,
+     "nodes 12\n duration 120\n at 10 mark\n at 10 cut 10..11 from 0..9 for 40\n"
+     "at 25 leave 5..9\n"},
+    {MUTANT_NONE, "the owners of an installed ring vote, whatever they advertise", two_are_absent,
+     "nodes 7\n routers 1..6\n duration 60\n at 5 install 1 1\n at 10 mark\n"
+     "at 10 cut 0..1 from 2..6 for 30\n"},
 };
 
 static bool keeps_promise(const struct rule *rule, uint64_t seed) {
@@ -100,7 +120,8 @@ static bool keeps_promise(const struct rule *rule, uint64_t seed) {
 /* Returns the first seed that breaks the promise, or 0. */
 static unsigned failing_seed(const struct rule *rule, enum mutant mutant) {
     mutant_active = mutant;
-    for (unsigned seed = 1; seed <= SEEDS; seed++) {
+    const unsigned seeds = rule->mutant == MUTANT_NONE ? COMBINATION_SEEDS : SEEDS;
+    for (unsigned seed = 1; seed <= seeds; seed++) {
         if (!keeps_promise(rule, seed)) {
             return seed;
         }
@@ -115,6 +136,8 @@ int main(void) {
         if (seed != 0) {
             printf("%s: FAILS with seed %u\n", rules[i].name, seed);
             failures++;
+        } else if (rules[i].mutant == MUTANT_NONE) {
+            printf("%s: holds\n", rules[i].name);
         } else if (failing_seed(&rules[i], rules[i].mutant) == 0) {
             printf("%s: the mutant SURVIVES\n", rules[i].name);
             failures++;

@@ -153,7 +153,9 @@ static uint64_t undecided_until_ns(const struct publication *publication,
         }
     }
     if (update_ns < facts->healing_until_ns && !MUTANT(RETURNS_NOT_BATCHED)) {
-        until_ns = max_of(until_ns, update_ns + publication->settings.probe_period_ns);
+        const uint64_t quiet_ns = facts->awaits_members ? publication->settings.probe_period_ns
+                                                        : publication->settings.window_ns;
+        until_ns = max_of(until_ns, update_ns + quiet_ns);
     }
     return until_ns;
 }

@@ -15,7 +15,8 @@
  * outcome is undecided (batching by cut, after Suresh et al., Rapid, USENIX ATC 2018, section 4):
  *
  * - A death waits while other members are suspected, or are about to end their removal delay.
- * - While a partition heals, any other change waits until none has followed for a probe period.
+ * - While a partition heals, any other change waits until none has followed for a probe period,
+ *   or for `window` once all members are back.
  *
  * A trickle of faults could keep a batch open forever. Its length is therefore limited, to what a
  * single fault with that many changes takes to detect.
@@ -88,6 +89,7 @@ struct publication_facts {
     bool is_suspecting;
     uint64_t suspicion_min_ns;
     uint64_t healing_until_ns; /* membership_healing_until */
+    bool awaits_members;       /* membership_awaits_members */
     uint32_t alive, dead;      /* members */
 };
 

@@ -24,6 +24,7 @@ struct report {
     bool has_side;
     uint32_t side; /* of the sender, in voters */
     uint64_t dead_ns;
+    struct outage outage;
     uint32_t versions; /* one more than the version declared dead; 0 for an earlier generation */
     /* When the sender saw this node return, or 0 if it has not. */
     uint64_t returned_ns;
@@ -43,10 +44,11 @@ void absence_new_generation(struct absence *absence) {
 }
 
 struct own_side absence_side(const struct absence *absence, const struct sides *sides,
-                             const struct node_state *state) {
+                             const struct node_state *state, uint64_t dead_ns) {
     const struct tally cluster = sides_cluster(sides, state);
     const uint32_t size = sides_voters(sides, state, cluster);
-    uint32_t voters = sides_voters(sides, state, sides_here(sides, state, 0));
+    const struct outage outage = {.started_ago_ns = dead_ns};
+    uint32_t voters = sides_voters(sides, state, sides_here(sides, state, outage));
     if (is_recent(state, absence->resumed_ns) || state->isolation.is_isolated ||
         is_recent(state, state->isolation.until_ns)) {
         voters = sides_is_voter(sides, state, 0);
@@ -78,9 +80,9 @@ static bool is_from_majority(const struct node_state *state, const struct report
 
 /* An unknown sender may have joined the other side, or have been forgotten. */
 static bool is_witness(const struct sides *sides, const struct node_state *state, uint64_t sender,
-                       uint64_t ago_ns) {
+                       struct outage outage) {
     const bool is_unknown = sides->lost_ns != 0 && table_find(&state->table, sender) == NO_SLOT;
-    return !is_unknown && !sides_is_away(sides, state, sender, ago_ns);
+    return !is_unknown && !sides_is_away(sides, state, sender, outage);
 }
 
 /* True if the sender's side, as stated, overlaps this node's so far that witnesses would be sure to
@@ -97,24 +99,24 @@ static bool expects_witnesses(const struct sides *sides, const struct node_state
 
 static enum side side_of(const struct absence *absence, const struct sides *sides,
                          const struct node_state *state, const struct report *report) {
-    const uint64_t ago_ns = report->returned_ns != 0 ? state->now_ns - report->returned_ns : 0;
     const struct tally cluster = sides_cluster(sides, state);
     const uint32_t size = sides_voters(sides, state, cluster);
-    const uint32_t here = sides_voters(sides, state, sides_here(sides, state, ago_ns));
+    const uint32_t here = sides_voters(sides, state, sides_here(sides, state, report->outage));
     const bool was_paused = is_recent(state, absence->resumed_ns);
     /* After this long both sides have finished declaring each other dead. */
     const bool is_settled = report->dead_ns >= suspicion_max_ns(state, cluster.members);
     /* If a router's side had any voters, they report the death too. */
     if (is_router(sides, state, report->sender)) {
-        return was_paused ? SIDE_UNCLEAR : SIDE_MAJORITY;
+        return SIDE_MAJORITY;
     }
     if (isolation_recent_ns(state) != 0 || 2 * here < size) {
         return is_from_majority(state, report, size) ? SIDE_OUTVOTED : SIDE_MINORITY;
     }
-    if (is_witness(sides, state, report->sender, ago_ns)) {
+    if (is_witness(sides, state, report->sender, report->outage)) {
         const bool is_outnumbered = report->has_side && 2 * report->side < here;
         const bool may_be_unnoticed =
-            here < sides_voters(sides, state, sides_live(state)) && !is_settled;
+            !is_settled && (sides_are_unsettled(sides, state) ||
+                            here < sides_voters(sides, state, sides_live(state)));
         if (MUTANT(WITNESSES_IGNORED)) {
             return SIDE_MAJORITY;
         }
@@ -171,7 +173,11 @@ static struct absence_result take(struct absence *absence, const struct sides *s
                                   const struct node_state *state, const struct report *report,
                                   bool may_be_removed) {
     struct absence_result result = {0};
-    const enum side side = side_of(absence, sides, state, report);
+    enum side side = side_of(absence, sides, state, report);
+    /* A node that was paused was on no side at all. */
+    if (side == SIDE_MAJORITY && is_recent(state, absence->resumed_ns)) {
+        side = SIDE_UNCLEAR;
+    }
     /* A node in the majority has missed nothing, regardless of what the other side reports. */
     if (side == SIDE_MAJORITY || !node_state_is_active(state)) {
         return result;
@@ -196,8 +202,10 @@ struct absence_result absence_declared_dead(struct absence *absence, const struc
                                             const struct update *death, uint64_t sender) {
     const uint64_t dead_ns = death->has_age ? death->age_ms * NS_PER_MS
                                             : estimated_dead_ns(absence, sides, state, sender);
-    const struct report report = {
-        .sender = sender, .dead_ns = dead_ns, .versions = death->liveness.version + 1};
+    const struct report report = {.sender = sender,
+                                  .dead_ns = dead_ns,
+                                  .outage = sides_outage_of(sides, state, sender),
+                                  .versions = death->liveness.version + 1};
     return take(absence, sides, state, &report, true);
 }
 
@@ -219,10 +227,11 @@ struct absence_result absence_notified(struct absence *absence, const struct sid
                                   .has_side = true,
                                   .side = notice->has_voters ? notice->voters : notice->side,
                                   .dead_ns = dead_ns,
+                                  .outage = {ago_ns + dead_ns, ago_ns},
                                   .versions = is_earlier ? 0 : update->liveness.version + 1,
                                   .returned_ns = state->now_ns - ago_ns};
     /* A restart is not held back just because the node was slow to find its cluster. */
     const bool is_starting =
         is_earlier && uptime_ns - ago_ns < suspicion_max_ns(state, table_size(&state->table));
-    return take(absence, sides, state, &report, !is_starting);
+    return take(absence, sides, state, &report, !is_starting && !notice->was_kept);
 }

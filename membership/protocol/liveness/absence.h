@@ -8,7 +8,7 @@
  *     the majority was        absence   rejoins as JOINING (flap_damping.h)
  *     on this node's side     no        no
  *     on no side              yes       no; otherwise no member would own any range
- *     on another side         yes       yes, unless it is back within the removal delay
+ *     on another side         yes       yes, if that side has removed it from the ring
  *
  * If a partition heals while members are still being declared dead, each side may take itself for
  * the majority. But any two majorities overlap. A node that the true majority declared dead is
@@ -56,8 +56,9 @@ struct own_side {
 void absence_paused(struct absence *absence, const struct node_state *state, uint64_t pause_ns);
 void absence_new_generation(struct absence *absence);
 
+/* `dead_ns` is how long the returning member was dead, or TIME_NEVER. */
 struct own_side absence_side(const struct absence *absence, const struct sides *sides,
-                             const struct node_state *state);
+                             const struct node_state *state, uint64_t dead_ns);
 
 /* Call this when `sender` considers this node DEAD in its current generation. */
 struct absence_result absence_declared_dead(struct absence *absence, const struct sides *sides,

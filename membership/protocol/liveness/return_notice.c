@@ -42,6 +42,7 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     }
     *entry = *notice;
     entry->dead_ms = earlier_ms > notice->dead_ms ? earlier_ms : notice->dead_ms;
+    entry->was_kept &= earlier_ms == 0;
     entry->tries = 0;
     entry->returned_ns = state->now_ns;
     entry->due_ns = state->now_ns +
@@ -99,6 +100,7 @@ static void transmit(struct return_notice *notice, struct node_state *state,
         .has_age = true,
         .age_ms = notice->dead_ms,
         .notice = {.kind = notice->kind,
+                   .was_kept = notice->was_kept,
                    .has_voters = true,
                    .voters = notice->voters,
                    .side = notice->side,

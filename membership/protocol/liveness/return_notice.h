@@ -21,6 +21,7 @@ struct return_notice {
     uint32_t dead_ms;
     uint16_t voters, side;
     uint8_t kind; /* NOTICE_RETURNED or NOTICE_FOUND */
+    bool was_kept;
     uint8_t tries;
 };
 

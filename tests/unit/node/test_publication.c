@@ -94,12 +94,15 @@ Test(publication, later_deaths_extend_the_wait_by_a_period_for_each_doubling) {
 
 Test(publication, while_a_partition_heals_an_arrival_waits_for_others_but_a_death_does_not) {
     facts.healing_until_ns = 30000 * MS;
+    facts.awaits_members = true;
     change_ring(&death, 20000);
     cr_assert_eq(deadline_ms(), 20000);
     change_ring(&join, 20000);
     cr_assert_eq(deadline_ms(), 21000);
     change_ring(&join, 20900);
     cr_assert_eq(deadline_ms(), 21900);
+    facts.awaits_members = false;
+    cr_assert_eq(deadline_ms(), 21150);
     publication_done(&publication, 21900 * MS, true);
     change_ring(&join, 30000);
     cr_assert_eq(deadline_ms(), 30000);

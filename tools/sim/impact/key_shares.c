@@ -15,7 +15,8 @@ double key_share_moved(const uint64_t *before, const uint64_t *after, size_t wor
     return in_either > 0 ? (double)in_one / in_either : 0;
 }
 
-/* The ways to choose `spread` members from different zones, and then any others up to `replicas`. */
+/* The ways to choose `spread` members from different zones, and then any others up to
+ * `replicas`. */
 static uint64_t placements(const uint32_t *members, uint32_t zones, uint32_t spread,
                            uint32_t replicas) {
     uint64_t ways[REPLICAS + 1] = {1};

@@ -111,7 +111,8 @@ bool scenario_number(struct scenario *scenario, const char *word, int64_t *numbe
 bool scenario_number_in(struct scenario *scenario, const char *what, const char *word, int64_t min,
                         int64_t max, int64_t *number_out);
 
-/* scenario_hosts.c: "7", "0..49", "0..98/2", "all", "none", "rest", "lower", "upper", a group's name,
+/* scenario_hosts.c: "7", "0..49", "0..98/2", "all", "none", "rest", "lower", "upper", a group's
+ * name,
  * "zone 2", "first 6", "last 4%", or "10 random" and "1% random" of all but host 0. Each may follow
  * "not". *words_out: how many words it took. */
 bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
