@@ -144,6 +144,8 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
         are_all_full
             ? "enlarge the disk or free space outside data_dir, or raise the size limit that the application's log names; if the errors continue, "
               "restart the member"
+        : node->config.topology_replicas == 1
+            ? "check the disk and the application's log, then restart the member; keep its data, because there is no other copy"
             : "check the disk and the application's log, then restart the member; if the disk has "
               "failed, use an empty one, and keep the old one until the topology has settled");
 }

@@ -439,6 +439,11 @@ HENGE_PUBLIC void henge_result_release(struct henge_result *result);
  * [non-blocking] */
 HENGE_PUBLIC void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket);
 
+/* Returns the now_ms of henge_key_info that a write would get if this shard were its primary. It
+ * needs no quorum. Returns 0 until the clock has been compared after a start or a step, which
+ * happens only on a member that owns keys. [non-blocking] */
+HENGE_PUBLIC uint64_t henge_shard_now_ms(struct henge_shard *shard);
+
 /* --- Statistics --- */
 
 /* Totals over all shards since the replica was created, unless a field describes the present. */

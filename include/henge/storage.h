@@ -186,6 +186,10 @@ HENGE_PUBLIC bool henge_storage_yield(struct henge_storage_call *call,
  * call fails as with HENGE_SYSTEM. [non-blocking] */
 HENGE_PUBLIC void henge_storage_damaged(struct henge_storage_call *call, uint64_t first,
                                         uint64_t last);
+/* Like henge_storage_damaged, but promises that `discard` erases no intact record of this range.
+ * henge then discards it even if it has no other owner. [non-blocking] */
+HENGE_PUBLIC void henge_storage_lost(struct henge_storage_call *call, uint64_t first,
+                                     uint64_t last);
 
 /* Completes a call, after which it and its arguments are invalid. Outside the shard's poll, it
  * makes the shard's descriptor readable. With `threads = 0`, call it only on the runtime's thread,

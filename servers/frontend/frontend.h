@@ -171,7 +171,8 @@ struct result {
         PATTERN_TOO_SLOW,
         NO_MEMORY,          /* GET: there was none for the value, of which only the size is set */
         NO_MEMORY_IN_DOUBT, /* likewise, for the value that a write has returned */
-        STOPPING            /* this member is; nothing was changed */
+        STOPPING,           /* this member is; nothing was changed */
+        STORAGE_FAILED      /* or the key is damaged; nothing was changed */
     } outcome;
     bool existed;           /* the key had a value before the operation; not set for SET */
     bool is_applied;        /* SET_NX, CHANGE: its conditions held */
@@ -211,6 +212,7 @@ struct engine {
                               struct slice value, struct time_limits limits);
     void (*cancel)(void *self, struct henge_ticket *ticket); /* `done` is called later */
     uint64_t (*count_keys)(void *self);
+    uint64_t (*now_ms)(void *self);                    /* see henge_shard_now_ms */
     void (*describe)(void *self, struct buffer *text); /* continues INFO, in the section Memory */
     /* Appends the name of the key's primary, or nothing if it has none. */
     void (*name_primary)(void *self, struct slice key, struct buffer *name);

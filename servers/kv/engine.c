@@ -17,6 +17,12 @@ static void cancel(void *self, struct henge_ticket *ticket) {
     henge_shard_cancel(cluster->shard, ticket);
 }
 
+/* Gossip mode compares no clocks. */
+static uint64_t read_time(void *self) {
+    const struct cluster *cluster = self;
+    return cluster->is_managed ? henge_shard_now_ms(cluster->shard) : wall_ns() / 1000000;
+}
+
 static uint64_t count_keys(void *self) {
     const struct cluster *cluster = self;
     return cluster->store.state.keys;
@@ -59,6 +65,7 @@ struct engine engine_of(struct cluster *cluster) {
                            .execute = execute,
                            .cancel = cancel,
                            .count_keys = count_keys,
+                           .now_ms = read_time,
                            .describe = describe,
                            .name_primary = name_primary,
                            .config_get = config_get,

@@ -480,6 +480,58 @@ static const struct batch *batch_in(struct slice file, size_t offset) {
     return batch->checksum == checksum || batch->checksum == ~checksum ? batch : NULL;
 }
 
+/* Returns a corrected copy of the first batch in `rest`, or NULL unless one bit has flipped. */
+static const struct batch *undo_flip(struct slice rest, struct buffer *copy) {
+    enum { SEARCHED_BYTES_MAX = 65536 }; /* the search takes quadratic time */
+    buffer_append(copy, rest.bytes, min_of(rest.size, SEARCHED_BYTES_MAX));
+    uint8_t *bytes = (uint8_t *)buffer_bytes(copy);
+    const struct batch *batch = (const void *)bytes;
+    const size_t size = max_of(batch->size <= buffer_size(copy) ? batch->size : 0, sizeof(*batch));
+    for (size_t bit = 0; bit < 8 * size; bit++) {
+        bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        if (batch_in((struct slice){buffer_bytes(copy), buffer_size(copy)}, 0) != NULL) {
+            return batch;
+        }
+        bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
+    return NULL;
+}
+
+/* Skipping a damaged batch would uncover earlier values. So this corrects it and returns true, or
+ * else visits a deletion of each key that it still shows, provided that it was synced. */
+static bool salvage_batch(struct slice file, struct position *at, bool is_synced, log_visitor visit,
+                          void *context) {
+    const struct batch *damaged = (const void *)(file.bytes + min_of(at->end, file.size));
+    if (at->end + sizeof(*damaged) > file.size || at->previous == 0 ||
+        __builtin_popcountll(damaged->previous ^ at->previous) > 1) {
+        return false;
+    }
+    struct slice rest = {file.bytes + at->end, file.size - at->end};
+    struct buffer copy = {0};
+    const struct batch *batch = undo_flip(rest, &copy);
+    const bool is_corrected = batch != NULL;
+    if (is_corrected) {
+        visit_batch(batch, visit, context);
+        at->end += batch->size;
+        at->previous = batch->checksum;
+    }
+    rest.size = is_synced && !is_corrected && damaged->size <= rest.size ? damaged->size : 0;
+    const struct record *record;
+    for (size_t offset = sizeof(*damaged);
+         offset < rest.size &&
+         (record = record_read(rest.bytes + offset, rest.size - offset)) != NULL;
+         offset += record_size(record)) {
+        if (record->time != 0) {
+            buffer_take(&copy, buffer_size(&copy));
+            record_append(&copy, record->time, record->writer, record_key(record),
+                          (struct slice){0});
+            visit(context, record_in_buffer(&copy));
+        }
+    }
+    buffer_free(&copy);
+    return is_corrected;
+}
+
 /* The segment has overwritten its area up to synced_end, so no batch before that is stale. Beyond
  * it, only the chain of checksums shows that. Returns false if it has skipped damage. */
 static bool salvage_segment(struct slice file, struct position *at, size_t synced_end,
@@ -491,6 +543,8 @@ static bool salvage_segment(struct slice file, struct position *at, size_t synce
             visit_batch(batch, visit, context);
             at->end += batch->size;
             at->previous = batch->checksum;
+        } else if (salvage_batch(file, at, at->end < synced_end, visit, context)) {
+            is_whole = false;
         } else if (at->end < synced_end) {
             at->end += sizeof(uint64_t);
             is_whole = false;

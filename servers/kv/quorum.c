@@ -454,9 +454,11 @@ static void converted(struct submission *conversion, const struct result *result
     /* A write that began in gossip mode may have reached an owner. For DEL, the key existed. */
     if (request_in(&operation->message)->kind == WRITE && !is_read(operation->kind)) {
         own.existed = true;
-        own.outcome = own.outcome == UNAVAILABLE || own.outcome == STOPPING ? IN_DOUBT
-                      : own.outcome == FULL                                 ? FULL_IN_DOUBT
-                                                                            : own.outcome;
+        own.outcome =
+            own.outcome == UNAVAILABLE || own.outcome == STOPPING || own.outcome == STORAGE_FAILED
+                ? IN_DOUBT
+            : own.outcome == FULL ? FULL_IN_DOUBT
+                                  : own.outcome;
     }
     finish(operation, &own);
     release(operation);

@@ -44,18 +44,17 @@ static void begin_read(struct storage *storage) {
     storage->store->damage = &storage->damage;
 }
 
-/* Likewise, but returns false if a checkpoint has found any. Gets ignore that, because the damage
- * of a member without replicas stays until the operator gives it up. */
+/* Likewise, but returns false if a checkpoint has found any, which gets need not wait for. */
 static bool begin_access(struct storage *storage) {
     begin_read(storage);
     return store_is_intact(storage->store);
 }
 
-/* Returns whether it has reported damage. */
+/* Returns whether it has reported damage. chain_discard erases only the damaged nodes. */
 static bool end_access(struct storage *storage, struct henge_storage_call *call) {
     storage->store->damage = NULL;
     if (storage->damage.is_found) {
-        henge_storage_damaged(call, storage->damage.first, storage->damage.last);
+        henge_storage_lost(call, storage->damage.first, storage->damage.last);
     }
     return storage->damage.is_found;
 }

@@ -19,6 +19,11 @@ static void cancel(void *self, struct henge_ticket *ticket) {
     henge_shard_cancel(worker->shard, ticket);
 }
 
+static uint64_t read_time(void *self) {
+    const struct worker *worker = self;
+    return henge_shard_now_ms(worker->shard);
+}
+
 static struct storage_totals totals_of(const struct member *member) {
     struct storage_totals sum = {0};
     for (uint32_t i = 0; i < member->shards; i++) {
@@ -100,6 +105,7 @@ struct engine engine_of(struct worker *worker) {
                            .execute = execute,
                            .cancel = cancel,
                            .count_keys = count_keys,
+                           .now_ms = read_time,
                            .describe = describe,
                            .name_primary = name_primary,
                            .config_get = config_get,

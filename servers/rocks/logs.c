@@ -18,11 +18,17 @@ enum { BLOCK_BYTES = 32768, SECTOR_BYTES = 512, LENGTH_AT = 4, TYPE_AT = 6, HEAD
 
 static uint32_t crc_table[256];
 
+#define CRC_MASK UINT64_C(0xa282ead8)
+
+static uint32_t crc_shift(uint32_t crc) {
+    return crc >> 1 ^ (crc & 1 ? 0x82f63b78 : 0);
+}
+
 static void fill_crc_table(void) {
     for (uint32_t i = 0; i < 256; i++) {
         crc_table[i] = i;
         for (int bit = 0; bit < 8; bit++) {
-            crc_table[i] = crc_table[i] >> 1 ^ (crc_table[i] & 1 ? 0x82f63b78 : 0);
+            crc_table[i] = crc_shift(crc_table[i]);
         }
     }
 }
@@ -34,7 +40,7 @@ uint32_t masked_crc(const void *bytes, size_t size) {
     for (size_t i = 0; i < size; i++) {
         crc = crc >> 8 ^ crc_table[(crc ^ ((const uint8_t *)bytes)[i]) & 0xff];
     }
-    return (uint32_t)((~crc >> 15 | ~crc << 17) + UINT64_C(0xa282ead8));
+    return (uint32_t)((~crc >> 15 | ~crc << 17) + CRC_MASK);
 }
 
 static size_t length_of(const uint8_t *record) {
@@ -152,10 +158,45 @@ static void add_part(struct partial_batch *batch, size_t type, const uint8_t *pa
     }
 }
 
+static uint32_t unmasked(uint32_t crc) {
+    const uint32_t rotated = (uint32_t)(crc - CRC_MASK);
+    return rotated >> 17 | rotated << 15;
+}
+
+/* Corrects an invalid record in which one bit has flipped, since skipping it would uncover earlier
+ * values. A CRC is linear, so the change in it identifies the bit. */
+static void undo_flip(uint8_t *record, size_t available) {
+    for (size_t bit = 0; bit < (size_t)8 * TYPE_AT; bit++) {
+        record[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        if (is_valid(record, available, length_of(record))) {
+            return;
+        }
+        record[bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
+    const size_t size = 1 + length_of(record);
+    if (TYPE_AT + size > available) {
+        return;
+    }
+    uint32_t stored, effect = 1;
+    memcpy(&stored, record, sizeof(stored));
+    const uint32_t change =
+        unmasked(le32toh(stored)) ^ unmasked(masked_crc(record + TYPE_AT, size));
+    for (size_t bit = 8 * size; bit-- > 0;) {
+        effect = crc_shift(effect);
+        if (effect == change) {
+            record[TYPE_AT + bit / 8] ^= (uint8_t)(1 << bit % 8);
+            return;
+        }
+    }
+}
+
 /* Returns false if damage precedes an intact record. */
-static bool read_block(const uint8_t *block, size_t size, struct partial_batch *batch) {
+static bool read_block(uint8_t *block, size_t size, struct partial_batch *batch) {
     bool has_skipped = false, is_whole = true;
     for (size_t at = 0; at + HEADER_BYTES <= size;) {
+        if (!has_skipped && !is_valid(block + at, size - at, length_of(block + at))) {
+            undo_flip(block + at, size - at);
+        }
         const size_t length = length_of(block + at), type = block[at + TYPE_AT];
         if (type < WHOLE || type > LAST || !is_valid(block + at, size - at, length)) {
             batch->has_start = false;
@@ -174,9 +215,10 @@ bool log_read(struct file_image file, struct raw_visitor visitor) {
     struct partial_batch batch = {.visitor = visitor};
     bool is_whole = true;
     for (size_t at = 0; at < file.size; at += BLOCK_BYTES) {
-        const uint8_t *block = (const uint8_t *)file.bytes + at;
+        uint8_t *block = (uint8_t *)file.bytes + at;
         const size_t size = file.size - at < BLOCK_BYTES ? file.size - at : BLOCK_BYTES;
-        is_whole &= read_block(block, size, &batch) && inspect_block(block, size) == LOG_INTACT;
+        is_whole &= inspect_block(block, size) == LOG_INTACT;
+        is_whole &= read_block(block, size, &batch);
     }
     buffer_free(&batch.bytes);
     return is_whole;

@@ -34,6 +34,9 @@ struct storage {
     int64_t cost_bytes;
     atomic_bool has_batch; /* which depends on the database's contents, so it must stay open */
     bool is_saving;
+    /* A write has reported damage that it has not met itself. If another write comes before the
+     * discard, henge is keeping that damage, and writes have to go on without compactions. */
+    bool awaits_discard;
     struct henge_storage_state state;
     /* The first error of a write or a sync. After a failed fsync, a later one may succeed without
      * having written the data, so all writes and syncs fail until the database is reopened. */
@@ -121,7 +124,9 @@ static enum henge_status reopen_after_compaction(struct storage *storage) {
 
 /* Ends the write, which henge repeats after it has discarded the range. */
 static enum henge_status report_instead(const struct job *job, struct range range) {
-    (void)end_write(job->context, HENGE_SYSTEM);
+    struct storage *storage = job->context;
+    storage->awaits_discard = true;
+    (void)end_write(storage, HENGE_SYSTEM);
     henge_storage_damaged(job->call, range.first, range.last);
     return HENGE_OK;
 }
@@ -141,8 +146,9 @@ static enum henge_status run_write(const struct job *job) {
     }
     /* A save cannot report damage. It goes ahead, and the compaction then fails again. */
     struct range range = NO_RANGE;
-    enum henge_status status =
-        storage->is_saving ? HENGE_OK : damage_locate(database->db, table, INDEX, range, &range);
+    enum henge_status status = storage->is_saving || storage->awaits_discard
+                                   ? HENGE_OK
+                                   : damage_locate(database->db, table, INDEX, range, &range);
     if (status == HENGE_OK && !is_empty(range)) {
         return report_instead(job, range);
     }
@@ -151,7 +157,9 @@ static enum henge_status run_write(const struct job *job) {
         error = NULL;
         rocksdb_write(database->db, storage->writes, storage->batch.entries, &error);
         status = status_of(error);
-        database_resume(database);
+        if (!storage->awaits_discard) {
+            database_resume(database);
+        }
     }
     return end_write(storage, note_failure(storage, status));
 }
@@ -238,7 +246,7 @@ static enum henge_status run_build(const struct job *job) {
     struct storage *storage = job->context;
     const uint64_t table = atomic_exchange(&storage->totals.damaged_table, 0);
     struct range range = NO_RANGE;
-    if (table != 0 &&
+    if (table != 0 && !storage->awaits_discard &&
         damage_locate(storage->database.db, table, INDEX, range, &range) == HENGE_OK &&
         !is_empty(range)) {
         return report_instead(job, range);
@@ -372,6 +380,7 @@ static enum henge_status run_discard(const struct job *job) {
     struct storage *storage = job->context;
     enum henge_status status = storage->failure;
     sizes_clear(&storage->batch.sizes);
+    storage->awaits_discard = false;
     for (int i = 0; i < EXTENTS_MAX && status == HENGE_OK; i++) {
         struct extent extent;
         status = damage_find(storage->database.db, (struct range){job->first, job->last}, &extent);

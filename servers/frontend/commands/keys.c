@@ -31,8 +31,9 @@ static bool begin_block(struct session *session, const struct slice *key, unsign
 static void start_without_key(struct session *session) {
     static const struct slice empty_key = {"", 0};
     const struct slice block = contents_of(&session->argument);
+    const struct engine *engine = &session->clients->engine;
     struct buffer reply = {0};
-    if (block_run_locally(block, &reply)) {
+    if (block_run_locally(block, engine->now_ms(engine->self), &reply)) {
         buffer_append(replies_now(&session->replies), buffer_bytes(&reply), buffer_size(&reply));
     } else {
         buffer_bytes(&session->argument)[0] |= BLOCK_ONLY_READS;

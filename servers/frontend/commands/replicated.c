@@ -24,6 +24,7 @@ static enum outcome outcome_of_failure(enum henge_status status) {
     return status == HENGE_FULL          ? FULL
            : status == HENGE_UNSUPPORTED ? NEEDS_UPGRADE
            : status == HENGE_STOPPED     ? STOPPING
+           : status == HENGE_SYSTEM      ? STORAGE_FAILED
                                          : UNAVAILABLE;
 }
 

@@ -10,6 +10,9 @@ enum {
     COPY_MAX = 64 * 1024 /* a longer reply becomes the output buffer, and is not copied there */
 };
 
+#define STORAGE_FAILURE                                                                            \
+    "the data is damaged, or its storage has failed (see `henge check`); nothing was changed"
+
 /* Redis sends NOREPLICAS and CLUSTERDOWN only before it runs a command, so clients resend after
  * them. An outcome in doubt must not use either. No stock client resends after OOM or after a
  * prefix that it does not know. That includes OVERLOADED, for which a resend or a refresh of the
@@ -18,6 +21,7 @@ static const char rejection[] = "-OVERLOADED the server is busy; nothing was cha
 static const char *const errors[] = {
     [UNAVAILABLE] = "-NOREPLICAS too few owners answered; nothing was changed",
     [STOPPING] = "-NOREPLICAS this member is stopping; nothing was changed",
+    [STORAGE_FAILED] = ("-NOREPLICAS " STORAGE_FAILURE),
     [IN_DOUBT] = "-INDOUBT too few owners answered; the change may have happened",
     [FULL] = "-OOM an owner of this key is full; nothing was changed",
     [FULL_IN_DOUBT] = "-OOM an owner of this key is full; the change may have happened",
@@ -135,11 +139,14 @@ static bool fits_output(const struct replies *replies, size_t size) {
 static void write_error(const struct reply *reply, struct buffer *text) {
     /* A DEL or MSET that fails has changed something if any of its other parts has. */
     const bool is_in_doubt = reply->is_in_doubt || (reply->writes && reply->sum > 0);
-    const bool is_unavailable = reply->outcome == UNAVAILABLE || reply->outcome == STOPPING;
+    const bool is_unavailable = reply->outcome == UNAVAILABLE || reply->outcome == STOPPING ||
+                                reply->outcome == STORAGE_FAILED;
     if (is_unavailable && !is_in_doubt && reply->queue->is_cluster_port) {
         /* After this error, a cluster client refreshes its table and retries. */
         resp_write_text(text, reply->outcome == STOPPING
                                   ? "-CLUSTERDOWN this member is stopping; nothing was changed"
+                              : reply->outcome == STORAGE_FAILED
+                                  ? "-CLUSTERDOWN " STORAGE_FAILURE
                                   : "-CLUSTERDOWN too few owners answered; nothing was changed");
     } else if (is_unavailable || reply->outcome == FULL) {
         const enum outcome doubt = reply->outcome == FULL ? FULL_IN_DOUBT : IN_DOUBT;

@@ -13,8 +13,9 @@
 
 struct block {
     struct draft *draft; /* NULL if it has no key */
+    uint64_t now_ms;     /* without a draft; 0: unknown */
     bool hides_key;      /* from the running script: see block_run_locally */
-    bool needs_time;     /* and has no draft to read it from */
+    bool needs_time;     /* which is unknown */
     uint32_t seed;
     bool is_resp3;
 };
@@ -125,10 +126,12 @@ static const char *run_on_key(const struct block *block, const struct key_comman
 
 /* --- Other commands --- */
 /* It does not advance during a block. */
-static void write_time(struct draft *draft, struct buffer *out) {
+static void write_time(const struct block *block, struct buffer *out) {
     char digits[RESP_INTEGER_BYTES];
-    draft_read_times(draft);
-    const int64_t ms = (int64_t)draft->now_ms;
+    if (block->draft != NULL) {
+        draft_read_times(block->draft);
+    }
+    const int64_t ms = (int64_t)(block->draft != NULL ? block->draft->now_ms : block->now_ms);
     const int64_t parts[] = {ms / 1000, ms % 1000 * 1000};
     resp_write_number(out, '*', 2);
     for (size_t i = 0; i < 2; i++) {
@@ -146,11 +149,11 @@ static const char *run_plain(struct block *block, const struct command *command,
         return run_on_key(block, definition, command, is_resp3, out);
     }
     if (command->count == 1 && resp_is_word(name, "time")) {
-        block->needs_time = block->draft == NULL;
+        block->needs_time = block->draft == NULL && block->now_ms == 0;
         if (block->needs_time) {
             return "-ERR only a primary knows the time";
         }
-        write_time(block->draft, out);
+        write_time(block, out);
     } else if (command->count == 1 && resp_is_word(name, "ping")) {
         resp_write_text(out, "+PONG");
     } else if (command->count == 2 && (resp_is_word(name, "ping") || resp_is_word(name, "echo"))) {
@@ -306,8 +309,8 @@ enum update_code block_update(struct henge_update *update) {
     return failure == not_understood ? CODE_UNKNOWN_COMMAND : CODE_OK;
 }
 
-bool block_run_locally(struct slice encoded, struct buffer *reply_out) {
-    struct block block = {0};
+bool block_run_locally(struct slice encoded, uint64_t now_ms, struct buffer *reply_out) {
+    struct block block = {.now_ms = now_ms};
     const char *failure = run(&block, encoded, reply_out);
     if (failure != NULL) {
         buffer_take(reply_out, buffer_size(reply_out));

@@ -36,9 +36,9 @@ const char *block_parse_key_count(const struct command *command, size_t *count_o
 
 enum update_code block_update(struct henge_update *update);
 /* Runs a block that has no key on this member. `reply_out` must be empty. Returns false if the
- * block asks for the time, because this member's clock may be wrong. Run it on the empty key then,
- * which a script without keys cannot access. */
-bool block_run_locally(struct slice encoded, struct buffer *reply_out);
+ * block asks for the time, and `now_ms` is 0. Run it on the empty key then, which a script without
+ * keys cannot access. */
+bool block_run_locally(struct slice encoded, uint64_t now_ms, struct buffer *reply_out);
 
 #define NO_SCRIPT_ERROR "-NOSCRIPT No matching script. Please use EVAL."
 #endif

@@ -150,13 +150,22 @@ void clocks_receive(struct henge_shard *shard, uint64_t id) {
             &(struct answer){.body = (const uint8_t *)body, .body_bytes = sizeof(body)});
 }
 
-struct judged_time shard_time(struct henge_shard *shard) {
-    struct clocks *clocks = &shard->clocks;
+static struct judged_time judge_time(const struct henge_shard *shard) {
     const struct local_time now = read_local_time(shard);
     if (!shard->replica->allows_expiry) {
         return (struct judged_time){now.wall_ms, now.wall_ms, 0, TIME_AGREED};
     }
-    const struct judged_time time = clock_judge_time(&clocks->judge, now);
+    return clock_judge_time(&shard->clocks.judge, now);
+}
+
+uint64_t henge_shard_now_ms(struct henge_shard *shard) {
+    const struct judged_time time = judge_time(shard);
+    return time.certainty != TIME_UNKNOWN ? time.latest_ms : 0;
+}
+
+struct judged_time shard_time(struct henge_shard *shard) {
+    struct clocks *clocks = &shard->clocks;
+    const struct judged_time time = judge_time(shard);
     if (time.certainty == TIME_UNKNOWN && task_is_scheduled(&clocks->task) &&
         clocks->task.due_ns > shard->now_ns + RETRY_NS) {
         task_schedule(shard, &clocks->task, shard->now_ns + RETRY_NS);

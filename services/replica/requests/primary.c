@@ -370,6 +370,34 @@ static void choose_base(struct henge_shard *shard, struct key_queue *queue) {
     }
 }
 
+SLOW_PATH static void write_without_base(struct henge_shard *shard, struct key_queue *queue) {
+    execute_on_own_copy(shard, queue, false);
+}
+
+static inline bool needs_no_base(struct henge_shard *shard, const struct key_queue *queue) {
+    const struct operation *first = queue->first;
+    return first->kind == HENGE_OP_PUT && !first->is_completed &&
+           (first->terms == NULL || !first->terms->given.is_conditional ||
+            MUTANT(CONDITION_WITHOUT_BASE)) &&
+           check_limits(shard, queue, first) == HENGE_OK;
+}
+
+/* A merge that meets kept damage (damage.h) fails, along with all writes that share its sync. So a
+ * put in such a range loads its key first, and then fails alone. */
+static bool may_meet_damage(const struct henge_shard *shard, const struct key_queue *queue) {
+    return damage_overlaps(&shard->storage.damage_file.kept,
+                           (struct hash_range){queue->hash, queue->hash});
+}
+
+SLOW_PATH static void execute_on_damaged_copy(struct henge_shard *shard, struct key_queue *queue) {
+    if (may_meet_damage(shard, queue) && needs_no_base(shard, queue)) {
+        byte_buffer_free(&shard->blocks, &queue->base);
+        write_without_base(shard, queue);
+    } else {
+        read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
+    }
+}
+
 HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     struct key_queue *queue = call->owner;
     /* Rule 2: a failure of the storage may have rolled the copy back. */
@@ -387,7 +415,7 @@ HOT_PATH static void loaded(struct henge_shard *shard, struct henge_storage_call
     } else if (!is_single_request(queue) && !turns_end_loads(shard, queue, call->is_incomplete)) {
         queue_advance(shard, queue);
     } else if (may_have_lost_newer(shard, queue, call)) {
-        read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
+        execute_on_damaged_copy(shard, queue);
     } else {
         choose_base(shard, queue);
     }
@@ -407,18 +435,6 @@ static void doubt_read_ended(struct henge_shard *shard, void *owner, struct roun
     }
 }
 
-SLOW_PATH static void write_without_base(struct henge_shard *shard, struct key_queue *queue) {
-    execute_on_own_copy(shard, queue, false);
-}
-
-static bool needs_no_base(struct henge_shard *shard, const struct key_queue *queue) {
-    const struct operation *first = queue->first;
-    return first->kind == HENGE_OP_PUT && !first->is_completed &&
-           (first->terms == NULL || !first->terms->given.is_conditional ||
-            MUTANT(CONDITION_WITHOUT_BASE)) &&
-           check_limits(shard, queue, first) == HENGE_OK;
-}
-
 HOT_PATH void primary_begin(struct henge_shard *shard, struct key_queue *queue) {
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
@@ -435,7 +451,7 @@ HOT_PATH void primary_begin(struct henge_shard *shard, struct key_queue *queue) 
             read_versions(shard, queue, &queue->write,
                           (struct round_options){.ended = doubt_read_ended});
         }
-    } else if (needs_no_base(shard, queue)) {
+    } else if (needs_no_base(shard, queue) && !may_meet_damage(shard, queue)) {
         write_without_base(shard, queue);
     } else if (queue_admit(shard, queue, load_charge())) {
         const struct get get = {.reserved_bytes = queue->charge.bytes, .charge = load_charge()};

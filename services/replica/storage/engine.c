@@ -179,7 +179,8 @@ HOT_PATH bool henge_storage_yield(struct henge_storage_call *call,
     return yield_to_get(call, *record);
 }
 
-void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
+static void note_damage(struct henge_storage_call *call, uint64_t first, uint64_t last,
+                        bool spares_intact) {
     const struct call_handler *handler = call_handler_of(call);
     if (handler != NULL) {
         if (handler->damaged != NULL) {
@@ -190,8 +191,18 @@ void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint
         call->status = HENGE_SYSTEM;
     } else if (!call->has_damage) {
         call->has_damage = true;
+        call->spares_intact = spares_intact;
         call->damaged = (struct hash_range){first, last};
     }
+}
+
+/* One hash stands for the damaged record alone. */
+void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    note_damage(call, first, last, first == last);
+}
+
+void henge_storage_lost(struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    note_damage(call, first, last, true);
 }
 
 void henge_storage_done(struct henge_storage_call *call, enum henge_status status) {
@@ -352,11 +363,11 @@ static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
 
 /* --- Damage --- */
 
-/* Returns whether a discard could erase intact records that no other member has. One hash stands
- * for the damaged record alone. Without a data_dir, the operator could not give a range up. */
+/* Returns whether a discard could erase intact records that no other member has. Without a
+ * data_dir, the operator could not give a range up. */
 static bool must_keep(const struct henge_shard *shard, struct hash_range range) {
     const struct henge_config *config = shard->replica->env->config;
-    if (range.first == range.last || config->data_dir[0] == '\0' || MUTANT(ONLY_COPY_DISCARDED)) {
+    if (config->data_dir[0] == '\0' || MUTANT(ONLY_COPY_DISCARDED)) {
         return false;
     }
     if (shard->view->topology == NULL) {
@@ -373,11 +384,13 @@ static bool must_keep(const struct henge_shard *shard, struct hash_range range) 
 }
 
 /* Lists the range. Its discard becomes due once the list is durable. Fails if it is kept. */
-static enum henge_status list_damage(struct henge_shard *shard, struct hash_range range) {
+static enum henge_status list_damage(struct henge_shard *shard,
+                                     const struct henge_storage_call *report) {
+    const struct hash_range range = report->damaged;
     struct storage *storage = &shard->storage;
     const struct henge_replica *replica = shard->replica;
     struct damage *kept = &storage->damage_file.kept;
-    const bool keeps = must_keep(shard, range);
+    const bool keeps = !report->spares_intact && must_keep(shard, range);
     if (keeps && damage_contains(kept, range) && damage_contains(&storage->damage, range) &&
         storage->damage_file.status == HENGE_OK) {
         return HENGE_SYSTEM;
@@ -434,7 +447,7 @@ SLOW_PATH static void take_report(struct henge_shard *shard, struct henge_storag
         const bool has_survived = call->is_repeated &&
                                   call->damaged.first == storage->discarded.first &&
                                   call->damaged.last == storage->discarded.last;
-        call->status = has_survived ? HENGE_SYSTEM : list_damage(shard, call->damaged);
+        call->status = has_survived ? HENGE_SYSTEM : list_damage(shard, call);
     }
     if (call->status == HENGE_OK) {
         list_insert_last(&storage->parked, &call->completed);

@@ -39,6 +39,7 @@ struct henge_storage_call {
     /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
     struct byte_buffer output;
     size_t needed_bytes; /* to reserve, if a get has failed with HENGE_NO_MEMORY */
+    bool spares_intact;  /* a discard of its damage would erase nothing else */
     bool is_incomplete;  /* the read overlaps a damaged range, so it may lack records */
 
     bool has_damage, is_repeated;

@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.resp import Client, Error  # noqa: E402
+from harness.resp import Client  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 PROGRAM = os.path.abspath(sys.argv[1])
@@ -24,8 +24,9 @@ dice = random.Random(int(sys.argv[3]) if len(sys.argv) > 3 else 1)
 ENVIRONMENT = {name: value for name, value in os.environ.items()
                if not name.startswith(("HENGE_", "KV_"))}
 LATER = str(2**42)
-# The most records that share a checksum: those of a block, or of one batch of this test.
-UNITS = {".sst": 40, ".log": 5, ".lmdb": 1}
+# The most records that a flipped bit may cost.
+UNITS = {".sst": 40, ".log": 0, ".lmdb": 1}
+BATCH = 5
 
 
 def command(directory):
@@ -72,8 +73,8 @@ def populate():
             history.setdefault(key, [None]).append(state)
             commands.append(("set", key, *state) if state else ("del", key))
         with serving("data", ending) as client:
-            for at in range(0, count, UNITS[".log"]):
-                assert set(client.pipeline(commands[at:at + UNITS[".log"]])) <= {"OK", 0, 1}
+            for at in range(0, count, BATCH):
+                assert set(client.pipeline(commands[at:at + BATCH])) <= {"OK", 0, 1}
             assert "stop that first" in run(PROGRAM, "salvage", "data", "busy").stderr
     return history
 
@@ -108,7 +109,7 @@ def exports_despite_flips(history, latest):
             is_damaged, keys = export("data")
             flip(*place)
             wrong = [key for key in history if keys.get(key) != latest.get(key)]
-            assert all(state in history[key] for key, state in keys.items()), place
+            assert keys.items() <= latest.items(), place
             assert len(wrong) <= (UNITS[path.suffix] if is_damaged else 0), (place, wrong)
             reported |= {path.suffix} if is_damaged else set()
     assert all(path.read_bytes() == contents for path, contents in files.items())
@@ -151,7 +152,7 @@ def keeps_a_bad_block_until_it_is_given_up(latest):
         with serving("data", signal.SIGINT) as client:
             replies = dict(zip(latest, client.pipeline(gets)))
             failed = {key for key in latest if replies[key] != latest[key][0]}
-            assert all(isinstance(replies[key], Error) for key in failed)
+            assert all("is damaged" in replies[key] for key in failed)
             assert 0 < len(failed) < len(latest) * 0.6, len(failed)
             until(lambda: not any(Path("data").glob("*.kept-*")) and "no range is kept")
         assert table.read_bytes() == contents and export("data")[1] == intact
@@ -160,6 +161,56 @@ def keeps_a_bad_block_until_it_is_given_up(latest):
     with serving("data") as client:
         assert client.pipeline(gets) == [intact.get(key, [None])[0] for key in latest]
     assert export("data")[1] == intact
+
+
+def find(directory, pattern, part):
+    return next((path, at) for path in Path(directory).rglob(pattern)
+                if (at := path.read_bytes().find(part.encode())) >= 0)
+
+
+def exports_no_earlier_value_from_a_log():
+    values = {"small": dice.randbytes(50).hex(), "large": dice.randbytes(50000).hex()}
+    with serving("logged") as client:
+        for key, value in values.items():
+            assert client("set", key, "earlier") == client("set", key, value) == "OK"
+    for key, value in values.items():
+        place = find("logged", "*.log", value[-20:])
+        flip(*place)
+        is_lost = key == "large" and not IS_ROCKS
+        assert export("logged") == (True, {each: (values[each],) for each in values
+                                           if each != key or not is_lost})
+        flip(*place)
+
+
+def serves_other_keys_despite_damage():
+    values = {f"key{i}": dice.randbytes(50).hex() for i in range(500)}
+    for pairs in (values.items(), []):
+        with serving("served", signal.SIGINT) as client:
+            assert set(client.pipeline([("set", *pair) for pair in pairs])) <= {"OK"}
+    path, offset = find("served", "*.sst" if IS_ROCKS else "*.lmdb", values["key7"][:12])
+    flip(path, offset if IS_ROCKS else offset - len("key7") - 30)  # in kv, the record's position
+    with serving("served", signal.SIGINT) as client:
+        replies = client.pipeline([("get", key) for key in values])
+        intact = [key for key, reply in zip(values, replies) if reply == values[key]]
+        assert "key7" not in intact and len(intact) > len(values) * 0.8
+        sets = [("set", key, "new") for key in intact]
+        first, *others = client.pipeline([("set", "key7", "new")] + sets)
+        assert set(others) == {"OK"} and ("is damaged" if IS_ROCKS else "OK") in first, first
+    for _ in range(3 if IS_ROCKS else 1):  # each start adds a table, so a compaction becomes due
+        with serving("served", signal.SIGINT) as client:
+            until(lambda: set(client.pipeline(sets)) - {"OK"})
+            # The edges of the range are estimates, so a later report can add a few keys to it.
+            failed = [reply for reply in client.pipeline([("get", key) for key in intact])
+                      if reply != "new"]
+            assert len(failed) < 20 and all("is damaged" in reply for reply in failed), failed
+    for path in Path("served").glob("*.damage-*"):
+        path.unlink()
+    with serving("served") as client:
+        replies = client.pipeline([("get", key) for key in values])
+        assert replies.count("new") >= len(intact)
+        assert IS_ROCKS or all(reply in ("new", value)
+                               for reply, value in zip(replies, values.values()))
+        assert client("set", "key7", "last") == "OK"
 
 
 def main():
@@ -171,6 +222,8 @@ def main():
         rejects_mistakes()
         exports_despite_flips(history, latest)
         advises_an_export()
+        exports_no_earlier_value_from_a_log()
+        serves_other_keys_despite_damage()
         if IS_ROCKS:
             keeps_a_bad_block_until_it_is_given_up(latest)
 

@@ -15,10 +15,14 @@ AHEAD_S = 7200
 KEYS = [f"key{i}" for i in range(20)]
 
 
+def check_time(client, *keys):
+    shown = client("eval", "return redis.call('time')[1]", len(keys), *keys)
+    assert abs(int(shown) - time.time()) < AHEAD_S / 2, (keys, shown)
+
+
 def check_scripts(client):
     for keys in [[]] + [[key] for key in KEYS]:
-        shown = client("eval", "return redis.call('time')[1]", len(keys), *keys)
-        assert abs(int(shown) - time.time()) < AHEAD_S / 2, (keys, shown)
+        check_time(client, *keys)
     assert "has none" in client("eval", "redis.call('time') redis.call('set', '', 1)", 0)
 
 
@@ -42,8 +46,23 @@ def run(size):
             check_blocks(wrong.ask)
             if size == 3 and wrong.ask("eval", "return 1", 0) == 1:  # Lua is optional
                 check_scripts(wrong.ask)
+                for member in cluster.members[1:]:
+                    member.kill()
+                check_time(wrong.ask)
+
+
+def run_in_gossip_mode():
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = KvCluster(sys.argv[1], directory)
+        cluster.settings = {"PRESET": "lan"}
+        with cluster:
+            client = cluster.members[0].ask
+            assert "managed topology" in client("incr", "key")
+            if client("eval", "return 1", 0) == 1:
+                check_time(client)
 
 
 if __name__ == "__main__":
     run(3)  # the clock is outvoted
     run(2)  # the time is disputed
+    run_in_gossip_mode()

@@ -287,7 +287,7 @@ Test(damage, the_only_copy_of_a_range_is_kept_until_the_operator_gives_it_up) {
     for (size_t i = 0; i < 2; i++) {
         replicas_damage(0, &keys[i], sizeof(keys[i]));
         cr_assert_eq(execute(HENGE_OP_GET, keys[i], 0).status, HENGE_SYSTEM);
-        cr_assert_neq(execute(HENGE_OP_PUT, keys[i], 0).outcome, HENGE_DONE);
+        cr_assert_eq(execute(HENGE_OP_PUT, keys[i], 0).outcome, HENGE_NOT_EXECUTED);
         replicas_run(30000);
         cr_assert_gt(replicas_stats(0).ranges_unrecoverable, 0);
         cr_assert_gt(count_readable(), KEYS * 9 / 10);
