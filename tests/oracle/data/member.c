@@ -5,6 +5,7 @@
 #include "tests/oracle/data/view.h"
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { JOIN_TIMEOUT_MS = 2000, LEAVE_MS = 300, MAINTAIN_MS = 6000, POLLS_MAX = 1000 };
 
@@ -97,7 +98,10 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->ring_rejoin_hold_ms = 1000;
     config->weight = member->weight;
     config->topology_lease_ms = member->lease_ms;
-    config->topology_steps = !member->is_older; /* which rejects fields that it does not know */
+    if (member->is_older) { /* it rejects fields that it does not know, unless they are 0 */
+        const size_t known = offsetof(struct henge_config, topology_steps);
+        memset((char *)config + known, 0, sizeof(*config) - known);
+    }
     config->vnodes = parameters->vnodes + (member->misconfigured_until_ms > world.now_ms);
     config->ring_salt[0] = member->has_other_salt;
     config->dead_shown_s = parameters->dead_shown_s;
