@@ -40,6 +40,7 @@
     SERVICE(KEYS_UNAVAILABLE, keys_unavailable, CRITICAL, BY_TOPOLOGY, \
             .hold_ms = FAILOVER_HOLD_MS) \
     NODE(KEYS_UNRECOVERABLE, keys_unrecoverable, CRITICAL) \
+    NODE(DELETIONS_LOST, deletions_lost, CRITICAL) \
     NODE(RINGS_DIFFER, rings_differ, CRITICAL, UNSTABLE) \
     SERVICE(STORE_UNREACHABLE, store_unreachable, WARNING, BY_TOPOLOGY, .hold_ms = STORE_HOLD_MS) \
     SERVICE(COORDINATORS_FAILING, coordinators_failing, WARNING, BY_TOPOLOGY, \

@@ -186,6 +186,23 @@ void keys_unrecoverable_describe(const struct henge_node *node, struct henge_con
                           "docs/replication.md#damaged-storage");
 }
 
+bool deletions_lost_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_DELETIONS_LOST);
+}
+
+void deletions_lost_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_DELETIONS_LOST, &list);
+    CONDITION_CAUSE(
+        out,
+        "deleted keys may have returned, because a rolled-back disk has served while another owner was absent, on %.260s",
+        list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(
+        out,
+        "repair every member, and repeat the deletions and writes since the snapshot; then create NAME.accept-rollback in the data_dir of those members, and restart one at a time");
+}
+
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return is_reported(node, FAULT_NO_DATA_DIR);

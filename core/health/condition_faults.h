@@ -16,6 +16,8 @@ bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool storage_damaged_holds(const struct henge_node *node, uint64_t now_ns);
 void storage_damaged_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool deletions_lost_holds(const struct henge_node *node, uint64_t now_ns);
+void deletions_lost_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns);
 void keys_unrecoverable_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns);

@@ -39,6 +39,7 @@ enum fault_flag {
     FAULT_SPACE_FULL = 1 << 20,
     FAULT_FEW_DESCRIPTORS = 1 << 24, /* its process is close to its limit on open files */
     FAULT_CLOCK_SKEW = 1 << 25,      /* its wall clock disagrees with those of its co-owners */
+    FAULT_DELETIONS_LOST = 1 << 26,  /* it has served from a rolled-back disk without an owner */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
     FAULTS_BROKEN_STORAGE = FAULT_STORAGE_ERROR | FAULT_DISK_HUNG,

@@ -52,6 +52,7 @@ static void modules_init(struct henge_shard *shard, const struct henge_storage *
     missed_init(shard);
     notices_init(shard);
     issuer_init(shard);
+    announcements_init(shard);
     removals_init(shard);
     collect_init(shard);
     catch_up_init(shard);
@@ -243,7 +244,7 @@ static void serve(struct henge_shard *shard, const struct henge_message_event *e
         witness_receive(shard, sender, &request, event->id);
         break;
     case REQUEST_RECEIPT:
-        issuer_receive(shard, &request, event->id);
+        issuer_receive(shard, sender, &request, event->id);
         break;
     case REQUEST_RELAY:
         relay_receive(shard, event->slot, &request, event->id);
@@ -453,6 +454,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     catch_up_step(shard);
     settle_step(shard);
     checkpoint_step(shard);
+    announcements_step(shard);
     receipt_file_step(shard);
     issuer_step(shard);
     removals_step(shard);

@@ -329,12 +329,21 @@ static uint64_t wall_ms(void *context) {
            (uint64_t)(member != NULL ? member->wall_ahead_ms : 0);
 }
 
+static void log_line(void *context, enum henge_log_level level, const char *line) {
+    (void)context;
+    (void)level;
+    if (replicas.log != NULL) {
+        replicas.log(line);
+    }
+}
+
 /* Both arguments are NULL for the runtime that members share. */
 static struct henge_runtime *start_runtime(struct replica_member *member,
                                            const struct henge_transport_adapter *transport) {
     const struct henge_clock clock = {
         .size_bytes = sizeof(clock), .context = member, .wall_ms = wall_ms, .is_simulated = true};
-    const struct henge_log log = {.size_bytes = sizeof(log)};
+    const struct henge_log log = {
+        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = log_line};
     const struct henge_runtime_options options = {
         .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = transport};
     struct henge_runtime *runtime = NULL;

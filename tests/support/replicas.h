@@ -61,6 +61,7 @@ struct replica_member {
 struct replicas {
     struct henge_config config;
     struct henge_replica_options options; /* for the next start */
+    void (*log)(const char *line);        /* receives all members' warnings; may be NULL */
     uint32_t init_members, copies;
     bool has_checksums; /* the storages that are added can report damage */
     /* If not 0 when the first member is added, the members are connected by a simulated network

@@ -199,6 +199,8 @@ static void piece_end(struct henge_shard *shard) {
     piece->has_failed |= piece->has_skipped && !piece->has_compared &&
                          !continuity_is_verified(&shard->continuity) &&
                          !MUTANT(VERIFIED_WITHOUT_SOURCE);
+    shard->continuity.has_skipped_owner |=
+        piece->has_skipped && !piece->has_failed && !continuity_is_verified(&shard->continuity);
     if (piece->has_failed) {
         scrub_repair_soon(shard, left->first, piece->last);
     }
@@ -321,12 +323,26 @@ static void retry_absentees(struct henge_shard *shard) {
     struct scrub *scrub = shard->scrub;
     for (uint32_t i = scrub->absentees_count; i-- > 0;) {
         const struct absentee absentee = scrub->absentees[i];
-        if (continuity_is_verified(&shard->continuity) &&
-            roster_is_up(shard->view, absentee.slot) && !link_is_failing(shard, absentee.slot)) {
+        if (roster_at(shard->view, absentee.slot) == NULL) { /* it can only return empty */
+            scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
+        } else if (continuity_is_verified(&shard->continuity) &&
+                   roster_is_up(shard->view, absentee.slot) &&
+                   !link_is_failing(shard, absentee.slot)) {
             scrub_repair_soon(shard, absentee.range.first, absentee.range.last);
             scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
         }
     }
+    if (shard->continuity.has_skipped_owner && scrub->absentees_count == 0 &&
+        is_empty(scrub->retry.now) && is_empty(scrub->retry.next)) {
+        shard->continuity.has_skipped_owner = false;
+    }
+}
+
+/* An owner may be absent again by the time that the verification is repeated for it. */
+static bool is_verifying(const struct henge_shard *shard) {
+    return !continuity_is_verified(&shard->continuity) ||
+           (shard->continuity.has_skipped_owner &&
+            shard->scrub->piece.walk == &shard->scrub->retry);
 }
 
 static bool compare_next(struct henge_shard *shard) {
@@ -344,7 +360,7 @@ static bool compare_next(struct henge_shard *shard) {
         if (slot == shard->self) {
             continue;
         }
-        if (!continuity_is_verified(&shard->continuity) && !may_compare_with(shard, slot)) {
+        if (is_verifying(shard) && !may_compare_with(shard, slot)) {
             note_absentee(scrub, slot, (struct hash_range){options.first, options.last});
         }
         /* Without digests, every pass would transfer all keys. */

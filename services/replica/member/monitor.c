@@ -105,6 +105,11 @@ static uint32_t storage_faults_of(struct henge_replica *replica,
     if (now_ns < counter_get(was_damaged_ns)) {
         faults |= FAULT_WAS_DAMAGED;
     }
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        if (counter_get(&replica->shards[i]->announcements.has_lost_deletions) != 0) {
+            faults |= FAULT_DELETIONS_LOST;
+        }
+    }
     if (has_changed(&monitor->storage_errors, stats->storage_errors, now_ns, FAILING_NS)) {
         faults |= counter_get(&replica->storage_status) == HENGE_FULL ? FAULT_STORAGE_FULL
                                                                       : FAULT_STORAGE_ERROR;

@@ -11,6 +11,8 @@
 /* The ledger spans a little more than tombstone_age_s. */
 enum { PERIODS_PER_AGE = 900 };
 #define PERIOD_NS_MIN NS_PER_S
+/* Announcements must be recent, so a longer period is closed repeatedly. */
+#define CLOSE_NS_MAX (4 * NS_PER_S)
 #define RETRY_NS NS_PER_S
 
 struct question {
@@ -46,7 +48,12 @@ static void answer_questions(struct henge_shard *shard) {
     }
 }
 
-void issuer_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+void issuer_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id) {
+    if (request->flags != 0) {
+        announcement_receive(shard, sender, request, id);
+        return;
+    }
     const struct respondent respondent = {.id = id, .deadline_ns = deadline_of(shard, request)};
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     const uint64_t written_ns = bytes_get_u64(&reader);
@@ -98,8 +105,18 @@ static void merges_synced(struct henge_shard *shard, void *owner, const struct a
     }
 }
 
+static uint64_t period_ns(const struct henge_shard *shard) {
+    return max_of(shard->replica->options.tombstone_age_s * NS_PER_S / PERIODS_PER_AGE,
+                  PERIOD_NS_MIN);
+}
+
 static void begin_close(struct henge_shard *shard, struct task *task) {
     struct issuer *issuer = LIST_ITEM(task, struct issuer, task);
+    const uint64_t oldest_ns = issuer->ledger.open_ns;
+    if (period_ns(shard) > CLOSE_NS_MAX) { /* it supersedes the period's earlier closes */
+        ledger_note_tombstone(&issuer->ledger, oldest_ns - oldest_ns % period_ns(shard));
+    }
+    issuer->began_ns = issuer->ledger.closed > 0 ? shard->now_ns : 0;
     ledger_begin_close(&issuer->ledger);
     if (commit_call(shard, commit_open(shard, BATCH_WAIT, 0), merges_synced, issuer) == NULL) {
         abort_close(shard);
@@ -115,14 +132,11 @@ static uint64_t close_ns(const struct henge_shard *shard) {
                    ? 0
                    : TIME_NEVER;
     }
-    const uint64_t age_s = shard->replica->options.tombstone_age_s;
     if (issuer->ledger.open_ns == TIME_NEVER || task_is_scheduled(&issuer->task) ||
-        age_s == UINT32_MAX || !is_up_since_start(shard)) {
+        !is_up_since_start(shard)) {
         return TIME_NEVER;
     }
-    return issuer->ledger.closed == 0
-               ? 0
-               : shard->now_ns + max_of(age_s * NS_PER_S / PERIODS_PER_AGE, PERIOD_NS_MIN);
+    return issuer->began_ns == 0 ? 0 : issuer->began_ns + min_of(period_ns(shard), CLOSE_NS_MAX);
 }
 
 void issuer_step(struct henge_shard *shard) {
@@ -130,6 +144,7 @@ void issuer_step(struct henge_shard *shard) {
     if (issuer->awaited_change != 0 && shard->receipt_file.saved >= issuer->awaited_change) {
         issuer->awaited_change = 0;
         ledger_end_close(&issuer->ledger, issuer->latest.serial);
+        announcements_publish(shard, issuer->latest);
     }
     answer_questions(shard);
     const uint64_t due_ns =

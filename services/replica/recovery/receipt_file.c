@@ -6,6 +6,8 @@
  *     for each receipt: the hash of the member's name, the index of its shard, struct receipt
  *     a checksum of the preceding lines
  *
+ * The upper half of an index is 0, or the epoch of an announcement (announcements.c).
+ *
  * Without the file, the shard starts a new history, to which no earlier receipt applies. */
 #include "core/storage/data_file.h"
 #include "services/replica/recovery/receipts.h"
@@ -31,10 +33,12 @@ enum {
 
 /* --- The contents --- */
 
-static struct held *find(const struct receipt_file *file, uint64_t name_hash, uint32_t index) {
+static struct held *find(const struct receipt_file *file, uint64_t name_hash, uint32_t index,
+                         bool is_announced) {
     struct held *all = (void *)file->held.bytes;
     for (size_t i = 0; i < file->held.size / sizeof(*all); i++) {
-        if (all[i].name_hash == name_hash && all[i].index == index) {
+        if (all[i].name_hash == name_hash && (uint32_t)all[i].index == index &&
+            (all[i].index > UINT32_MAX) == is_announced) {
             return &all[i];
         }
     }
@@ -44,7 +48,7 @@ static struct held *find(const struct receipt_file *file, uint64_t name_hash, ui
 struct receipt receipt_held(const struct henge_shard *shard, uint32_t slot, uint32_t index) {
     const struct topology_member *member = roster_at(shard->view, slot);
     const struct held *held =
-        member != NULL ? find(&shard->receipt_file, hash64_text(member->name), index) : NULL;
+        member != NULL ? find(&shard->receipt_file, hash64_text(member->name), index, false) : NULL;
     return held != NULL ? held->receipt : (struct receipt){0};
 }
 
@@ -82,7 +86,7 @@ bool receipt_hold(struct henge_shard *shard, const struct peer_link *link, struc
         return false;
     }
     const struct held fresh = {hash64_text(member->name), link->index, receipt};
-    struct held *held = find(file, fresh.name_hash, link->index);
+    struct held *held = find(file, fresh.name_hash, link->index, false);
     if (held == NULL) {
         drop_former_members(shard);
         file->changes++;
@@ -93,6 +97,39 @@ bool receipt_hold(struct henge_shard *shard, const struct peer_link *link, struc
         file->changes++;
     }
     return true;
+}
+
+struct announcement announcement_held(const struct henge_shard *shard, uint32_t slot,
+                                      uint32_t index) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    const struct held *held =
+        member != NULL ? find(&shard->receipt_file, hash64_text(member->name), index, true) : NULL;
+    return held != NULL ? (struct announcement){held->receipt, held->index >> 32}
+                        : (struct announcement){.epoch = 0};
+}
+
+bool announcement_hold(struct henge_shard *shard, uint32_t slot, uint32_t index,
+                       struct announcement announcement) {
+    struct receipt_file *file = &shard->receipt_file;
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL) {
+        return false;
+    }
+    const struct held fresh = {hash64_text(member->name),
+                               min_of(announcement.epoch, UINT32_MAX) << 32 | index,
+                               announcement.receipt};
+    struct held *held = find(file, fresh.name_hash, index, true);
+    if (held == NULL) {
+        drop_former_members(shard);
+        return byte_buffer_append(&shard->blocks, &file->held, &fresh, sizeof(fresh));
+    }
+    *held = fresh;
+    return true;
+}
+
+void receipt_file_save(struct henge_shard *shard) {
+    shard->receipt_file.changes++;
+    shard_wake_at(shard, 0);
 }
 
 struct receipt receipt_create(struct henge_shard *shard, uint64_t serial) {

@@ -21,6 +21,16 @@ enum henge_status receipt_files_open(struct henge_replica *replica,
 struct receipt receipt_held(const struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Returns false if out of memory. The receipt is durable once `saved` has reached `changes`. */
 bool receipt_hold(struct henge_shard *shard, const struct peer_link *link, struct receipt receipt);
+struct announcement {
+    struct receipt receipt;
+    uint64_t epoch; /* in which its issuer had started; 0: there is none */
+};
+/* The same for announcements, except that only receipt_file_save has them saved. */
+struct announcement announcement_held(const struct henge_shard *shard, uint32_t slot,
+                                      uint32_t index);
+bool announcement_hold(struct henge_shard *shard, uint32_t slot, uint32_t index,
+                       struct announcement announcement);
+void receipt_file_save(struct henge_shard *shard);
 /* Adds a synced serial to the history, which is saved likewise. */
 struct receipt receipt_create(struct henge_shard *shard, uint64_t serial);
 /* Takes a receipt that a peer holds. Returns false, and has the replica ended, if the disk is a
@@ -32,9 +42,31 @@ void receipt_file_free(struct henge_shard *shard);
 /* --- issuer.c: gives receipts to the co-owners --- */
 
 void issuer_init(struct henge_shard *shard);
-void issuer_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void issuer_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
 void issuer_step(struct henge_shard *shard);
 void issuer_free(struct henge_shard *shard);
+
+/* --- announcements.c: notices the loss of deletions whose tombstones still exist --- */
+
+void announcements_init(struct henge_shard *shard);
+void announcements_publish(struct henge_shard *shard, struct receipt receipt);
+void announcement_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                          uint64_t id);
+/* Takes the announcement that a peer holds, when that peer is first heard. */
+void announcement_check(struct henge_shard *shard, struct announcement announcement);
+void announcements_step(struct henge_shard *shard);
+
+static inline void announcements_note_write(struct henge_shard *shard) {
+    struct announcements *state = &shard->announcements;
+    state->first_write_ns = state->first_write_ns != 0 ? state->first_write_ns : shard->now_ns;
+    state->has_served_alone |= shard->continuity.has_skipped_owner;
+}
+
+/* A read has relied on an unverified storage, because an owner has not answered. */
+static inline void announcements_note_unverified_read(struct henge_shard *shard) {
+    shard->announcements.has_served_alone = true;
+}
 
 /* --- removals.c: delays a FORGET until the shard has saved their receipts --- */
 

@@ -8,7 +8,8 @@
  *     request  the token is the floor with which the sender has started, and the flags are the
  *              index of its shard; the receipt that it holds
  *     answer   `next` is the serial that the target remembers; u8 whether it may have collected a
- *              tombstone since that floor, and the receipt that it holds
+ *              tombstone since that floor, the receipt that it holds, and the receipt and the u64
+ *              epoch that the sender has last announced
  *
  * Release 0.4 sends no receipts, and is asked only once. */
 #include "services/replica/network/relay.h"
@@ -56,8 +57,9 @@ void witness_receive(struct henge_shard *shard, uint32_t sender, const struct re
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     /* Gossip may not have announced the sender's shards yet. */
     struct peer_link *link = link_find(shard, sender, request->flags);
-    uint8_t body[1 + RECEIPT_BYTES] = {has_collected_since(shard, request->token)};
-    struct bytes_writer writer = bytes_writer_of(body + 1, RECEIPT_BYTES);
+    uint8_t body[1 + 2 * RECEIPT_BYTES + sizeof(uint64_t)] = {
+        has_collected_since(shard, request->token)};
+    struct bytes_writer writer = bytes_writer_of(body + 1, sizeof(body) - 1);
     if (sender == HENGE_NO_SLOT) {
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
@@ -67,6 +69,9 @@ void witness_receive(struct henge_shard *shard, uint32_t sender, const struct re
     }
     (void)receipt_honor(shard, receipt_get(&reader));
     receipt_put(&writer, receipt_held(shard, sender, request->flags));
+    const struct announcement announcement = announcement_held(shard, sender, request->flags);
+    receipt_put(&writer, announcement.receipt);
+    bytes_put_u64(&writer, announcement.epoch);
     respond(shard, respondent,
             &(struct answer){.next = link != NULL ? link->floor.serial : 0,
                              .body = body,
@@ -82,9 +87,14 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
         link->receipts.ask_ns = time_earlier(link->receipts.ask_ns, shard->now_ns + RETRY_NS);
         return;
     }
+    const bool was_heard = link->receipts.is_heard;
     link->receipts.is_heard = receipt_honor(shard, receipt_get(&reader)) &&
                               (answer->next <= shard->floor.serial ||
                                witness_take_serial(shard, link, answer->next, has_collected));
+    if (link->receipts.is_heard && !was_heard) {
+        const struct receipt announced = receipt_get(&reader);
+        announcement_check(shard, (struct announcement){announced, bytes_get_u64(&reader)});
+    }
 }
 
 static void send_request(struct henge_shard *shard, struct peer_link *link) {

@@ -1,5 +1,6 @@
 /* findings.c - see findings.h. */
 #include "services/replica/requests/findings.h"
+#include "services/replica/recovery/receipts.h"
 
 static bool is_newer(const struct henge_record *record, const struct byte_buffer *newest) {
     return henge_record_version_is_newer(record->version, record_in(newest).version);
@@ -46,6 +47,9 @@ bool findings_conclude(struct henge_shard *shard, struct findings *findings,
     votes.available &= has_stalled && !MUTANT(READ_AWAITS_SLOW_OWNER) ? 0 : ~findings->broken;
     if (!votes_suffice(votes) && !MUTANT(UNVERIFIED_VOTE_COUNTS)) {
         return false;
+    }
+    if (!votes_are_verified(votes) && votes.cast != quorum->voters[HENGE_RING_CURRENT]) {
+        announcements_note_unverified_read(shard);
     }
     /* If a verified quorum lacks the record, it is an orphan or its tombstone has been
      * collected. */

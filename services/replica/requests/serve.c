@@ -179,6 +179,9 @@ static bool begin_write(struct henge_shard *shard, uint64_t epoch, const struct 
     if (!MUTANT(WRITES_NOT_LISTED)) {
         (void)track_version(shard, record, LINE_WAITING);
     }
+    if (!record->is_deleted) {
+        announcements_note_write(shard);
+    }
     return commit_wait(shard, commit_write(shard, epoch, record, request->shared), respondent);
 }
 

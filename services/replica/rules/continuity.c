@@ -45,6 +45,13 @@ void continuity_note_collection(struct continuity *continuity) {
     continuity->predates_tombstones |= !MUTANT(EARLY_COLLECTION_IGNORED);
 }
 
+void continuity_note_lost_deletions(struct continuity *continuity) {
+    if (continuity->verification != VERIFICATION_COMPARING || continuity->has_skipped_owner) {
+        continuity->has_skipped_owner = false;
+        continuity->verification = VERIFICATION_DUE;
+    }
+}
+
 static enum continuity_action note_rollback(struct continuity *continuity, uint64_t remembered) {
     const bool is_known = has_rolled_back(continuity);
     /* A comparison brings back the lost writes, but not deletions whose tombstones are gone. */

@@ -49,7 +49,8 @@ struct continuity {
     bool is_inherited, predates_tombstones;
     bool is_serial_checked; /* it is new, or a peer has found that it is not outdated */
     enum verification verification;
-    uint64_t last_call; /* to the storage, when the comparison ended */
+    bool has_skipped_owner; /* the comparison has yet to be repeated with it (scrub.c) */
+    uint64_t last_call;     /* to the storage, when the comparison ended */
 };
 
 void continuity_init(struct continuity *continuity, struct continuity_start start);
@@ -57,6 +58,8 @@ void continuity_init(struct continuity *continuity, struct continuity_start star
 void continuity_note_saved_list(struct continuity *continuity, bool is_sealed);
 /* A peer may have removed a tombstone that an old copy would lack, and has no receipt for it. */
 void continuity_note_collection(struct continuity *continuity);
+/* A peer has shown that the storage may lack tombstones, which voids a seal or a comparison. */
+void continuity_note_lost_deletions(struct continuity *continuity);
 /* Compares the storage's serial with the one that a peer remembers, which is 0 if it has none. */
 enum continuity_action continuity_note_witness(struct continuity *continuity, uint64_t serial,
                                                uint64_t remembered);

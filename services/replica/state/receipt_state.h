@@ -2,6 +2,7 @@
 #ifndef SERVICES_REPLICA_STATE_RECEIPT_STATE_H
 #define SERVICES_REPLICA_STATE_RECEIPT_STATE_H
 
+#include "core/node/counters.h"
 #include "core/background/offload.h"
 #include "henge/config.h"
 #include "services/replica/memory/blocks.h"
@@ -39,6 +40,7 @@ struct issuer {
     struct list_link questions;
     struct receipt latest;
     uint64_t awaited_change; /* of the file, before `latest` may be given out; or 0 */
+    uint64_t began_ns;       /* of the last close that had to cover a new tombstone */
     uint64_t retry_ns;
     struct ledger ledger;
 };
@@ -51,6 +53,19 @@ struct removals {
     uint64_t awaited_change; /* of the file */
 };
 
+/* announcements.c */
+struct announcements {
+    struct task send, save;
+    struct receipt receipt; /* the latest that is durable */
+    uint64_t epoch, saved_ns;
+    uint64_t first_write_ns;        /* of this process, or 0 */
+    uint64_t earlier_service_epoch; /* valid if is_service_recorded */
+    bool is_service_recorded;
+    bool is_rolled_back;        /* it lacks an announced receipt, and has not been repaired */
+    bool has_served_alone;      /* without an owner that may have what this disk has lost */
+    counter has_lost_deletions; /* both are true; any thread may read it */
+};
+
 /* In a peer_link. */
 struct link_receipts {
     /* witness.c */
@@ -59,6 +74,8 @@ struct link_receipts {
     /* removals.c */
     struct call *call;
     uint64_t asked_batch, granted_batch;
+    /* announcements.c */
+    uint64_t announced;
 };
 
 #endif

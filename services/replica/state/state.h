@@ -340,6 +340,7 @@ struct henge_shard {
     struct missed missed;
     struct removals removals;
     struct receipt_file receipt_file;
+    struct announcements announcements;
     struct issuer issuer;
 
     _Alignas(CACHE_LINE_BYTES) struct handoff handoff;

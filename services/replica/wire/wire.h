@@ -41,7 +41,7 @@ enum request_kind {
     REQUEST_COMPARE_SLICE, /* a COMPARE that may begin and end within a hash */
     REQUEST_SURVEY,        /* fenced; see survey.h */
     REQUEST_WITNESS,       /* see witness.c */
-    REQUEST_RECEIPT        /* see issuer.c */
+    REQUEST_RECEIPT        /* see issuer.c and announcements.c */
 };
 
 static inline bool request_is_known(uint32_t kind) {

@@ -2,6 +2,7 @@
  * that these cases catch, and the data oracle has the random schedules. */
 #include "services/replica/recovery/receipts.h"
 #include "tests/support/tier.h"
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"
 #include <stdio.h>
 #include <sys/stat.h>
@@ -60,8 +61,8 @@ static void take_snapshot(void) {
     old_record.value = NULL;
 }
 
-static void form(void) {
-    replicas.options.tombstone_age_s = AGE_S;
+static void form_with_age(uint32_t age_s) {
+    replicas.options.tombstone_age_s = age_s;
     replicas.options.repair_interval_s = UINT32_MAX;
     replicas_form(MEMBERS, (uint32_t[]){1, 1, 1});
     while (replicas_primary(&key, sizeof(key)) != PRIMARY) {
@@ -69,6 +70,10 @@ static void form(void) {
     }
     victim->may_end = true;
     take_snapshot();
+}
+
+static void form(void) {
+    form_with_age(AGE_S);
 }
 
 static void delete_and_collect(void) {
@@ -87,6 +92,11 @@ static void restore_storage(void) {
     replicas_lose_all(VICTIM);
     replicas_store(VICTIM, old_record);
     restart(VICTIM);
+}
+
+static void accept_rollback(void) {
+    FILE *marker = fopen(path_of(VICTIM, ACCEPTANCE_SUFFIX), "w");
+    cr_assert(marker != NULL && fclose(marker) == 0);
 }
 
 static enum henge_status victims_fate(void) {
@@ -136,8 +146,7 @@ Test(receipts, an_acceptance_applies_to_one_restore, TIER_CI) {
     delete_and_collect();
     restore_storage();
     cr_assert_eq(victims_fate(), HENGE_CONFLICT);
-    FILE *marker = fopen(path_of(VICTIM, ACCEPTANCE_SUFFIX), "w");
-    cr_assert(marker != NULL && fclose(marker) == 0);
+    accept_rollback();
     for (uint32_t i = 0; i < 2; i++) {
         restart(VICTIM);
         cr_assert_eq(victims_fate(), HENGE_OK);
@@ -170,6 +179,64 @@ Test(receipts, a_damaged_file_is_replaced, TIER_CI) {
     cr_expect_eq(access(path_of(VICTIM, "receipts-0.unused"), F_OK), 0);
     take_snapshot();
     delete_and_collect();
+}
+
+/* --- A restored majority --- */
+
+static bool is_loss_logged;
+
+static void note_line(const char *line) {
+    is_loss_logged |= strstr(line, "deleted keys may have returned") != NULL;
+}
+
+static bool reports_loss(uint32_t member) {
+    replicas_run(WAIT_MS);
+    const struct henge_condition_state *loss =
+        condition_of(replicas.members[HOLDER].node, "deletions_lost");
+    return loss != NULL &&
+           strstr(loss->cause, henge_node_name(replicas.members[member].node)) != NULL;
+}
+
+/* Only HOLDER keeps the tombstone, and it stops right after the deletion. */
+static void restore_majority(uint32_t age_s) {
+    replicas.log = note_line;
+    form_with_age(age_s);
+    const struct henge_storage_state state = replicas.members[PRIMARY].tables->state;
+    (void)execute(HENGE_OP_DELETE);
+    replicas_run(1000);
+    replicas_close(&replicas.members[HOLDER]);
+    replicas.members[PRIMARY].tables->state = state;
+    replicas_lose_all(PRIMARY);
+    replicas_store(PRIMARY, old_record);
+    restart(PRIMARY);
+    restore_storage();
+}
+
+Test(receipts, an_overwritten_deletion_is_reported_until_it_is_accepted, TIER_CI) {
+    restore_majority(UINT32_MAX);
+    REPLICAS_AWAIT(status_of(VICTIM).down == 1);
+    replicas_run(WAIT_MS);
+    cr_assert(execute(HENGE_OP_GET));
+    (void)execute(HENGE_OP_PUT);
+    cr_assert_eq(replicas_open(&replicas.members[HOLDER], 1), HENGE_OK);
+    cr_expect(reports_loss(PRIMARY) && reports_loss(VICTIM) && !reports_loss(HOLDER));
+    cr_expect(is_loss_logged);
+    restart(VICTIM);
+    cr_expect(reports_loss(VICTIM));
+    accept_rollback();
+    restart(VICTIM);
+    cr_expect_not(reports_loss(VICTIM));
+}
+
+Test(receipts, a_deletion_wins_if_its_owner_returns_before_the_clients, TIER_CI) {
+    restore_majority(0);
+    REPLICAS_AWAIT(status_of(VICTIM).down == 1);
+    replicas_run(WAIT_MS);
+    cr_assert_eq(replicas_open(&replicas.members[HOLDER], 1), HENGE_OK);
+    REPLICAS_AWAIT(replicas_are_settled());
+    cr_expect_not(execute(HENGE_OP_GET));
+    (void)execute(HENGE_OP_PUT);
+    cr_expect_not(reports_loss(PRIMARY) || reports_loss(VICTIM) || is_loss_logged);
 }
 
 /* --- Restarts during a collection --- */

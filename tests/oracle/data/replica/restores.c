@@ -13,6 +13,7 @@
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
+#include <string.h>
 
 /* The first keys are deleted at most once. Writes to the others make the serials advance. */
 enum { DOOMED_KEYS = 24, DISKS_MAX = 5 };
@@ -35,7 +36,8 @@ static struct snapshot {
 
 static member_set restored, refused, late;
 static uint64_t collected_ms; /* when the newest collected tombstone was written */
-static uint64_t crash_epoch;
+static uint64_t crash_epoch, crash_ms;
+static bool is_routine;               /* one disk is restored, and all other members keep running */
 static uint64_t absent_ms[DISKS_MAX]; /* when a restored member last could not count on it */
 
 static uint32_t roll(uint32_t limit) {
@@ -160,6 +162,8 @@ static void restore(void) {
         tally("restarts of all members", "with the restore");
     }
     crash_epoch = epochs_latest();
+    crash_ms = world.now_ms;
+    is_routine = set_count(crashed) == 1;
     crash(crashed);
     for (uint32_t i = 0; i < DISKS_MAX; i++) {
         if (set_has(restored, i)) {
@@ -193,7 +197,7 @@ void restores_note_refusal(struct member *member) {
 
 /* Returns the members that a read which ends now may have had to do without. */
 static member_set note_absences(void) {
-    member_set absent = late;
+    member_set absent = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         for (uint32_t j = 0; j < world.stores_used; j++) {
             const struct member *observer = &world.members[j];
@@ -221,11 +225,72 @@ static void note_rewrites(void) {
     }
 }
 
-/* Nothing can tell a restored quorum of a tombstone that only an absent member has. */
+/* Nothing can tell a restored quorum of a tombstone that only an absent member has. check_reads
+ * requires the loss to be reported once that member is back. */
 static bool is_overwritten(uint32_t key) {
     const struct doomed *state = &doomed[key];
     return state->is_rewritten && (state->collectors & ~refused) == 0 &&
            (state->witnesses & ~refused & ~state->absent) == 0;
+}
+
+/* Returns whether the member has the condition, and is named in it. */
+static bool has_condition(const struct member *member, const char *name) {
+    static struct henge_condition_state active[HENGE_CONDITIONS_MAX];
+    size_t count = 0;
+    bool is_found = false;
+    active[0].size_bytes = sizeof(active[0]);
+    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+            "henge_conditions_get");
+    for (size_t i = 0; i < count; i++) {
+        is_found |=
+            strcmp(active[i].name, name) == 0 && (strstr(active[i].cause, member->name) != NULL ||
+                                                  strstr(active[i].remedy, member->name) != NULL);
+    }
+    return is_found;
+}
+
+static member_set reporters(const char *condition) {
+    member_set members = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (world.members[i].is_open && has_condition(&world.members[i], condition)) {
+            members |= set_of(i);
+        }
+    }
+    return members;
+}
+
+/* Returns whether some witness has run for long enough to learn that another owner, which is still
+ * running, had more deletions than its snapshot. */
+static bool was_announced(const struct doomed *state) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const uint64_t last_ms = set_has(restored, i) ? snapshots[i].ms : crash_ms;
+        for (uint32_t j = 0; j < world.stores_used; j++) {
+            if (set_has(state->witnesses & ~refused, i) &&
+                set_has(state->owners & restored & ~state->witnesses & ~refused, j) &&
+                last_ms >= snapshots[j].ms + MARGIN_MS && last_ms >= state->deleted_ms + ROUND_MS) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void check_report(uint32_t key) {
+    if ((reporters("deletions_lost") & doomed[key].owners) != 0) {
+        tally("deleted keys", "back: rewritten, and reported");
+    } else if (!was_announced(&doomed[key])) {
+        tally("deleted keys", "back: SILENTLY, within the margin");
+    } else {
+        fail(FAILURE_SURPLUS, "the deleted key %u has returned, and no owner reports it", key);
+    }
+}
+
+static void check_false_reports(void) {
+    const member_set members = reporters("deletions_lost");
+    if ((members & ~restored) != 0 || (members != 0 && is_routine)) {
+        fail(FAILURE_API, "deletions_lost is raised without a cause");
+    }
+    tally("deletions_lost", members != 0 ? "raised" : "not raised");
 }
 
 static void check_disks(void) {
@@ -251,12 +316,17 @@ static void run_clients(uint32_t duration_ms) {
     }
 }
 
+/* The topology admits no disk from an earlier epoch, and has to report that. */
+static bool needs_import(void) {
+    bool is_earlier = false;
+    for (uint32_t i = 0; i < DISKS_MAX; i++) {
+        is_earlier |= set_has(restored, i) && snapshots[i].epoch != crash_epoch;
+    }
+    return is_earlier && reporters("keys_unavailable") != 0;
+}
+
 static void check_reads(void) {
     const struct client_operation *reads[DOOMED_KEYS];
-    bool is_same_epoch = true;
-    for (uint32_t i = 0; i < DISKS_MAX; i++) {
-        is_same_epoch &= !set_has(restored, i) || snapshots[i].epoch == crash_epoch;
-    }
     for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
         reads[key] = submit(key, ACTION_GET);
     }
@@ -265,7 +335,7 @@ static void check_reads(void) {
     for (uint32_t key = 0; key < DOOMED_KEYS && failures == 0; key++) {
         if (reads[key] == NULL || reads[key]->outcome != HENGE_DONE) {
             tally("deleted keys", "unavailable");
-            if (refused == 0 && is_same_epoch) {
+            if (refused == 0 && !needs_import()) {
                 fail(FAILURE_STUCK, "key %u is unavailable, but no disk was refused", key);
             }
         } else if (reads[key]->seen == 0) {
@@ -273,7 +343,7 @@ static void check_reads(void) {
         } else if ((doomed[key].witnesses & ~refused) == 0) {
             tally("deleted keys", "back: no remaining disk saw it");
         } else if (is_overwritten(key)) {
-            tally("deleted keys", "back: rewritten while that disk was down");
+            check_report(key);
         } else {
             fail(FAILURE_SURPLUS, "a read returns the deleted key %u", key);
         }
@@ -296,6 +366,7 @@ void restores_run(void) {
     run_clients(late != 0 ? roll(30000) : roll(3000));
     if (roll(3) == 0) {
         tally("restarts of all members", "after the restore");
+        is_routine = false;
         crash(everyone());
     }
     if (late != 0) {
@@ -303,6 +374,7 @@ void restores_run(void) {
     }
     run_clients(SETTLE_MS);
     check_reads();
+    check_false_reports();
     for (uint32_t count = set_count(restored & ~refused); count > 0; count--) {
         tally("restored disks", "running");
     }

@@ -5,11 +5,15 @@
  * late. Writes can be lost that way, so these checks replace linearizability:
  *
  * - A disk that has seen a deletion never gets the old value back. Once all members have started,
- *   no read returns it either, unless every such disk has been refused. The exception is a value
- *   that a restored quorum has rewritten while the owners that still had the tombstone were down.
+ *   no read returns it either, unless every such disk has been refused.
+ * - If a restored quorum has rewritten the value while the owners with the tombstone were absent,
+ *   an owner must have deletions_lost instead. That needs a disk with the tombstone which is at
+ *   least a second newer than the deletion, and five seconds newer than a snapshot without it.
+ * - That condition names only restored members, and none if all others have kept running.
  * - A disk is refused only if its snapshot is from before a collected deletion, from the five
  *   seconds after one, or from an earlier epoch.
- * - If no disk is refused, every key is available. */
+ * - If no disk is refused, every key is available. Snapshots from an earlier epoch may raise
+ *   keys_unavailable instead. */
 #ifndef TESTS_ORACLE_DATA_REPLICA_RESTORES_H
 #define TESTS_ORACLE_DATA_REPLICA_RESTORES_H
 
