@@ -21,7 +21,7 @@
  *
  * An unverified storage (continuity.h) is compared by a retry of all hashes. That includes the
  * owners that are catching up, and a piece fails unless it has been compared with some owner. That
- * one may have lost the same writes, so the pieces are retried when a skipped owner returns. */
+ * one may have lost the same writes, so all of it is repeated when a skipped owner returns. */
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "services/replica/background/background.h"
@@ -65,11 +65,8 @@ struct scrub {
     uint64_t worked_ns, read_bytes; /* by the pass, since its last pause */
     uint64_t request;               /* replica->repair_requests when the pass began */
 
-    /* The owners that a verification has skipped. Any more are left to the next pass. */
-    struct absentee {
-        uint32_t slot;
-        struct hash_range range;
-    } absentees[ABSENTEES_MAX];
+    /* The owners that a verification has skipped. Its repetition finds any others. */
+    uint32_t absentees[ABSENTEES_MAX];
     uint32_t absentees_count;
 
     /* Any thread may read these. */
@@ -305,44 +302,36 @@ static bool may_compare_with(struct henge_shard *shard, uint32_t slot) {
            henge_view_is_up(shard->view, slot) && !link_is_failing(shard, slot);
 }
 
-static void note_absentee(struct scrub *scrub, uint32_t slot, struct hash_range piece) {
+static void note_absentee(struct scrub *scrub, uint32_t slot) {
     for (uint32_t i = 0; i < scrub->absentees_count; i++) {
-        struct hash_range *range = &scrub->absentees[i].range;
-        if (scrub->absentees[i].slot == slot) {
-            *range = (struct hash_range){min_of(range->first, piece.first),
-                                         max_of(range->last, piece.last)};
+        if (scrub->absentees[i] == slot) {
             return;
         }
     }
     if (scrub->absentees_count < ABSENTEES_MAX && !MUTANT(SKIPPED_OWNER_FORGOTTEN)) {
-        scrub->absentees[scrub->absentees_count++] = (struct absentee){slot, piece};
+        scrub->absentees[scrub->absentees_count++] = slot;
     }
 }
 
+/* The storage becomes unverified again, or a read could supersede what only that owner has. A
+ * former member can only return empty. */
 static void retry_absentees(struct henge_shard *shard) {
     struct scrub *scrub = shard->scrub;
+    if (!continuity_is_verified(&shard->continuity)) {
+        return;
+    }
     for (uint32_t i = scrub->absentees_count; i-- > 0;) {
-        const struct absentee absentee = scrub->absentees[i];
-        if (roster_at(shard->view, absentee.slot) == NULL) { /* it can only return empty */
+        const uint32_t slot = scrub->absentees[i];
+        if (!shard->continuity.has_skipped_owner || roster_at(shard->view, slot) == NULL) {
             scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
-        } else if (continuity_is_verified(&shard->continuity) &&
-                   roster_is_up(shard->view, absentee.slot) &&
-                   !link_is_failing(shard, absentee.slot)) {
-            scrub_repair_soon(shard, absentee.range.first, absentee.range.last);
-            scrub->absentees[i] = scrub->absentees[--scrub->absentees_count];
+        } else if (owner_is_available(shard, slot, REQUEST_READ)) {
+            scrub->absentees_count = 0;
+            continuity_note_lost_deletions(&shard->continuity);
+            shard_wake_at(shard, 0);
+            return;
         }
     }
-    if (shard->continuity.has_skipped_owner && scrub->absentees_count == 0 &&
-        is_empty(scrub->retry.now) && is_empty(scrub->retry.next)) {
-        shard->continuity.has_skipped_owner = false;
-    }
-}
-
-/* An owner may be absent again by the time that the verification is repeated for it. */
-static bool is_verifying(const struct henge_shard *shard) {
-    return !continuity_is_verified(&shard->continuity) ||
-           (shard->continuity.has_skipped_owner &&
-            shard->scrub->piece.walk == &shard->scrub->retry);
+    shard->continuity.has_skipped_owner &= scrub->absentees_count > 0;
 }
 
 static bool compare_next(struct henge_shard *shard) {
@@ -360,8 +349,8 @@ static bool compare_next(struct henge_shard *shard) {
         if (slot == shard->self) {
             continue;
         }
-        if (is_verifying(shard) && !may_compare_with(shard, slot)) {
-            note_absentee(scrub, slot, (struct hash_range){options.first, options.last});
+        if (!continuity_is_verified(&shard->continuity) && !may_compare_with(shard, slot)) {
+            note_absentee(scrub, slot);
         }
         /* Without digests, every pass would transfer all keys. */
         if (!may_compare_with(shard, slot) || !peer_understands(shard, slot, REQUEST_COMPARE)) {

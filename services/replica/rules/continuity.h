@@ -58,7 +58,7 @@ void continuity_init(struct continuity *continuity, struct continuity_start star
 void continuity_note_saved_list(struct continuity *continuity, bool is_sealed);
 /* A peer may have removed a tombstone that an old copy would lack, and has no receipt for it. */
 void continuity_note_collection(struct continuity *continuity);
-/* A peer has shown that the storage may lack tombstones, which voids a seal or a comparison. */
+/* A peer may have tombstones that the storage has lost, which voids a seal or a comparison. */
 void continuity_note_lost_deletions(struct continuity *continuity);
 /* Compares the storage's serial with the one that a peer remembers, which is 0 if it has none. */
 enum continuity_action continuity_note_witness(struct continuity *continuity, uint64_t serial,

@@ -278,6 +278,9 @@ Test(rollbacks, the_comparison_is_repeated_when_a_skipped_owner_returns) {
     shard_of(VICTIM)->continuity.verification = VERIFICATION_DUE;
     REPLICAS_AWAIT(is_verified(VICTIM));
     cr_assert_eq(replicas_open(&replicas.members[HOLDER], 1), HENGE_OK);
+    REPLICAS_AWAIT(status_of(VICTIM).down == 0);
+    replicas_run(20);
+    cr_expect_not(is_verified(VICTIM), "reads must consult the owner that has returned");
     replicas_run(UINT64_C(2) * CHECKPOINTS_MS);
     cr_expect_eq(replicas_count(VICTIM), KEYS);
 }
