@@ -127,6 +127,10 @@ static struct membership *listener(const struct watch *watch, uint32_t host,
     settings.self = &self;
     /* These take time, and none passes for these nodes. */
     settings.verifies_deaths = settings.verifies_members = false;
+    static struct profile profile;
+    profile = settings.profile != NULL ? *settings.profile : profile_henge;
+    profile.is_suspicion_verified = false;
+    settings.profile = &profile;
     settings.removal_delay_ns = 0; /* a restarted member could not answer an offer to resume */
     /* Room for all: whom a full table takes depends on the order. */
     settings.members_max = 2 * (watch->hosts_count + 1);

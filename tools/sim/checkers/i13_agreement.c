@@ -8,8 +8,10 @@
  *
  * A full-table exchange would show in the number of records sent by repair. They must stay in
  * proportion to what differed when the last fault ended, and to what has changed since; a repair
- * sends whole buckets. */
+ * sends whole buckets. A node that has to date the deaths that it missed pulls whole tables by
+ * design (death_times.h), so those records do not count. */
 #include "base/map.h"
+#include "membership/membership_internal.h"
 #include "membership/rules/limits.h"
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/engine/sim_memory.h"
@@ -31,10 +33,16 @@ struct counted {
     bool is_counted;
 };
 
-struct agreement {
+struct received {
+    uint64_t records;  /* at the last step */
+    bool pulls_deaths; /* since then */
+};
+
+struct convergence {
     struct memory memory;
     struct map tables, rings; /* fingerprint -> nodes that have it */
     struct counted *hosts;
+    struct received *received;   /* by host */
     uint64_t since_ns;           /* what the deadline runs from; WATCH_NEVER: no calm */
     uint64_t calm_ns;            /* when it began */
     uint64_t agreed_ns;          /* all agreed, last */
@@ -46,18 +54,21 @@ struct agreement {
 };
 
 static bool init(struct watch *watch, void *state) {
-    struct agreement *own = state;
+    struct convergence *own = state;
     memory_init(&own->memory, &sim_allocator);
     own->since_ns = WATCH_NEVER;
     own->hosts = calloc(watch->hosts_count, sizeof(*own->hosts));
-    return own->hosts != NULL && map_init(&own->tables, &own->memory, 16, HENGE_MEMORY_MEMBER) &&
+    own->received = calloc(watch->hosts_count, sizeof(*own->received));
+    return own->hosts != NULL && own->received != NULL &&
+           map_init(&own->tables, &own->memory, 16, HENGE_MEMORY_MEMBER) &&
            map_init(&own->rings, &own->memory, 16, HENGE_MEMORY_MEMBER);
 }
 
 static void deinit(struct watch *watch, void *state) {
-    struct agreement *own = state;
+    struct convergence *own = state;
     (void)watch;
     free(own->hosts);
+    free(own->received);
     map_deinit(&own->tables);
     map_deinit(&own->rings);
 }
@@ -78,7 +89,7 @@ static void take(struct map *map, uint64_t fingerprint) {
     }
 }
 
-static void uncount(struct agreement *own, uint32_t host) {
+static void uncount(struct convergence *own, uint32_t host) {
     struct counted *counted = &own->hosts[host];
     if (!counted->is_counted) {
         return;
@@ -88,7 +99,7 @@ static void uncount(struct agreement *own, uint32_t host) {
     counted->is_counted = false;
 }
 
-static void recount(struct watch *watch, struct agreement *own, uint32_t host) {
+static void recount(struct watch *watch, struct convergence *own, uint32_t host) {
     struct counted *counted = &own->hosts[host];
     const struct gossip_node *node = sim_gossip(watch->sim, host);
     uint64_t table = membership_fingerprint(node->membership);
@@ -102,7 +113,7 @@ static void recount(struct watch *watch, struct agreement *own, uint32_t host) {
     add(&own->rings, ring);
 }
 
-static bool do_all_agree(const struct watch *watch, const struct agreement *own, uint32_t host) {
+static bool do_all_agree(const struct watch *watch, const struct convergence *own, uint32_t host) {
     if (own->tables.count != 1 || own->rings.count != 1 || !own->hosts[host].is_counted) {
         return false;
     }
@@ -111,7 +122,7 @@ static bool do_all_agree(const struct watch *watch, const struct agreement *own,
     return counters.alive + counters.suspect == watch->up_count;
 }
 
-static void look(struct watch *watch, struct agreement *own, uint32_t host) {
+static void look(struct watch *watch, struct convergence *own, uint32_t host) {
     const struct host_facts *facts = &watch->hosts[host];
     if (!facts->is_up || facts->is_leaving) {
         uncount(own, host);
@@ -134,20 +145,36 @@ static void look(struct watch *watch, struct agreement *own, uint32_t host) {
     }
 }
 
+static void discount_death_times(const struct watch *watch, struct convergence *own,
+                                 uint32_t host) {
+    const struct membership *membership = sim_gossip(watch->sim, host)->membership;
+    const struct node_state *node = &membership->state;
+    struct received *received = &own->received[host];
+    if (received->pulls_deaths) {
+        own->records_then += node->counters.records_received - received->records;
+    }
+    received->records = node->counters.records_received;
+    received->pulls_deaths = pull_is_active(&membership->anti_entropy.pulls, node, PULL_FOR_DEATHS);
+}
+
 static void on_step(struct watch *watch, void *state, uint32_t host) {
+    if (watch->hosts[host].is_up) {
+        discount_death_times(watch, state, host);
+    }
     look(watch, state, host);
 }
 
 static void on_boot(struct watch *watch, void *state, uint32_t host, bool is_end) {
-    struct agreement *own = state;
+    struct convergence *own = state;
     uncount(own, host);
     (void)is_end;
+    own->received[host] = (struct received){0};
     own->had_boots = true;
     watch->counts.agreed_since_ns = WATCH_NEVER;
 }
 
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
-    struct agreement *own = state;
+    struct convergence *own = state;
     (void)watch;
     const struct member_change *change = sight->change;
     bool was_in = !change->is_new && change->before_status < HENGE_DEAD;
@@ -159,7 +186,7 @@ static uint64_t records_received(const struct watch *watch) {
     uint64_t sum = 0;
     for (uint32_t host = 0; host < watch->hosts_count; host++) {
         if (watch->hosts[host].is_up) {
-            sum += gossip_node_membership(sim_gossip(watch->sim, host)).records_received;
+            sum += sim_gossip(watch->sim, host)->membership->state.counters.records_received;
         }
     }
     return sum;
@@ -206,7 +233,7 @@ static bool was_any_path_narrow(const struct watch *watch) {
     return false;
 }
 
-static void judge_exchange(struct watch *watch, struct agreement *own) {
+static void judge_exchange(struct watch *watch, struct convergence *own) {
     /* A newcomer's snapshot is all of the table. And a SYNC of long ago, come once more, says that
      * much differs: the real io lets no replay through. */
     bool had_joins = watch->last_join_ns + watch->settle_ns > own->calm_ns;
@@ -228,7 +255,7 @@ static void judge_exchange(struct watch *watch, struct agreement *own) {
     }
 }
 
-static void look_at_any(struct watch *watch, struct agreement *own) {
+static void look_at_any(struct watch *watch, struct convergence *own) {
     uint32_t host = 0;
     while (host + 1 < watch->hosts_count &&
            (!watch->hosts[host].is_up || watch->hosts[host].is_leaving)) {
@@ -237,7 +264,7 @@ static void look_at_any(struct watch *watch, struct agreement *own) {
     look(watch, own, host);
 }
 
-static void judge(struct watch *watch, struct agreement *own) {
+static void judge(struct watch *watch, struct convergence *own) {
     look_at_any(watch, own); /* who is alone has no turns */
     bool is_over = watch->now_ns > own->since_ns + agreement_bound_ns(watch);
     bool is_agreed = own->agreed_ns != 0 && own->agreed_ns >= own->since_ns;
@@ -250,7 +277,7 @@ static void judge(struct watch *watch, struct agreement *own) {
     watch->is_agreement_judged = is_agreed || is_over;
 }
 
-static void begin(struct watch *watch, struct agreement *own) {
+static void begin(struct watch *watch, struct convergence *own) {
     own->since_ns = own->calm_ns = watch->now_ns;
     watch->is_agreement_judged = false;
     own->had_boots = own->is_exchange_reported = false;
@@ -261,7 +288,7 @@ static void begin(struct watch *watch, struct agreement *own) {
 }
 
 static void on_sample(struct watch *watch, void *state) {
-    struct agreement *own = state;
+    struct convergence *own = state;
     if (watch->calm_ns == WATCH_NEVER || watch->is_heavy_always || watch->up_count == 0) {
         own->since_ns = WATCH_NEVER;
         watch->is_agreement_judged = false;
@@ -283,7 +310,7 @@ static void on_sample(struct watch *watch, void *state) {
 }
 
 const struct checker checker_agreement = {.number = 13,
-                                          .state_bytes = sizeof(struct agreement),
+                                          .state_bytes = sizeof(struct convergence),
                                           .init = init,
                                           .deinit = deinit,
                                           .on_boot = on_boot,

@@ -71,12 +71,13 @@ static uint64_t sent(const struct watch *watch) {
 static bool is_quiet(const struct watch *watch, const struct quiescence *own) {
     const struct sim_network *network = &sim_settings(watch->sim)->network;
     /* Where delays scatter widely some probes take the indirect way, however quiet it is. */
-    if (network->delay_random_ns > watch->period_ns / 200) {
+    if (network->delay_random_ns > watch->period_ns / 200 || watch->now_ns < watch->delayed_ns) {
         return false;
     }
     return watch->calm_ns != WATCH_NEVER && network->loss_ppm == 0 && network->duplicate_ppm == 0 &&
            network->replay_ppm == 0 && !watch->is_heavy_always &&
-           watch->now_ns > watch->last_boot_ns + NEWCOMER_PERIODS * watch->period_ns &&
+           watch->now_ns > time_later(watch->last_boot_ns, watch->last_join_ns) +
+                               NEWCOMER_PERIODS * watch->period_ns &&
            watch->now_ns > watch->calm_ns + watch->settle_ns &&
            watch->now_ns > own->changed_ns + watch->settle_ns;
 }

@@ -1,8 +1,8 @@
 /* tools/sim/checkers/i24_absences.c - I24: an owner that was absent finds out.
  *
- * It was absent if the cuts of an incident (incident.h) separated it from the majority, and an owner
- * there considered it dead. It must have counted an absence once the healed cluster has had time to
- * settle. This keeps I21 and I23 from being met by ignoring reports. */
+ * It was absent if the cuts of an incident (incident.h) separated it from the majority, and an
+ * owner there considered it dead. It must have counted an absence once the healed cluster has had
+ * time to settle. This keeps I21 and I23 from being met by ignoring reports. */
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
 

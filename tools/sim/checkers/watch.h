@@ -79,6 +79,7 @@ struct watch {
 
     /* The network as a whole. */
     uint64_t network_ns[SIM_ACTION_KINDS]; /* end of SIM_LOSS, DUPLICATE, REPLAY */
+    uint64_t delayed_ns;                   /* the last SIM_LINK_DELAY ends, however slight */
     uint64_t heavy_ns;                     /* loss above 10 % ends */
     bool is_heavy_always; /* by the settings: loss above 10 %, or delays near the timeouts */
     bool is_quiet;     /* by the settings: no loss and little delay, so no probe fails by chance */

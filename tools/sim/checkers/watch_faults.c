@@ -88,6 +88,7 @@ static void heal(struct watch *watch, const struct sim_hosts *hosts) {
             watch->network_ns[kind] = watch->now_ns;
         }
     }
+    watch->delayed_ns = time_earlier(watch->delayed_ns, watch->now_ns);
     if (watch->heavy_ns > watch->now_ns) {
         watch->heavy_ns = watch->now_ns;
     }
@@ -133,6 +134,9 @@ void watch_action(struct watch *watch, const struct sim_action *action) {
     watch->last_act_ns = watch->now_ns;
     if (action->kind == SIM_JOIN) {
         watch->last_join_ns = watch->now_ns;
+    }
+    if (action->kind == SIM_LINK_DELAY) {
+        watch->delayed_ns = time_later(watch->delayed_ns, end_ns);
     }
     if (action->kind == SIM_HEAL) {
         heal(watch, &action->who);
