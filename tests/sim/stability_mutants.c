@@ -68,6 +68,9 @@ static const struct rule {
     {MUTANT_DEATHS_NOT_BATCHED, "it also does after a removal delay", gives_one_ring,
      "nodes 60\n set ring.removal_delay_ms 10000\n duration 35\n at 10 mark\n"
      "at 10 crash last 20\n"},
+    {MUTANT_DEATHS_NOT_BATCHED, "even if that is shorter than the detection", gives_one_ring,
+     "nodes 60\n set ring.removal_delay_ms 100\n duration 25\n at 10 mark\n"
+     "at 10 crash last 20\n"},
     {MUTANT_BATCH_ENDLESS, "a trickle of crashes does not postpone the ring", keeps_publishing,
      "nodes 100\n duration 50\n at 10 mark\n at 10 roll 40..99 gap 600ms pause\n"},
     {MUTANT_RETURNS_NOT_BATCHED, "two halves meet in one ring", gives_one_ring,

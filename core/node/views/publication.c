@@ -146,10 +146,10 @@ static uint64_t undecided_until_ns(const struct publication *publication,
     const uint64_t removal_ns = publication->ring.removal_ns;
     uint64_t until_ns = 0;
     if (death_ns != TIME_NEVER && !MUTANT(DEATHS_NOT_BATCHED)) {
-        if (publication->settings.removal_delay_ns > 0) {
-            until_ns = removal_ns <= death_ns + facts->suspicion_min_ns ? removal_ns : 0;
-        } else if (facts->is_suspecting) {
+        if (facts->is_suspecting) {
             until_ns = death_ns + CUT_SUSPICIONS * facts->suspicion_min_ns;
+        } else if (removal_ns <= death_ns + facts->suspicion_min_ns) {
+            until_ns = removal_ns;
         }
     }
     if (update_ns < facts->healing_until_ns && !MUTANT(RETURNS_NOT_BATCHED)) {
