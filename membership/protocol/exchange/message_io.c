@@ -121,14 +121,24 @@ bool message_copy(const struct node_state *state, const uint8_t *message, size_t
     return fits;
 }
 
-bool message_send_update(const struct node_state *state, const struct update *update,
-                         const struct henge_address *address) {
+static bool send_update(const struct node_state *state, const struct update *update,
+                        const struct henge_address *address, uint64_t generation) {
     struct bytes_writer writer = message_begin(state, MESSAGE_GOSSIP_REPLY);
     if (writer.start == NULL) {
         return false;
     }
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, update);
-    (void)message_commit(state, &writer, address, 0);
+    (void)message_commit(state, &writer, address, generation);
     return true;
+}
+
+bool message_send_update(const struct node_state *state, const struct update *update,
+                         const struct henge_address *address) {
+    return send_update(state, update, address, 0);
+}
+
+bool message_send_update_to(const struct node_state *state, const struct update *update,
+                            const struct member *member) {
+    return send_update(state, update, &member->record->address, member_generation(member));
 }

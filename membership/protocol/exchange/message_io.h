@@ -65,5 +65,9 @@ bool message_copy(const struct node_state *state, const uint8_t *message, size_t
  * full. */
 bool message_send_update(const struct node_state *state, const struct update *update,
                          const struct henge_address *address);
+/* The same, for this generation of a member only. That saves the round trip of replay
+ * protection. */
+bool message_send_update_to(const struct node_state *state, const struct update *update,
+                            const struct member *member);
 
 #endif

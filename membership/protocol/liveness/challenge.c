@@ -23,7 +23,7 @@ bool challenge_send(struct node_state *state, uint32_t slot, uint32_t version) {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), version, HENGE_SUSPECT}};
     return token_bucket_is_half_full(&state->replies, state->now_ns) &&
-           message_send_update(state, &suspicion, &member->record->address) &&
+           message_send_update_to(state, &suspicion, member) &&
            token_bucket_take(&state->replies, state->now_ns);
 }
 

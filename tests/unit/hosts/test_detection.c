@@ -77,6 +77,6 @@ Test(detection, a_reloaded_tolerance_applies_to_current_suspicions) {
     hosts_run(30000);
     cr_expect_eq(host_stats(0).members_suspect, 1);
     tolerate(20000);
-    hosts_run(100);
+    hosts_run(350); /* with the final challenge */
     cr_expect_eq(host_stats(0).members_dead, 1);
 }
