@@ -178,7 +178,11 @@
     X(GAUGE, topology_members_unrecorded, counter_get(&topology->unrecorded), \
       "Members whose failure or restart no epoch records.") \
     X(GAUGE, topology_unavailable_ppm, counter_get(&topology->unavailable_ppm), \
-      "Keys without a usable primary or quorum, per million.")
+      "Keys without a usable primary or quorum, per million.") \
+    X(GAUGE_NO_JSON, topology_lag_seconds, counter_get(&topology->lag_seconds), \
+      "Age of the oldest write that this member lacks although it is up; 0 below 10 s.") \
+    X(GAUGE_NO_JSON, topology_lag_keys, counter_get(&topology->lag_keys), \
+      "Keys that this member is known to lack while it is 10 s or more behind.")
 
 /* Rendered only for a node that has a replica (henge/replica.h). */
 #define REPLICA_METRICS(X) \
@@ -276,11 +280,7 @@
       replica_stats.tombstone_wait_ms, \
       "Age of the oldest tombstone that is due, but cannot be collected yet.") \
     X(GAUGE_NO_JSON, replica_peer_lag_seconds, replica_stats.peer_lag_seconds, \
-      "Age of the oldest write of this primary that an owner lacks, although it is up.") \
-    X(GAUGE_NO_JSON, topology_lag_seconds, counter_get(&topology->lag_seconds), \
-      "Age of the oldest write that this member lacks although it is up; 0 below 10 s.") \
-    X(GAUGE_NO_JSON, topology_lag_keys, counter_get(&topology->lag_keys), \
-      "Keys that this member is known to lack while it is 10 s or more behind.")
+      "Age of the oldest write of this primary that an owner lacks, although it is up.")
 
 /* clang-format on */
 
