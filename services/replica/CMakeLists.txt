@@ -16,7 +16,7 @@ henge_room(replica
         network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
-        recovery/missed.c recovery/notices.c recovery/outage.c
+        recovery/kept_tallies.c recovery/missed.c recovery/notices.c recovery/outage.c
         recovery/track.c recovery/trust.c recovery/watch.c
         recovery/announcements.c
         recovery/issuer.c recovery/receipt_file.c recovery/removals.c recovery/witness.c

@@ -4,11 +4,13 @@
  * *marked* with that account. While there are accounts, a periodic walk over the list counts the
  * marks. So a shard whose writes all arrive does no work here.
  *
- * Marks are lost when the list overflows, and a restarted or new primary has none. The owner is
- * then behind for as long as the evidence continues: while the gap that the evictions have left is
- * open, and while settle.c keeps finding keys that the owner lacks. */
+ * When the list overflows, a few marks survive as kept tallies. Any more are lost, and a restarted
+ * or new primary has none. The owner is then behind for as long as the evidence continues: while
+ * the gap that the evictions have left is open, and while settle.c keeps finding keys that the
+ * owner lacks. */
 #include "services/replica/recovery/missed.h"
 #include "core/record/copy_report.h"
+#include "services/replica/recovery/kept_tallies.h"
 #include "services/replica/tasks/tasks.h"
 
 #define WALK_PERIOD_NS NS_PER_S
@@ -78,18 +80,23 @@ static void note_unmarked(const struct henge_shard *shard, struct missed_account
     account->unmarked_last_ns = shard->now_ns;
 }
 
-static void note_evicted(const struct henge_shard *shard, struct missed_account *account,
-                         struct henge_record_version version) {
-    if (!MUTANT(EVICTION_FORGETS_MISS)) {
-        account->has_evictions = true;
-        note_unmarked(shard, account,
-                      shard->now_ns - age_ns(shard, account, version_sequence(version)));
+static void note_lost_mark(const struct henge_shard *shard, const struct kept_tally *miss) {
+    note_unmarked(shard, miss->account,
+                  shard->now_ns - age_ns(shard, miss->account, version_sequence(miss->oldest)));
+}
+
+/* Waiting for the gap is the last resort, since any load that fills the list keeps it open. */
+static void note_evicted(struct henge_shard *shard, const struct kept_tally *miss) {
+    if (!MUTANT(EVICTION_FORGETS_MISS) &&
+        (miss->account->has_evictions || !kept_tallies_add(shard, miss))) {
+        miss->account->has_evictions = true;
+        note_lost_mark(shard, miss);
     }
 }
 
-void missed_note_write(struct henge_shard *shard, struct entry *entry,
-                       struct henge_record_version version, const uint16_t *slots,
-                       uint32_t owners) {
+void missed_note_write(struct henge_shard *shard, struct entry *entry, const struct tally *tally,
+                       uint64_t hash) {
+    const struct henge_record_version version = tally->version;
     /* A later write that has committed decides instead. Without an entry, the key has been settled,
      * unless it is in the gap. */
     if (entry != NULL
@@ -98,10 +105,10 @@ void missed_note_write(struct henge_shard *shard, struct entry *entry,
         return;
     }
     uint8_t marks = 0;
-    for (; owners != 0; owners &= owners - 1) {
-        struct missed_account *account = account_for(shard, slots[__builtin_ctz(owners)]);
+    for (uint32_t owners = tally->missed; owners != 0; owners &= owners - 1) {
+        struct missed_account *account = account_for(shard, tally->owners[__builtin_ctz(owners)]);
         if (account != NULL && entry == NULL) {
-            note_evicted(shard, account, version);
+            note_evicted(shard, &(struct kept_tally){*tally, version, hash, account});
         } else if (account != NULL) {
             account->has_new_marks = true;
             marks |= mark_of(&shard->missed, account);
@@ -133,7 +140,11 @@ void missed_note_check(struct henge_shard *shard, const struct entry *entry,
 
 void missed_note_eviction(struct henge_shard *shard, const struct entry *entry) {
     for (uint32_t marks = entry->missed_by; marks != 0; marks &= marks - 1) {
-        note_evicted(shard, &shard->missed.accounts[__builtin_ctz(marks)], entry->oldest);
+        const struct kept_tally miss = {.tally = {.entry_id = entry->id, .version = entry->newest},
+                                        .oldest = entry->oldest,
+                                        .hash = entry->hash,
+                                        .account = &shard->missed.accounts[__builtin_ctz(marks)]};
+        note_evicted(shard, &miss);
     }
 }
 
@@ -165,6 +176,26 @@ static void count_marks(struct missed *missed, struct entry *entry) {
     }
 }
 
+/* Only the primary hears of a confirmation. Once the gap has closed, the key is listed again.
+ * It may be even before that, so it does not add to the number of keys. */
+static void count_kept(struct henge_shard *shard, struct kept_tally *kept) {
+    struct missed_account *account = kept->account;
+    const struct owners owners = all_owners(shard->view, kept->hash);
+    if (account->state != ACCOUNT_OPEN || !owners_have(&owners, account->slot)) {
+        kept_tallies_remove(shard, kept);
+    } else if (account->has_evictions || !gap_is_open(&shard->gap) ||
+               henge_view_primary(shard->view, kept->hash, NULL) != shard->self) {
+        note_lost_mark(shard, kept);
+        kept_tallies_remove(shard, kept);
+    } else {
+        account->oldest_sequence = min_of(account->oldest_sequence, version_sequence(kept->oldest));
+    }
+}
+
+static bool has_marks(const struct missed_account *account) {
+    return account->state == ACCOUNT_OPEN && account->oldest_sequence != UINT64_MAX;
+}
+
 static void account_review(const struct henge_shard *shard, struct missed_account *account) {
     account->has_evictions &= gap_is_open(&shard->gap);
     if (account->has_evictions) {
@@ -173,7 +204,7 @@ static void account_review(const struct henge_shard *shard, struct missed_accoun
         account->unmarked_first_ns = account->unmarked_last_ns = 0;
     }
     if (account->state != ACCOUNT_OPEN ||
-        (account->keys == 0 && !account->has_new_marks && account->unmarked_last_ns == 0)) {
+        (!has_marks(account) && !account->has_new_marks && account->unmarked_last_ns == 0)) {
         *account = (struct missed_account){.state = ACCOUNT_FREE};
     }
 }
@@ -181,7 +212,7 @@ static void account_review(const struct henge_shard *shard, struct missed_accoun
 /* One word holds the measurement, so that a reader cannot attribute it to the wrong owner. */
 static uint64_t word_of(const struct henge_shard *shard, const struct missed_account *account) {
     const uint64_t lag_ns =
-        max_of(account->keys > 0 ? age_ns(shard, account, account->oldest_sequence) : 0,
+        max_of(has_marks(account) ? age_ns(shard, account, account->oldest_sequence) : 0,
                account->unmarked_last_ns - account->unmarked_first_ns);
     return (uint64_t)account->slot << 2 * FIELD_BITS |
            min_of(lag_ns / NS_PER_S, FIELD_MAX) << FIELD_BITS | min_of(account->keys, FIELD_MAX);
@@ -197,6 +228,11 @@ struct missed_lag missed_lag_at(const struct henge_shard *shard, uint32_t accoun
 static void walk_end(struct henge_shard *shard) {
     struct missed *missed = &shard->missed;
     uint64_t lag_s = 0;
+    for (struct kept_tally *kept = kept_tallies_next(shard, NULL), *next; kept != NULL;
+         kept = next) {
+        next = kept_tallies_next(shard, kept);
+        count_kept(shard, kept);
+    }
     for (uint32_t i = 0; i < MISSED_ACCOUNTS; i++) {
         account_review(shard, &missed->accounts[i]);
         counter_set(&missed->published[i], word_of(shard, &missed->accounts[i]));

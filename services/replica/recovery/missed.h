@@ -9,13 +9,12 @@
 #ifndef SERVICES_REPLICA_RECOVERY_MISSED_H
 #define SERVICES_REPLICA_RECOVERY_MISSED_H
 
-#include "services/replica/state/state.h"
+#include "services/replica/recovery/recovery.h"
 
 void missed_init(struct henge_shard *shard);
-/* All calls of a committed write have ended, and exactly these owners have not acknowledged it.
- * `entry` is NULL if the key has left the list. */
-void missed_note_write(struct henge_shard *shard, struct entry *entry,
-                       struct henge_record_version version, const uint16_t *slots, uint32_t owners);
+/* All calls of a committed write have ended. `entry` is NULL if the key has left the list. */
+void missed_note_write(struct henge_shard *shard, struct entry *entry, const struct tally *tally,
+                       uint64_t hash);
 /* A CHECK has found that the `differing` owners have another version than this shard's. */
 void missed_note_check(struct henge_shard *shard, const struct entry *entry,
                        struct henge_record_version version, const struct henge_quorum *quorum,

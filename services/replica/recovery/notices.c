@@ -2,6 +2,7 @@
  *
  * Both are a series of records without values. Neither is fenced or repeated: an entry that remains
  * is reviewed again (settle.c). */
+#include "services/replica/recovery/kept_tallies.h"
 #include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/recovery.h"
 
@@ -106,6 +107,12 @@ void notices_receive(struct henge_shard *shard, const struct request *request, u
 
 /* --- Tallies --- */
 
+struct open_tally {
+    struct tally tally; /* must be first */
+    uint64_t hash;
+    bool has_hash; /* the key was still listed when the write committed */
+};
+
 bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quorum) {
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
@@ -117,15 +124,27 @@ bool may_settle(const struct henge_shard *shard, const struct henge_quorum *quor
 }
 
 static void tally_free(struct henge_shard *shard, struct tally *tally) {
-    list_remove(&tally->link);
-    blocks_release(&shard->blocks, tally, sizeof(*tally));
+    blocks_release(&shard->blocks, tally, sizeof(struct open_tally));
 }
 
-/* If the entry has been evicted, the owners will report theirs. */
-static void tally_update(struct henge_shard *shard, const struct tally *tally) {
-    struct entry *entry = unsettled_find_id(&shard->unsettled, tally->entry_id);
-    if (tally->awaited == 0 && (tally->missed != 0 || (entry != NULL && entry->missed_by != 0))) {
-        missed_note_write(shard, entry, tally->version, tally->owners, tally->missed);
+SLOW_PATH static void confirm_kept(struct henge_shard *shard, const struct tally *tally) {
+    for (uint32_t i = 0; i < tally->count; i++) {
+        if ((tally->missed >> i & 1) == 0) {
+            kept_tallies_confirm(shard, tally->entry_id, tally->version, tally->owners[i]);
+        }
+    }
+}
+
+/* If the entry has been evicted, the owners will report theirs. `hash` is NULL if unknown. */
+static void tally_update(struct henge_shard *shard, const struct tally *tally, struct entry *entry,
+                         const uint64_t *hash) {
+    if (tally->awaited == 0) {
+        if (kept_tallies_next(shard, NULL) != NULL) {
+            confirm_kept(shard, tally);
+        }
+        if ((tally->missed != 0 || (entry != NULL && entry->missed_by != 0)) && hash != NULL) {
+            missed_note_write(shard, entry, tally, *hash);
+        }
     }
     if (entry == NULL) {
         return;
@@ -142,25 +161,31 @@ static void tally_update(struct henge_shard *shard, const struct tally *tally) {
 }
 
 struct tally *tally_begin(struct henge_shard *shard, const struct tally *fields) {
-    struct tally *tally = fields->awaited > 0 ? blocks_alloc(&shard->blocks, sizeof(*tally)) : NULL;
-    tally_update(shard, fields);
-    if (tally != NULL) {
-        *tally = *fields;
-        list_insert_last(&shard->notices.tallies, &tally->link);
+    struct entry *entry = unsettled_find_id(&shard->unsettled, fields->entry_id);
+    struct open_tally *open =
+        fields->awaited > 0 ? blocks_alloc(&shard->blocks, sizeof(*open)) : NULL;
+    if (open != NULL) {
+        *open = (struct open_tally){*fields, entry != NULL ? entry->hash : 0, entry != NULL};
+        list_insert_last(&shard->notices.tallies, &open->tally.link);
     }
-    return tally;
+    tally_update(shard, fields, entry, entry != NULL ? &entry->hash : NULL);
+    return (struct tally *)open;
 }
 
 void tally_count(struct henge_shard *shard, void *owner, const struct answer *answer) {
     uint8_t *index = owner;
     struct tally *tally = (void *)(index - *index - offsetof(struct tally, indexes));
-    tally->awaited--;
+    const struct open_tally *open = (struct open_tally *)tally;
+    if (--tally->awaited == 0) {
+        list_remove(&tally->link); /* or it would pass for a kept one */
+    }
     if (answer->status == ANSWER_DONE) {
         tally->acks++;
     } else if (!MUTANT(LATE_FAILURE_NOT_MISSED)) {
         tally->missed |= (uint16_t)(1U << *index);
     }
-    tally_update(shard, tally);
+    tally_update(shard, tally, unsettled_find_id(&shard->unsettled, tally->entry_id),
+                 open->has_hash ? &open->hash : NULL);
     if (tally->awaited == 0) {
         tally_free(shard, tally);
     }
@@ -178,7 +203,9 @@ void notices_free(struct henge_shard *shard) {
         byte_buffer_free(&shard->blocks, &lists->notices[0]);
         byte_buffer_free(&shard->blocks, &lists->notices[1]);
     }
+    kept_tallies_free(shard);
     LIST_FOR_EACH(link, &shard->notices.tallies) {
+        list_remove(link);
         tally_free(shard, LIST_ITEM(link, struct tally, link));
     }
 }

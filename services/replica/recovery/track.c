@@ -1,5 +1,6 @@
 /* track.c - lists and settles versions, and reports each entry that leaves the list to whatever
  * has relied on it: the scans in progress and, after an eviction, the gap and the readiness. */
+#include "services/replica/recovery/kept_tallies.h"
 #include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/outage.h"
 #include "services/replica/recovery/recovery.h"
@@ -52,6 +53,9 @@ struct entry *track_version(struct henge_shard *shard, const struct henge_record
 
 void track_settled(struct henge_shard *shard, struct entry *entry,
                    struct henge_record_version version) {
+    if (kept_tallies_next(shard, NULL) != NULL) {
+        kept_tallies_confirm(shard, entry->id, version, HENGE_NO_SLOT);
+    }
     if (unsettled_settle(&shard->unsettled, entry, version, shard->now_ns)) {
         drop(shard, entry);
     }

@@ -11,6 +11,7 @@
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
 #include "services/replica/network/relay.h"
+#include "services/replica/recovery/kept_tallies.h"
 #include "services/replica/requests/findings.h"
 
 enum { BARRIER_MS = 2000 };
@@ -503,6 +504,8 @@ static void commit_write_round(struct henge_shard *shard, struct round *round) {
     struct entry *entry = unsettled_find_id(&shard->unsettled, round->entry_id);
     if (entry != NULL) {
         entry_note_committed(entry, round->version);
+    }
+    if (entry != NULL || kept_tallies_next(shard, NULL) != NULL) {
         tally_write(shard, round);
     }
     round->entry_id = 0;

@@ -1,14 +1,14 @@
 /* Copies that are behind: what every member reports, and whom the stop check lets go. */
 #include "henge/maintenance.h"
 #include "henge/stats.h"
-#include "services/replica/recovery/recovery.h"
+#include "services/replica/background/background.h"
 #include "tests/support/tier.h"
 #include "tests/unit/condition_lookup.h"
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 #include <stdio.h>
 
-enum { SLOW = 2, KEYS = 100 };
+enum { SLOW = 2, KEYS = 100, ALL_TURNS = 1 << 30 };
 
 /* The slow member is never set aside, so only its lag can show that something is wrong. */
 static void begin(void) {
@@ -145,6 +145,29 @@ Test(behind, an_overflow_of_the_list_hides_nothing, TIER_CI) {
     client->per_s = 0;
     primary()->unsettled.bytes_max = bytes_max;
     expect_recovery();
+}
+
+/* The slow member misses two keys, and a load on the first keeps the list overflowing. */
+Test(behind, an_evicted_miss_counts_until_its_key_is_confirmed, TIER_CI) {
+    struct client *client = form(3);
+    client->keys = 2;
+    miss_writes(client);
+    primary()->unsettled.bytes_max = 1;
+    primary()->settling.running += ALL_TURNS; /* as in an overload, nothing is repaired */
+    rescan_postpone(primary(), TIME_NEVER);
+    (void)traffic_add((struct client){.primary = 1, .kind = HENGE_OP_PUT, .per_s = 20});
+    traffic_run(200);
+    replicas.members[SLOW].is_blocked = false;
+    client->keys = 1;
+    client->per_s = 20;
+    traffic_run(30000);
+    cr_expect(warns(1, "m2 is") && replicas_stats(0).peer_lag_seconds >= 55);
+    client->keys = 2;
+    traffic_run(5000);
+    cr_assert(gap_is_open(&primary()->gap));
+    cr_expect_eq(replicas_stats(0).peer_lag_seconds, 0);
+    cr_expect(!warns(1, "") && status_of(1).is_settled);
+    primary()->settling.running -= ALL_TURNS;
 }
 
 /* Lists a key per second, as a rescan would. Only the members in the set store it. */
