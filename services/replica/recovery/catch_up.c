@@ -76,6 +76,8 @@ static void walk(struct henge_shard *shard, struct task *task) {
             pieces_skip_others(joint_pieces(shard->view), shard->self, catch_up->cursor);
         const struct owners owners = all_owners(shard->view, first);
         if (owners_have(&owners, shard->self)) {
+            /* A co-owner that is heard late counts as absent (announcements.c), so ask them all. */
+            (void)witnesses_hear(shard, first);
             const bool has = has_lists(shard, henge_view_primary(shard->view, first, NULL), true);
             catch_up->has_all &= has;
             catch_up->has_any |= has;

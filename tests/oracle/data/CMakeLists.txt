@@ -45,6 +45,9 @@ endforeach()
 henge_seeds(seeds 30)
 henge_sim_test(data_oracle_restores TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
+# The restored member has a co-owner that is the primary of none of its keys.
+henge_sim_test(data_oracle_restores_quiet_owner TIER ci
+    PROGRAM data_oracle ARGUMENTS --replica --only restores --seed 1462)
 henge_seeds(seeds 13)
 henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
