@@ -500,8 +500,8 @@ static bool becomes_firm(const struct node_state *state, struct suspicion_scan *
  * out of date by then. */
 static uint64_t challenge_time(const struct node_state *state, struct suspicion *suspicion,
                                uint64_t due_ns) {
-    if (!state->settings.profile->is_suspicion_verified || MUTANT(DEATH_UNCHALLENGED) ||
-        MUTANT(WAKES_BLIND)) {
+    const bool is_skipped = MUTANT(DEATH_UNCHALLENGED) || MUTANT(WAKES_BLIND);
+    if (!state->settings.profile->is_suspicion_verified || is_skipped) {
         return TIME_NEVER;
     }
     const uint64_t lead_ns = challenge_lead_ns(state);
