@@ -7,7 +7,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls garbage inspect
-        leases lists
+        behind leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
         clocks restores rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
@@ -45,6 +45,9 @@ endforeach()
 henge_seeds(seeds 30)
 henge_sim_test(data_oracle_restores TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
+# Owners stay behind for as long as the overload lasts.
+henge_sim_test(data_oracle_overload_behind TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --replica --only overload --seed 16)
 # The restored member has a co-owner that is the primary of none of its keys.
 henge_sim_test(data_oracle_restores_quiet_owner TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seed 1462)

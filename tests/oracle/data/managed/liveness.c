@@ -3,6 +3,7 @@
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 #include <inttypes.h>
 
@@ -12,7 +13,7 @@ enum { CHECK_MS = 500, REPAIR_MS = 2000, DEADLINE_MS = 300000, SERVE_MS = 10000 
 static bool is_overdue;
 #define UNMET(...) (is_overdue ? fail(__VA_ARGS__) : (void)0, false)
 
-static bool is_settled(const struct member *member) {
+static bool is_settled(const struct member *member, bool may_lag) {
     if (!model_is_serving(member)) {
         return UNMET(FAILURE_MEMBERSHIP, "%s is not serving", member->name);
     }
@@ -20,9 +21,11 @@ static bool is_settled(const struct member *member) {
     const struct henge_roster_member own = model_roster_entry(member, member);
     const struct host *host = host_of(member);
     const uint32_t fetches = model.workload->fetches_count(member);
-    if (status.epoch == 0 || status.epoch != epochs_latest() || !status.is_settled ||
-        status.is_held || status.store != HENGE_STORE_OK ||
-        (!status.is_ready && !host->is_leaving) || fetches > 0) {
+    const bool is_steady =
+        status.down + status.catching_up + status.queued == 0 && status.change_epoch == 0;
+    if (status.epoch == 0 || status.epoch != epochs_latest() ||
+        !(status.is_settled || (may_lag && is_steady)) || status.is_held ||
+        status.store != HENGE_STORE_OK || (!status.is_ready && !host->is_leaving) || fetches > 0) {
         return UNMET(FAILURE_STUCK,
                      "%s is %sready in epoch %" PRIu64 " of %" PRIu64 ": %u down, %u catching up, "
                      "%u queued, change %" PRIu64 ", store %s, %u fetches",
@@ -61,10 +64,10 @@ static bool has_own_keys(const struct member *member) {
     return true;
 }
 
-static bool is_converged(void) {
+static bool is_converged(bool may_lag) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *member = &world.members[i];
-        if (!member->is_retired && !(is_settled(member) && has_own_keys(member))) {
+        if (!member->is_retired && !(is_settled(member, may_lag) && has_own_keys(member))) {
             return false;
         }
     }
@@ -100,7 +103,7 @@ void managed_check_service(void) {
 }
 
 void managed_settle(void) {
-    managed_settle_unless(NULL);
+    managed_settle_unless(NULL, NULL);
 }
 
 static uint64_t damaged_count(void) {
@@ -109,16 +112,18 @@ static uint64_t damaged_count(void) {
 
 /* A restore waits in the same disk queues as an overload, so each restored range restarts the
  * deadline. */
-void managed_settle_unless(bool (*is_excused)(void)) {
+void managed_settle_unless(bool (*is_excused)(void), bool (*has_true_lag)(void)) {
     const uint64_t start_ms = world.now_ms;
     uint64_t progress_ms = start_ms, fewest_damaged = damaged_count();
-    for (is_overdue = false; failures == 0 && !is_converged();) {
+    bool may_lag = false;
+    for (is_overdue = false; failures == 0 && !is_converged(may_lag);) {
         world_run(CHECK_MS);
         const uint64_t damaged = damaged_count();
         if (damaged < fewest_damaged) {
             fewest_damaged = damaged;
             progress_ms = world.now_ms;
         }
+        may_lag = has_true_lag != NULL && has_true_lag() && damaged == 0;
         is_overdue = world.now_ms - progress_ms >= DEADLINE_MS;
         if (is_excused != NULL && is_excused() && is_overdue) {
             return;
@@ -126,6 +131,9 @@ void managed_settle_unless(bool (*is_excused)(void)) {
         if ((world.now_ms - start_ms) % REPAIR_MS == 0) {
             operator_repair();
         }
+    }
+    if (may_lag) {
+        tally("settled", "except for copies that are behind");
     }
     trace(NULL, "SETTLED in epoch %" PRIu64, epochs_latest());
 }

@@ -12,8 +12,9 @@
 bool managed_converge(void);
 /* The same, without reading and writing the keys. */
 void managed_settle(void);
-/* The same, but it polls `is_excused`, and does not fail if that holds at the deadline. */
-void managed_settle_unless(bool (*is_excused)(void));
+/* The same, but it polls `is_excused`, and does not fail if that holds at the deadline. While
+ * `has_true_lag` holds, it is enough that all members are up and intact, with no change pending. */
+void managed_settle_unless(bool (*is_excused)(void), bool (*has_true_lag)(void));
 /* Runs until every key has been read and written, and fails if that takes too long. */
 void managed_check_service(void);
 

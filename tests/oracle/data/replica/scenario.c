@@ -39,7 +39,8 @@
  * their faults under an open-loop load. Their clients may mix timeouts, retry, cancel operations
  * and set delay_ms_max. The load never lets up, so the cluster has to settle under it, and must
  * then complete at least 70% of the offered operations, or of its capacity if that is less. In a
- * third of them, it must also go on collecting tombstones (garbage.h).
+ * third of them, it must also go on collecting tombstones (garbage.h). Only an overload may leave
+ * copies behind (behind.h).
  * Timeouts are at least four times the latency at full capacity. With shorter ones, an overloaded
  * cluster of slow disks may be unable to recover its keys after a failover until the load drops.
  *
@@ -60,6 +61,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/behind.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/replica/damage.h"
@@ -256,7 +258,7 @@ static bool survives_faults_under_load(void) {
     for (uint32_t rounds = 1 + is_repeated; rounds > 0 && failures == 0; rounds--) {
         run_faults(kinds, 1 + roll(2));
         await_graceful_stops();
-        managed_settle_unless(slowness_rotates);
+        managed_settle_unless(slowness_rotates, behind_is_due_to_overload);
         load_check_throughput();
     }
     if (world.seed % 3 == 0 && replica_settings.tombstone_age_s != 0) {
