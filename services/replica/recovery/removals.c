@@ -36,7 +36,8 @@ static struct owners issuers_of(struct henge_shard *shard, uint64_t hash) {
 bool removal_begin(struct henge_shard *shard, const struct forget *forget) {
     const struct owners issuers = issuers_of(shard, forget->tombstone.hash);
     const size_t key_bytes = forget->tombstone.key_bytes;
-    if (issuers.count == 0 || MUTANT(FORGETS_WITHOUT_RECEIPTS)) {
+    const bool is_skipped = MUTANT(FORGETS_WITHOUT_RECEIPTS) || MUTANT(FORGETS_ON_QUORUM);
+    if (issuers.count == 0 || is_skipped) {
         forget->carry_out(shard, forget);
         return true;
     }
