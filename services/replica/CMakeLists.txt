@@ -18,7 +18,7 @@ henge_room(replica
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/kept_tallies.c recovery/missed.c recovery/notices.c recovery/outage.c
         recovery/track.c recovery/trust.c recovery/watch.c
-        recovery/announcements.c
+        recovery/announcement_check.c recovery/announcements.c
         recovery/issuer.c recovery/receipt_file.c recovery/removals.c recovery/witness.c
         requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c

@@ -17,8 +17,6 @@ enum { ANNOUNCE_MS = 2000 };
 #define RETRY_NS (250 * NS_PER_MS)
 /* The announcements of many co-owners share a save. */
 #define SAVE_PERIOD_NS (500 * NS_PER_MS)
-/* A co-owner that is first heard this long after a write was absent for that write. */
-#define ABSENT_NS NS_PER_S
 
 /* A disk without a history must not get its file early (receipt_file.c). */
 static bool may_save(const struct henge_shard *shard) {
@@ -110,35 +108,15 @@ void announcements_publish(struct henge_shard *shard, struct receipt receipt) {
 
 /* --- After a restore --- */
 
-/* The file's entry for the shard itself names the last process that has served. */
-static uint64_t earlier_service_epoch(const struct henge_shard *shard) {
-    return shard->announcements.is_service_recorded
-               ? shard->announcements.earlier_service_epoch
-               : announcement_held(shard, shard->self, shard->index).epoch;
-}
-
 static void record_service(struct henge_shard *shard) {
     struct announcements *state = &shard->announcements;
     const struct announcement own = {.epoch = fence_start_epoch(shard)};
-    state->earlier_service_epoch = earlier_service_epoch(shard);
+    state->earlier_service_epoch = announcement_service_epoch(shard);
     if (own.epoch != 0 && may_save(shard) && !MUTANT(SERVICE_NOT_RECORDED) &&
         announcement_hold(shard, shard->self, shard->index, own)) {
         state->is_service_recorded = true;
         receipt_file_save(shard);
     }
-}
-
-void announcement_check(struct henge_shard *shard, struct announcement announcement) {
-    struct announcements *state = &shard->announcements;
-    if (!history_lacks(&shard->receipt_file.history, announcement.receipt) ||
-        MUTANT(ANNOUNCEMENT_IGNORED)) {
-        return;
-    }
-    state->is_rolled_back = true;
-    state->has_served_alone |=
-        earlier_service_epoch(shard) > announcement.epoch || MUTANT(ANY_ROLLBACK_REPORTED) ||
-        (state->first_write_ns != 0 && shard->now_ns >= state->first_write_ns + ABSENT_NS);
-    continuity_note_lost_deletions(&shard->continuity);
 }
 
 void announcements_step(struct henge_shard *shard) {

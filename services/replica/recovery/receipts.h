@@ -53,8 +53,6 @@ void announcements_init(struct henge_shard *shard);
 void announcements_publish(struct henge_shard *shard, struct receipt receipt);
 void announcement_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                           uint64_t id);
-/* Takes the announcement that a peer holds, when that peer is first heard. */
-void announcement_check(struct henge_shard *shard, struct announcement announcement);
 void announcements_step(struct henge_shard *shard);
 
 static inline void announcements_note_write(struct henge_shard *shard) {
@@ -67,6 +65,13 @@ static inline void announcements_note_write(struct henge_shard *shard) {
 static inline void announcements_note_unverified_read(struct henge_shard *shard) {
     shard->announcements.has_served_alone = true;
 }
+
+/* --- announcement_check.c --- */
+
+/* Takes the announcement that a peer holds, when that peer is first heard. */
+void announcement_check(struct henge_shard *shard, struct announcement announcement);
+/* The epoch in which the last earlier process that has served had started, or 0. */
+uint64_t announcement_service_epoch(const struct henge_shard *shard);
 
 /* --- removals.c: delays a FORGET until the shard has saved their receipts --- */
 
