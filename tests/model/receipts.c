@@ -8,7 +8,9 @@
  * - a disk is refused only if it has lost a receipt that was issued for the tombstone.
  *
  * The design has to pass, and each variant, which drops one rule, has to fail. The model omits
- * shards, changes of the ring, and a storage that is restored without its data_dir. */
+ * shards, changes of the ring, and a storage that is restored without its data_dir.
+ *
+ * Tier: long */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
