@@ -90,7 +90,8 @@ void membership_wall_set(struct membership *membership, uint64_t wall_ms, uint64
 }
 
 bool membership_wants_watermark(const struct membership *membership) {
-    return membership->state.suspicions.is_watermark_wanted &&
+    return (membership->state.suspicions.is_watermark_wanted ||
+            membership->challenges.is_watermark_wanted) &&
            membership->leave.state != LEAVE_DONE && !membership->state.has_yielded;
 }
 

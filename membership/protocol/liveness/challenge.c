@@ -86,9 +86,10 @@ static struct update suspicion_of_report(const struct deferred_report *report) {
 void challenges_step(struct challenges *challenges, struct node_state *state, uint64_t watermark_ns,
                      void (*on_unanswered)(void *context, const struct update *suspicion),
                      void *context) {
-    if (challenges->due_ns > state->now_ns) {
+    if (challenges->due_ns > state->now_ns && !challenges->is_watermark_wanted) {
         return;
     }
+    challenges->is_watermark_wanted = false;
     uint64_t due_ns = TIME_NEVER;
     for (uint32_t index = challenges->count; index-- > 0;) {
         struct deferred_report *report = &challenges->reports[index];
@@ -104,6 +105,7 @@ void challenges_step(struct challenges *challenges, struct node_state *state, ui
             drop(challenges, index);
             on_unanswered(context, &suspicion);
         } else {
+            challenges->is_watermark_wanted |= report->tries == CHALLENGE_TRIES;
             if (report->tries < CHALLENGE_TRIES && challenge_send(state, slot, report->version)) {
                 report->tries++;
                 report->due_ns = state->now_ns + suspicion_answer_ns(state);

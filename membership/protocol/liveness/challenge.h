@@ -33,7 +33,8 @@ struct challenges {
     struct deferred_report *reports; /* at most one per member; NULL while there are none */
     struct map by_name;              /* maps a name hash to an index of `reports` */
     uint32_t count, capacity;
-    uint64_t due_ns; /* may be too early, never too late */
+    uint64_t due_ns;          /* may be too early, never too late */
+    bool is_watermark_wanted; /* an unanswered report is waiting for the receive watermark */
 };
 
 void challenges_init(struct challenges *challenges, const struct node_state *state);

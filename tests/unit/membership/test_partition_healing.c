@@ -170,6 +170,31 @@ Test(heal, a_deferred_report_becomes_a_suspicion_if_the_member_does_not_answer) 
     cluster_destroy(cluster);
 }
 
+static uint8_t *no_buffer(void *context, size_t *capacity_out) {
+    (void)context;
+    *capacity_out = 0;
+    return NULL;
+}
+
+/* The runtime advances the watermark only on request. */
+Test(heal, an_unanswered_report_asks_for_the_watermark) {
+    struct cluster *cluster = cluster_create(62);
+    struct outbox outbox = {.begin = no_buffer};
+    cluster_form(cluster, 10);
+    tell_record(cluster, 0, 1, 4, MESSAGE_RECORDS, HENGE_DEAD);
+    cluster_kill(cluster, 4);
+    cluster_run(cluster, 600 * NS_PER_MS);
+    struct membership *membership = cluster->nodes[0].membership;
+    const uint64_t later_ns = cluster->now_ns + 200 * NS_PER_MS;
+    membership_step(membership, later_ns, cluster->now_ns, &outbox);
+    cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_ALIVE);
+    cr_assert(membership_wants_watermark(membership));
+    membership_step(membership, later_ns, later_ns, &outbox);
+    cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_SUSPECT);
+    cr_assert_not(membership_wants_watermark(membership));
+    cluster_destroy(cluster);
+}
+
 Test(heal, a_node_answers_directly_to_whoever_calls_it_dead) {
     struct cluster *cluster = cluster_create(63);
     cluster_start(cluster, 0, 0, 1000);
