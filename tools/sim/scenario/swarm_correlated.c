@@ -56,7 +56,7 @@ static void add_links(struct drawing *drawing, struct sim_action action) {
     }
 }
 
-/* A cut is too short for a death, ends while members are being declared dead, or outlasts that. */
+/* A cut is too short for a death, ends while members are being declared dead, or ends later. */
 static struct sim_action draw_fault(struct drawing *drawing, uint64_t at_ns) {
     static const uint64_t tenths[][2] = {{5, 20}, {20, 250}, {250, 600}}; /* of a period */
     if (chance(drawing, 25)) {
