@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 from pathlib import Path
-from typing import Any
+from typing import Any, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.daemons import Daemon  # noqa: E402
@@ -138,7 +138,8 @@ def cut(plan: Plan) -> None:
     """)
 
 
-def inject(plan: Plan, members: list[Member]) -> None:
+def inject(plan: Plan, members: list[Member]) -> int:
+    """Returns the time at which the partition healed, in milliseconds since the Unix epoch."""
     client, server = (members[hosts[0]] for hosts in plan.cuts[0])
     probe = subprocess.Popen(client.wrap([sys.executable, "-c", TCP_PROBE, server.host, PORT]),
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -152,6 +153,7 @@ def inject(plan: Plan, members: list[Member]) -> None:
     began = time.monotonic()
     cut(plan)
     healed = time.monotonic() + plan.cut_s
+    healed_ms = round((time.time() + plan.cut_s) * 1000)
     assert not connects(CONNECT_S), (
         "the cut does not stop TCP" if time.monotonic() < began + plan.cut_s
         else "the machine is too busy to check TCP during the cut")
@@ -160,6 +162,7 @@ def inject(plan: Plan, members: list[Member]) -> None:
         members[host].kill()
     sleep_until(healed + plan.end_s)
     assert connects(PATIENCE_S), "TCP fails after the cut"
+    return healed_ms
 
 
 def sleep_until(moment: float) -> None:
@@ -172,7 +175,24 @@ def count_seen(group: list[Member], *kinds: str) -> int:
     return sum(member.name in seen for member in group)
 
 
-def report(plan: Plan, members: list[Member]) -> dict[str, Any]:
+def time_to_last(group: list[Member], kind: str, since_ms: int) -> int:
+    times_ms = [event["time_ms"] for member in group for event in member.events(kind)]
+    return int(max([since_ms, *times_ms]) - since_ms)
+
+
+def time_to_detect(healthy: list[Member], others: set[str], since_ms: int) -> Optional[int]:
+    """Until every healthy member has declared all the others dead, or None if one never did."""
+    last_ms = since_ms
+    for member in healthy:
+        first_ms = {event["name"]: event["time_ms"]
+                    for event in reversed(member.events("member-failed"))}
+        if not others <= first_ms.keys():
+            return None
+        last_ms = max([last_ms, *(first_ms[name] for name in others)])
+    return last_ms - since_ms
+
+
+def report(plan: Plan, members: list[Member], healed_ms: int) -> dict[str, Any]:
     running = [member for member in members if member.process]
     healthy = [member for member in members if plan.is_healthy(member.number)]
     names = {member.name for member in running}
@@ -181,15 +201,24 @@ def report(plan: Plan, members: list[Member]) -> dict[str, Any]:
             f"events of {member.name} were lost"
     rings = {event["ring_fingerprint"] for member in running
              for event in member.events("topology-changed")}
+    wrong_rings = sum(member.owners() != names for member in running)
+    partitioned = names - {member.name for member in healthy}
+    cut_ms = healed_ms - round(plan.cut_s * 1000)
     return {
+        "partition_detected_ms": time_to_detect(healthy, partitioned, cut_ms),
+        "rejoined_ms": None if wrong_rings else time_to_last(running, "member-joined", healed_ms),
         "undetected": sum(f"n{host}" not in member.subjects("member-failed")
                           for host in plan.crashes for member in healthy),
         "impact": {
             # Nothing but its ring state changes in a member's record here.
             "majority": {"flagged": count_seen(healthy, "member-suspected", "member-failed"),
+                         "dead": count_seen(healthy, "member-failed"),
                          "left_ring": count_seen(healthy, "member-failed", "member-updated")},
-            "reachable": {"dead": count_seen(running, "member-failed"), "rings": len(rings)},
-            "wrong_rings": sum(member.owners() != names for member in running)}}
+            "reachable": {"flagged": count_seen(running, "member-suspected", "member-failed"),
+                          "dead": count_seen(running, "member-failed"), "rings": len(rings)},
+            "settled_ms": (None if wrong_rings
+                           else time_to_last(running, "topology-changed", healed_ms)),
+            "wrong_rings": wrong_rings}}
 
 
 def main() -> None:
@@ -199,8 +228,8 @@ def main() -> None:
     ignore_inherited_settings()
     create_bridge()
     members = form(plan, sys.argv[1:])
-    inject(plan, members)
-    print(json.dumps(report(plan, members)))
+    healed_ms = inject(plan, members)
+    print(json.dumps(report(plan, members, healed_ms)))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,40 @@
+"""The comparison with memberlist: its scenarios, and its program. See bench/peers/README.md."""
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+from harness import ROOT
+from stability_cases import WRONG_RINGS, Case, Figure
+
+GO_PATH = Path("/usr/share/gocode")
+CUT = [Figure("flagged", "impact.reachable.flagged"),
+       Figure("deaths", "impact.reachable.dead"),
+       Figure("healthy flagged", "impact.majority.flagged"),
+       Figure("healthy dead", "impact.majority.dead"),
+       Figure("final ring, ms", "impact.settled_ms"),
+       WRONG_RINGS]
+RETURN = [Figure("rack dead, ms", "partition_detected_ms"),
+          Figure("healthy flagged", "impact.majority.flagged"),
+          Figure("healthy dead", "impact.majority.dead"),
+          Figure("all alive, ms", "rejoined_ms"),
+          Figure("final ring, ms", "impact.settled_ms"),
+          WRONG_RINGS]
+COMPARED_ROWS = {
+    "cut": [Case("zone cut, 2 s", "short-cut", {"FOR": "2"}, CUT),
+            # Shows the price of detecting failures sooner.
+            Case("zone cut, 5 s", "short-cut", {"FOR": "5", "AFTER": "60"}, CUT)],
+    # With 100 members, each memberlist node exchanges its full state every 90 s.
+    "return": [Case("rack returns", "rack-returns", {"AFTER": "180"}, RETURN)],
+}
+
+
+def build_memberlist() -> Path:
+    """Returns a directory that looks like a build of henge, but whose daemon runs memberlist."""
+    if not shutil.which("go") or not (GO_PATH / "src/github.com/hashicorp/memberlist").exists():
+        raise FileNotFoundError("Go or memberlist is not installed; run tools/setup --peers")
+    build = ROOT / "build/peers/memberlist-daemon"
+    settings = {"GOPATH": str(GO_PATH), "GO111MODULE": "off", "GOFLAGS": "", "GOPROXY": "off"}
+    subprocess.run(["go", "build", "-o", build / "tools/henged", "."], check=True,
+                   cwd=ROOT / "bench/peers/memberlist/daemon", env=os.environ | settings)
+    return build
