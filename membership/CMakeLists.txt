@@ -31,7 +31,8 @@ henge_room(membership
         state/change.c state/cluster_merge.c state/dissemination_bound.c state/forgetting.c
         state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/node_state.c state/precedence.c state/record.c state/record_marks.c
-        state/record_store.c state/sides.c state/suspicion.c state/table.c state/targets.c
+        state/record_store.c state/reporter_limits.c state/sides.c state/suspicion.c
+        state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
         wire/byte_delta.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
     LINK base

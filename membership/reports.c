@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/state/reporter_limits.h"
 #include "membership/state/suspicion.h"
 
 static struct merge_result merge_status(struct membership *membership, const struct member *member,

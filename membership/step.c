@@ -5,7 +5,7 @@
 #include "membership/membership_internal.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
-#include "membership/state/suspicion.h"
+#include "membership/state/suspicion_scan.h"
 
 /* A suspicion was not confirmed in time, so the suspect is probed again. If this node is the only
  * reporter, it also gossips the suspicion again, which prompts a reply from any member that knows

@@ -1,4 +1,4 @@
-/* membership/state/suspicion.h - tracks the reporters of each suspect, and decides when a suspicion
+/* membership/state/suspicion.h - tracks the reporters of each suspect, and defines when a suspicion
  * expires.
  *
  *     eligible reporters     1      2      3      4
@@ -14,12 +14,6 @@
  * suspect ever hearing of it. So a death needs fresh evidence: each node challenges the suspect
  * (challenge.h) just before the timeout, and declares it dead only if that goes unanswered too. The
  * first reporter also challenges it twice per period, so that most suspicions are refuted sooner.
- *
- * To a node with a faulty connection, the whole cluster looks silent. A node therefore starts at
- * most two suspicions per period, and receivers ignore any excess. Confirmations have a separate,
- * higher limit, because when ten members crash together their few verifiers must confirm all ten
- * immediately. Receivers allow twice the burst, since two periods' worth of suspicions may arrive
- * in one.
  *
  * A member that can send but cannot be reached refutes every suspicion in time, and keeps ranges
  * that it cannot serve. If this node has not reached it for a while (detector/reachability.h), it
@@ -40,6 +34,7 @@
  * that point. Eight firm suspicions in another zone are evidence that the zone has failed, so
  * further ones there are firm from the start.
  *
+ * suspicion_scan.h applies the timeouts, and reporter_limits.h limits the rate of suspicions.
  * Some profiles disable parts of this; see profile.h. */
 #ifndef MEMBERSHIP_STATE_SUSPICION_H
 #define MEMBERSHIP_STATE_SUSPICION_H
@@ -69,16 +64,10 @@ void suspicions_shift(struct suspicions *suspicions, uint64_t gap_ns, uint64_t n
 void suspicions_thaw(struct suspicions *suspicions, uint64_t frozen_ns, uint64_t now_ns);
 /* The number of members that this reporter suspects. */
 uint32_t suspicions_by(const struct suspicions *suspicions, uint64_t reporter);
-/* Charges a suspicion or confirmation to this node's rate limit. Returns false if the limit is
- * exhausted. */
-bool suspicions_spend(struct node_state *state, bool is_first);
-/* The same for other reporters. */
-enum { REPORTERS_TRACKED_MAX = 32 }; /* the least recently active one is replaced */
-bool reporter_limits_spend(struct suspicion_rate_limits *budgets, uint64_t reporter, bool is_first,
-                           uint64_t period_ns, uint64_t now_ns);
-void reporter_limits_deinit(struct suspicion_rate_limits *budgets);
 /* Adds the reporters of an update to this slot's suspicion. Returns true if any are new. */
 bool suspicion_add_reporters(struct node_state *state, uint32_t slot, const struct update *update);
+uint32_t suspicion_eligible_reporters(const struct node_state *state,
+                                      const struct suspicion *suspicion);
 /* Records the findings of a failed local probe. is_unreachable means that the suspect sends
  * messages but has answered no probe for a while, and is_port_closed that its host reports no
  * listening process. */
@@ -93,33 +82,12 @@ void suspicion_challenged(struct node_state *state, uint32_t slot);
 /* True if other members are also declaring this suspect dead at about this time. */
 bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot);
 
-/* One pass over all suspicions, to find those that have expired. */
-struct suspicion_scan {
-    uint64_t watermark_ns;
+struct suspicion_timeouts {
     uint64_t min_ns, max_ns; /* the bounds of the timeout */
     uint64_t exited_min_ns;  /* the minimum timeout for a process that has exited */
     uint64_t tolerated_ns;   /* the minimum that the application demands for any other, or 0 */
-    uint64_t next_ns;        /* when the next pass is due */
-    uint32_t failed_zone;    /* one with many firm suspicions, or NAME_NONE */
-    uint32_t id;             /* the next suspicion to evaluate */
-    bool is_watermark_wanted;
 };
-enum suspicion_action {
-    SUSPICION_NO_ACTION,
-    SUSPICION_FIRM,      /* notify the observer; returned once per suspicion */
-    SUSPICION_CHALLENGE, /* challenge the suspect; repeated until suspicion_challenged */
-    SUSPICION_EXPIRED,   /* declare the member dead */
-    SUSPICION_QUERY,     /* expired, but the member must be queried first */
-    SUSPICION_RECHECK    /* unconfirmed: probe the suspect and gossip the suspicion again */
-};
-/* Starts a pass. Returns false if none is due, or if this node is isolated and declares no deaths
- * before frozen_until_ns. Otherwise call suspicions_scan_next until it returns SUSPICION_NO_ACTION,
- * performing each action before the next call. */
-bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan,
-                           uint64_t watermark_ns, uint64_t frozen_until_ns);
-enum suspicion_action suspicions_scan_next(struct node_state *state, struct suspicion_scan *scan,
-                                           uint32_t *slot_out);
-uint64_t suspicions_deadline(const struct suspicions *suspicions);
+struct suspicion_timeouts suspicion_timeouts(const struct node_state *state);
 uint64_t suspicion_min_ns(const struct node_state *state);
 /* The maximum suspicion timeout in a cluster of this size. */
 uint64_t suspicion_max_ns(const struct node_state *state, uint32_t size);

@@ -4,6 +4,7 @@
 #include "membership/membership_internal.h"
 #include "membership/state/targets.h"
 #include "membership/state/isolation.h"
+#include "membership/state/reporter_limits.h"
 #include "membership/state/suspicion.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
