@@ -77,6 +77,7 @@ struct role {
     uint64_t deadline_ns;       /* virtual, TIME_NEVER = none */
     uint64_t armed_ns;          /* of the wake-up that is in the queue */
     uint64_t armed_number;
+    uint64_t watermark_ns; /* on the node's clock */
 };
 
 struct fault {

@@ -156,9 +156,19 @@ void scheduler_arm(struct host *host, enum host_role which, uint64_t deadline_ns
         sim_push(host->sim, deadline_ns, EVENT_WAKE_GOSSIP + (uint32_t)which, host->number, NULL);
 }
 
+/* Like the runtime, advances the receive watermark only for a role that has asked for it. */
+static void grant_watermark(struct host *host, struct role *role) {
+    const uint64_t watermark_ns = inbox_watermark_ns(host);
+    role->is_dirty |= watermark_ns > role->watermark_ns;
+    role->watermark_ns = watermark_ns;
+}
+
 static void arm_after_step(struct host *host, enum host_role which, struct node_timer timer,
                            uint64_t now_ns) {
     struct sim *sim = host->sim;
+    if (timer.wants_watermark) {
+        grant_watermark(host, &host->roles[which]);
+    }
     uint64_t virtual_ns = host_virtual_ns(host, node_timer_due_ns(timer, now_ns));
     scheduler_arm(host, which,
                   virtual_ns > sim->now_ns ? virtual_ns : sim->now_ns + SIM_STEP_MIN_NS);
@@ -195,7 +205,7 @@ static void step(struct host *host, enum host_role which) {
     struct sim *sim = host->sim;
     struct outbox outbox = network_outbox(host);
     uint64_t now_ns = host_node_ns(host, sim->now_ns);
-    uint64_t watermark_ns = inbox_watermark_ns(host);
+    uint64_t watermark_ns = host->roles[which].watermark_ns;
     host->roles[which].is_dirty = false;
     if (which == HOST_GOSSIP) {
         struct gossip_node *gossip = host->gossip;
