@@ -80,6 +80,11 @@ add_executable(bench_cluster
     cluster/routers.c cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons henge_static Threads::Threads)
+add_library(bench_slowed_clock OBJECT cluster/slowed_clock.c)
+target_link_libraries(bench_slowed_clock PUBLIC base Threads::Threads)
+target_link_options(bench_slowed_clock INTERFACE LINKER:--wrap=clock_gettime)
+target_sources(bench_cluster PRIVATE cluster/bootstrap.c cluster/clock_mode.c)
+target_link_libraries(bench_cluster PRIVATE bench_slowed_clock)
 # Like henged, it uses jemalloc unless a sanitizer replaces malloc.
 if(TARGET henge_jemalloc)
     target_compile_definitions(bench_cluster PRIVATE HENGE_BENCH_JEMALLOC)

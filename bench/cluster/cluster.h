@@ -11,7 +11,9 @@
  *     processes.c   a henged for each node
  *     watch.c       what the main thread does while it waits: events, agreement, samples
  *     machine.c     CPU and memory, as the kernel counts them
- *     phases.c      bootstrap, idle, flood, restart, kill, churn
+ *     clock_mode.c  --clock, which selects real time or slowed_clock.c
+ *     bootstrap.c   forms the cluster
+ *     phases.c      idle, flood, restart, kill, churn
  *     spread.c      update, crash, hint, join: when does each node hear of it?
  *     single.c      one more node in a process of its own (single_node.c)
  *     routers.c     two more nodes that give hints
@@ -23,6 +25,7 @@
 #ifndef BENCH_CLUSTER_CLUSTER_H
 #define BENCH_CLUSTER_CLUSTER_H
 
+#include "bench/cluster/clock_mode.h"
 #include "bench/common/report.h"
 #include "henge/henge.h"
 #include "bench/common/daemons.h"
@@ -32,7 +35,9 @@
 #include <stdint.h>
 
 enum {
-    PHASES = 10, /* after the bootstrap, in the order of cluster.c */
+    PHASES = 10,  /* after the bootstrap, in the order of cluster.c */
+    DRAIN_S = 15, /* until the gossip about a change has drained; at most --idle */
+    PHASE_SINGLE = 1,
     NODES_MAX = 10000,
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
@@ -53,6 +58,7 @@ struct options {
     bool has_processes;    /* every node is a henged */
     bool has_readers;      /* every node is read, so every node has a view and a ring */
     bool has_phase[PHASES];
+    enum clock_mode clock;
     bool is_json;
     const char *svg; /* NULL: no picture */
     struct henge_config config;
@@ -172,10 +178,17 @@ bool nodes_open(void);
 void nodes_close(void);
 /* Starts a node under the slot's name and former address, and joins. Blocks. */
 bool node_start(uint32_t slot);
+/* The same in two steps, of which the second does not wait for the join to complete. */
+bool node_start_alone(uint32_t slot);
+bool node_join_async(uint32_t slot);
 /* Ends a node: without a word, as a crash does, or with a leave. Blocks. */
 void node_stop(uint32_t slot, bool is_leaving);
 /* False: the node is down, or the crew is at it. */
 bool node_stats(uint32_t slot, struct henge_stats *stats_out);
+
+/* Adds `sign` times the ring version of each of the first `count` nodes. Call it twice to see how
+ * many rings each has published between two moments. */
+void add_ring_versions(double *versions, uint32_t count, double sign);
 
 /* Sums over nodes, those that have ended included. */
 struct totals {
@@ -188,6 +201,7 @@ struct totals {
 struct totals totals_now(void);
 /* What the runtimes of this process have allocated; quicker than all totals. */
 void totals_memory(double kib[HENGE_MEMORY_TAG_COUNT]);
+extern const char *const memory_tag_names[HENGE_MEMORY_TAG_COUNT];
 double memory_sum(const double kib[HENGE_MEMORY_TAG_COUNT]);
 
 /* watch.c */
@@ -223,7 +237,9 @@ void usage_end(struct usage *usage);
 enum agreement { MEMBERS, RINGS };
 bool wait_agreed(const char *what, enum agreement on);
 
-/* Rows of the table; a goal is an upper bound. Names are copied. */
+/* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
+ * time is marked as slowed, except by row_real, which is for CPU time and wall time. */
+void row_real(const char *name, double value, const char *unit);
 void row(const char *name, double value, const char *unit);
 void row_goal(const char *name, double value, const char *unit, double goal);
 void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal);

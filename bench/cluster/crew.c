@@ -16,10 +16,12 @@ static struct crew {
     bool has_failed;
 } crew = {.lock = PTHREAD_MUTEX_INITIALIZER, .wanted = PTHREAD_COND_INITIALIZER};
 
+/* The sleep is relative, because the clock may lag behind the kernel's: see slowed_clock.h. */
 static void sleep_until(uint64_t at_ns) {
-    const struct timespec at = {.tv_sec = (time_t)(at_ns / NS_PER_S),
-                                .tv_nsec = (long)(at_ns % NS_PER_S)};
-    while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &at, NULL) != 0) {
+    for (uint64_t now_ns = clock_monotonic_ns(); now_ns < at_ns; now_ns = clock_monotonic_ns()) {
+        const struct timespec left = {.tv_sec = (time_t)((at_ns - now_ns) / NS_PER_S),
+                                      .tv_nsec = (long)((at_ns - now_ns) % NS_PER_S)};
+        (void)nanosleep(&left, NULL);
     }
 }
 

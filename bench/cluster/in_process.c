@@ -1,5 +1,6 @@
 /* bench/cluster/in_process.c - nodes of runtimes in this process; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/slowed_clock.h"
 #ifdef HENGE_BENCH_JEMALLOC
 #include "henge/jemalloc.h"
 #endif
@@ -39,6 +40,7 @@ static void allocator_close(uint32_t number) {
 static bool runtime_open(uint32_t number) {
     char reason[HENGE_REASON_BYTES];
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .thread_hooks = &slowed_clock_hooks,
                                                   .allocator = allocator_open(number)};
     struct henge_config config = cluster.options.config;
     /* A runtime that has only the seed still needs as many streams. */

@@ -1,11 +1,15 @@
 /* bench/cluster/nodes.c - starts and stops nodes, in this process or as daemons, and sums their
  * statistics; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/slowed_clock.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 enum { SEEDS = 2, KIB_PER_GIB = 1 << 20, JOIN_TIMEOUT_MS = 60000, LEAVE_TIMEOUT_MS = 10000 };
+
+const char *const memory_tag_names[HENGE_MEMORY_TAG_COUNT] = {"core", "rings", "network", "members",
+                                                              "events"};
 
 static pthread_mutex_t ended_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct totals ended; /* counters of stopped nodes; under ended_lock */
@@ -62,10 +66,11 @@ bool nodes_open(void) {
     for (uint32_t slot = 0; slot < slots; slot++) {
         pthread_mutex_init(&cluster.nodes[slot].lock, NULL);
     }
-    return cluster.kind->open() && crew_open();
+    return clock_mode_open() && cluster.kind->open() && crew_open();
 }
 
 void nodes_close(void) {
+    slowed_clock_stop();
     if (cluster.nodes != NULL) {
         cluster.kind->close();
     }
@@ -74,7 +79,7 @@ void nodes_close(void) {
 }
 
 /* During the bootstrap all join through the first seed. Later either seed may be down. */
-static bool join(uint32_t slot) {
+static bool join(uint32_t slot, uint32_t timeout_ms) {
     char texts[SEEDS][HENGE_ADDRESS_TEXT_BYTES];
     const char *seeds[SEEDS];
     size_t count = 0;
@@ -88,20 +93,37 @@ static bool join(uint32_t slot) {
     if (count == 0) {
         return true; /* the first of all */
     }
-    const enum henge_status status = cluster.kind->join(slot, seeds, count, JOIN_TIMEOUT_MS);
+    const enum henge_status status = cluster.kind->join(slot, seeds, count, timeout_ms);
     if (status == HENGE_TIMEOUT) {
-        cluster.joins_late++; /* it keeps trying; wait_agreed checks that it succeeds */
+        /* The node keeps trying, and wait_agreed checks that it succeeds. */
+        cluster.joins_late += timeout_ms > 0;
         return true;
     }
     return status == HENGE_OK || complain("join of node", slot, henge_status_text(status));
 }
 
-static bool start(uint32_t slot) {
+static bool start_alone(uint32_t slot) {
     if (!cluster.kind->begin(slot)) {
         return false;
     }
     cluster.up++;
-    return join(slot);
+    return true;
+}
+
+static bool start(uint32_t slot) {
+    return start_alone(slot) && join(slot, JOIN_TIMEOUT_MS);
+}
+
+static bool join_async(uint32_t slot) {
+    return join(slot, 0);
+}
+
+bool node_start_alone(uint32_t slot) {
+    return descriptors_call(start_alone, slot);
+}
+
+bool node_join_async(uint32_t slot) {
+    return descriptors_call(join_async, slot);
 }
 
 bool node_start(uint32_t slot) {
@@ -156,6 +178,15 @@ bool node_stats(uint32_t slot, struct henge_stats *stats_out) {
     const bool is_there = self->is_up && cluster.kind->stats(slot, stats_out);
     pthread_mutex_unlock(&self->lock);
     return is_there;
+}
+
+void add_ring_versions(double *versions, uint32_t count, double sign) {
+    struct henge_stats stats;
+    for (uint32_t slot = 0; slot < count; slot++) {
+        if (node_stats(slot, &stats)) {
+            versions[slot] += sign * (double)stats.ring_version;
+        }
+    }
 }
 
 struct totals totals_now(void) {

@@ -28,6 +28,8 @@ static const char help[] =
     "                   and no --threads, one single-threaded runtime per CPU; more if\n"
     "                   their file descriptors would exceed the limit, and one for the seed\n"
     "                   if they have over 2500 nodes each)\n"
+    "  --clock CLOCK    real (the default); slowed, which waits while the CPUs are saturated;\n"
+    "                   or slowed-bootstrap, which continues in real time after the bootstrap\n"
     "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
     "                   flood (all; a cluster that outgrows the default members_max omits\n"
     "                   restart, kill and flood, which need many more CPUs)\n"
@@ -121,7 +123,19 @@ static bool take_phases(const char *list) {
 
 static const struct word {
     const char *name;
-    enum { NUMBER, SECONDS, DECIMAL, ON, OFF, TEXT, THREADS, PHASE_LIST, SETTING, HELP } kind;
+    enum {
+        NUMBER,
+        SECONDS,
+        DECIMAL,
+        ON,
+        OFF,
+        TEXT,
+        THREADS,
+        PHASE_LIST,
+        CLOCK,
+        SETTING,
+        HELP
+    } kind;
     void *value;
     uint32_t low, high;
 } words[] = {{"nodes", NUMBER, &cluster.options.nodes, 2, NODES_MAX},
@@ -142,6 +156,7 @@ static const struct word {
              {"svg", TEXT, &cluster.options.svg, 0, 0},
              {"threads", THREADS, NULL, 0, 0},
              {"phases", PHASE_LIST, NULL, 0, 0},
+             {"clock", CLOCK, NULL, 0, 0},
              {"set", SETTING, NULL, 0, 0},
              {"help", HELP, NULL, 0, 0}};
 enum { WORDS = sizeof(words) / sizeof(words[0]) };
@@ -196,6 +211,8 @@ static bool take(const struct word *word, const char *text) {
     case PHASE_LIST:
         has_phases = true;
         return take_phases(text);
+    case CLOCK:
+        return clock_mode_parse(text, &cluster.options.clock) || refuse(word->name, text);
     case SETTING:
         return take_pair(text);
     case HELP:
@@ -311,5 +328,6 @@ int options_parse(int count, char **arguments) {
         fputs(help, stderr);
         return 2;
     }
-    return check() && choose_runtimes() && scale_defaults() ? -1 : 2;
+    return check() && choose_runtimes() && scale_defaults() && clock_mode_check(has_phases) ? -1
+                                                                                            : 2;
 }

@@ -1,4 +1,4 @@
-/* bench/cluster/phases.c - the bootstrap, the idle cluster, false hints, mass failures and churn;
+/* bench/cluster/phases.c - the idle cluster, false hints, mass failures and churn;
  * see cluster.h. The opening comment of cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
@@ -7,77 +7,12 @@
 #include <unistd.h>
 
 enum {
-    SETTLE_S = 15, /* until the bootstrap's gossip has drained; at most --idle */
     KILL_ONE_IN = 10,
     CHURN_ONE_IN = 10, /* these come and go; the others stay */
     CHURN_DOWN = 8,    /* members that are down concurrently */
     TIDY_S = 7,        /* until unused ring tables have been freed */
     KIB = 1024
 };
-
-static const char *const tag_names[HENGE_MEMORY_TAG_COUNT] = {"core", "rings", "network", "members",
-                                                              "events"};
-
-/* `resident_kib`: before there was any node. */
-static void memory_rows(double resident_kib) {
-    const double nodes = cluster.options.nodes;
-    char name[ROW_NAME_BYTES];
-    wait_s(cluster.options.idle_s < SETTLE_S ? cluster.options.idle_s : SETTLE_S);
-    const struct totals totals = totals_now();
-    row_goal("memory per node, resident", (memory_kib(RESIDENT) - resident_kib) / nodes, "KiB",
-             cluster.kind->memory_goal_kib);
-    row("memory per node, resident at most", (memory_kib(RESIDENT_MOST) - resident_kib) / nodes,
-        "KiB");
-    if (cluster.options.has_processes) {
-        row("memory per node, its share of pages", memory_kib(SHARE) / nodes, "KiB");
-        row("memory per node, private", memory_kib(PRIVATE_DIRTY) / nodes, "KiB");
-    }
-    row("memory per node, of the runtimes", memory_sum(totals.memory_kib) / nodes, "KiB");
-    for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
-        snprintf(name, sizeof(name), "memory per node: of it, %s", tag_names[tag]);
-        row(name, totals.memory_kib[tag] / nodes, "KiB");
-    }
-}
-
-/* Adds `sign` times the ring version of each of the first `count` nodes: twice, to see how many
- * rings each has published between two moments. */
-static void add_ring_versions(double *versions, uint32_t count, double sign) {
-    struct henge_stats stats;
-    for (uint32_t slot = 0; slot < count; slot++) {
-        if (node_stats(slot, &stats)) {
-            versions[slot] += sign * (double)stats.ring_version;
-        }
-    }
-}
-
-bool bootstrap(void) {
-    const uint32_t nodes = cluster.options.nodes;
-    const double resident_kib = memory_kib(RESIDENT);
-    double *rings = calloc(nodes, sizeof(*rings));
-    struct usage usage = usage_begin();
-    phase_begin("bootstrap");
-    bool is_good = rings != NULL && node_start(0) && crew_run(node_start, 1, nodes - 1, 0);
-    const double joined_s = now_s();
-    is_good = is_good && wait_agreed("bootstrap", MEMBERS);
-    const double seen_s = now_s();
-    is_good = is_good && wait_agreed("rings of the bootstrap", RINGS);
-    if (is_good) {
-        usage_end(&usage);
-        cluster.is_whole = true;
-        row("bootstrap: last join done", joined_s - usage.begin_s, "s");
-        row_goal("bootstrap: all see all", seen_s - usage.begin_s, "s", 10);
-        row_goal("bootstrap: rings equal too", usage.seconds, "s", 10);
-        row("bootstrap: CPU", usage.cpu_s, "s");
-        row("bootstrap: false deaths", (double)usage.totals.verdicts, "in all");
-        row("bootstrap: packets per node", (double)usage.totals.packets_sent / nodes, "packets");
-        row("bootstrap: bytes sent per node", (double)usage.totals.bytes_sent / nodes / KIB, "KiB");
-        add_ring_versions(rings, nodes, 1);
-        row_samples("bootstrap: rings per node", rings, nodes, "rings", 20);
-        memory_rows(resident_kib);
-    }
-    free(rings);
-    return is_good;
-}
 
 /* Suspicions and deaths while no member has left, counted on every node that adopts them. */
 struct alarms {
@@ -151,7 +86,7 @@ void phase_flood(void) {
     struct alarms alarms = {0};
     phase_begin("flood");
     if (routers_open()) {
-        wait_s(idle_s < SETTLE_S ? idle_s : SETTLE_S);
+        wait_s(idle_s < DRAIN_S ? idle_s : DRAIN_S);
         const double bytes = all_bytes_sent(), begin_s = now_s();
         wait_s(idle_s);
         const double sent = all_bytes_sent() - bytes, idle_bytes_per_s = sent / (now_s() - begin_s);
@@ -211,7 +146,7 @@ void phase_restart(void) {
     row("restart of all: last join done", joined_s, "s");
     row("restart of all: all agree", usage.seconds, "s");
     row("restart of all: least that agreed", least_agreed * 100, "%");
-    row("restart of all: CPU", usage.cpu_s, "s");
+    row_real("restart of all: CPU", usage.cpu_s, "s");
     row("restart of all: verdicts", (double)usage.totals.verdicts, "in all");
 }
 
@@ -278,7 +213,7 @@ static void churn_memory_rows(double begin_s, double end_s) {
     const struct sample first = mean_of(begin_s, begin_s + quarter_s, &unused);
     const struct sample last = mean_of(end_s - quarter_s, end_s, &unused);
     for (int i = RESIDENT_KIB; i < (cluster.options.has_processes ? ALLOCATED_KIB : SAMPLED); i++) {
-        const char *part = i > ALLOCATED_KIB ? tag_names[i - ALLOCATED_TAG_KIB] : "";
+        const char *part = i > ALLOCATED_KIB ? memory_tag_names[i - ALLOCATED_TAG_KIB] : "";
         const char *what = i == RESIDENT_KIB    ? "resident"
                            : i == ALLOCATED_KIB ? "allocated"
                                                 : "of it, ";

@@ -1,6 +1,7 @@
 /* bench/cluster/routers.c - two more members, which stand for applications that have their own
  * connections and give hints. Each has a dedicated runtime in this process. See cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
 #include <errno.h>
 #include <netinet/in.h>
@@ -21,6 +22,8 @@ static struct router {
 static uint32_t connected_count;
 
 bool routers_open(void) {
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .thread_hooks = &slowed_clock_hooks};
     char reason[HENGE_REASON_BYTES], seed[HENGE_ADDRESS_TEXT_BYTES];
     henge_address_format(&cluster.nodes[0].address, seed);
     for (uint32_t i = 0; i < ROUTERS; i++) {
@@ -29,7 +32,7 @@ bool routers_open(void) {
         snprintf(config.bind, sizeof(config.bind), "127.0.2.1:0");
         enum henge_status status = henge_config_set(&config, "join", seed, reason, sizeof(reason));
         if (status == HENGE_OK) {
-            status = henge_open(&config, NULL, JOIN_TIMEOUT_MS, &routers[i].node, reason,
+            status = henge_open(&config, &options, JOIN_TIMEOUT_MS, &routers[i].node, reason,
                                 sizeof(reason));
         }
         if (status != HENGE_OK && status != HENGE_TIMEOUT) {

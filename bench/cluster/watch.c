@@ -1,6 +1,7 @@
 /* bench/cluster/watch.c - what the main thread does while it waits: it reads events, checks whether
  * all nodes agree, and samples the timeline. Also collects the rows of the table. See cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,8 +19,8 @@ static struct {
 
 static struct {
     size_t capacity;
-    uint64_t taken_ns, cpu_ns;
-    double shown_s;
+    uint64_t taken_ns, shown_ns; /* in real time, so that progress shows while the clock waits */
+    uint64_t cpu_ns;
 } sampling;
 
 static uint64_t begin_ns; /* of the run */
@@ -28,7 +29,8 @@ static char row_names[ROWS_MAX][ROW_NAME_BYTES];
 static size_t rows_count;
 
 void watch_open(void) {
-    begin_ns = sampling.taken_ns = clock_monotonic_ns();
+    begin_ns = clock_monotonic_ns();
+    sampling.taken_ns = sampling.shown_ns = real_clock_ns();
     sampling.cpu_ns = cpu_ns();
     cluster.is_terminal = isatty(STDERR_FILENO) == 1;
 }
@@ -194,12 +196,12 @@ static void keep(const struct sample *sample) {
 
 /* A terminal shows every sample in one line, and a log gets a new line periodically. */
 static void show_progress(const struct sample *sample) {
-    if (!cluster.is_terminal && sample->at_s - sampling.shown_s < PROGRESS_S) {
+    if (!cluster.is_terminal && sampling.taken_ns - sampling.shown_ns < PROGRESS_S * NS_PER_S) {
         return;
     }
-    sampling.shown_s = sample->at_s;
-    fprintf(stderr, "%s%7.1f s  %-12s %5.0f up, %5.1f %% agree, CPU %3.0f %%, %.0f MiB%s",
-            cluster.is_terminal ? "\r" : "", sample->at_s,
+    sampling.shown_ns = sampling.taken_ns;
+    fprintf(stderr, "%s%7.1f %s  %-12s %5.0f up, %5.1f %% agree, CPU %3.0f %%, %.0f MiB%s",
+            cluster.is_terminal ? "\r" : "", sample->at_s, clock_mode_unit("s"),
             cluster.phase_names[cluster.phases_count - 1], sample->values[UP],
             sample->values[AGREED] * 100, sample->values[CPU] * 100,
             sample->values[RESIDENT_KIB] / 1024, cluster.is_terminal ? "\033[K" : "\n");
@@ -225,7 +227,7 @@ static void take_sample(uint64_t now_ns) {
 /* sample_ms 0: no samples. */
 static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     daemon_sleep_ms(pause_ms);
-    const uint64_t now_ns = clock_monotonic_ns();
+    const uint64_t now_ns = real_clock_ns();
     if (listener.hear != NULL && now_ns - listener.heard_ns >= HEAR_MS * NS_PER_MS) {
         listener.heard_ns = now_ns;
         hear_all();
@@ -290,12 +292,14 @@ void usage_end(struct usage *usage) {
 void phase_begin(const char *name) {
     cluster.phase_begins_s[cluster.phases_count] = now_s();
     cluster.phase_names[cluster.phases_count++] = name;
-    fprintf(stderr, "%s%7.1f s  %s\n", cluster.is_terminal ? "\r\033[K" : "", now_s(), name);
+    fprintf(stderr, "%s%7.1f %s  %s\n", cluster.is_terminal ? "\r\033[K" : "", now_s(),
+            clock_mode_unit("s"), name);
 }
 
 /* The table. */
 
-void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal) {
+static void row_add(const char *name, double *samples, size_t count, const char *unit,
+                    double goal) {
     if (count == 0 || rows_count == ROWS_MAX) {
         return;
     }
@@ -305,6 +309,16 @@ void row_samples(const char *name, double *samples, size_t count, const char *un
         .name = row_names[rows_count], .n = cluster.options.nodes, .unit = unit, .goal = goal};
     report_set_samples(next, samples, count);
     rows_count++;
+}
+
+/* A goal for a time applies only to real time. */
+void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal) {
+    const char *marked = clock_mode_unit(unit);
+    row_add(name, samples, count, marked, marked == unit ? goal : 0);
+}
+
+void row_real(const char *name, double value, const char *unit) {
+    row_add(name, &value, 1, unit, 0);
 }
 
 void row_goal(const char *name, double value, const char *unit, double goal) {
