@@ -101,6 +101,8 @@ def form(plan: Plan, builds: list[str]) -> list[Member]:
                      "--zone", f"z{member.number % plan.zones}", "--profile", plan.profile,
                      *(["--join", f"{members[0].host}:{PORT}"] if member.number else []),
                      env=os.environ | secrets)
+        # One at a time, since a join burst can overload a small machine.
+        until(lambda: not member.owners() and f"{member.name} has not started")
     for member in members:
         until(lambda: len(member.owners()) < plan.nodes and f"{member.name} lacks members")
         member.follower.start()

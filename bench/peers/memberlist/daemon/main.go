@@ -13,6 +13,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -63,6 +65,10 @@ func main() {
 	config.BindAddr = address.Addr().String()
 	config.BindPort = int(address.Port())
 	config.SecretKey = must(hex.DecodeString(os.Getenv("HENGE_KEY")))
+	// A hundred processes share a few CPUs. These save CPU time without changing the protocol.
+	config.EnableCompression = false
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(400)
 	config.Events = events
 	config.Alive = events
 	list := must(memberlist.Create(config))
