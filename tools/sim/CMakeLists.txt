@@ -25,7 +25,7 @@ target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 add_library(reach STATIC impact/reach.c)
 target_link_libraries(reach PUBLIC base)
 add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
-    impact/impact_report.c impact/impact_rings.c impact/key_shares.c)
+    impact/impact_report.c impact/impact_rings.c impact/impact_snapshot.c impact/key_shares.c)
 target_link_libraries(impact PUBLIC reach m PkgConfig::JANSSON)
 
 # Scenarios, runs and reports, on top of the engine and the checkers.
@@ -40,11 +40,11 @@ add_custom_command(OUTPUT ${catalog}
     COMMENT "Writing the catalog of scenarios")
 add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
     scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
-    scenario/swarm_correlated.c
+    scenario/swarm_correlated.c command_scenario.c report/detection.c
     report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 
-add_executable(henge_sim command.c command_scenario.c henge_sim.c signals.c)
+add_executable(henge_sim command.c henge_sim.c signals.c)
 set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 target_compile_definitions(henge_sim PRIVATE HENGE_VERSION="${PROJECT_VERSION}")

@@ -3,6 +3,7 @@
  *     impact.c           time, changes of the faults, and the result
  *     impact_rings.c     rings, disagreement and moved keys
  *     impact_flags.c     flags, and lookups without an owner
+ *     impact_snapshot.c  the current state, for timelines
  *     impact_absences.c  deaths and absences */
 #ifndef TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
 #define TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H

@@ -38,9 +38,8 @@ static void set(json_t *object, const char *key, uint64_t value) {
     json_object_set_new(object, key, json_integer((json_int_t)value));
 }
 
-static void set_counts(json_t *object, const struct run_result *result) {
-    const struct checkers_counts *counts = &result->counts;
-    const struct figures *figures = &result->figures;
+void report_detection_json(json_t *object, const struct checkers_counts *counts,
+                           const struct figures *figures) {
     set(object, "verdicts", counts->verdicts);
     set(object, "false_positives", counts->false_positives);
     set(object, "false_positives_healthy", counts->false_positives_healthy);
@@ -53,6 +52,16 @@ static void set_counts(json_t *object, const struct run_result *result) {
     set(object, "undetected", figures->undetected);
     set(object, "updates", figures->updates);
     set(object, "undelivered", figures->undelivered);
+    json_object_set_new(object, "detect_ms", spread_json(&figures->detect));
+    json_object_set_new(object, "detect_first_ms", spread_json(&figures->detect_first));
+    json_object_set_new(object, "detect_all_ms", spread_json(&figures->detect_all));
+    json_object_set_new(object, "flag_all_ms", spread_json(&figures->flag_all));
+    json_object_set_new(object, "outage_ms", spread_json(&figures->outage));
+    json_object_set_new(object, "outage_first_ms", spread_json(&figures->outage_first));
+    json_object_set_new(object, "dissemination_ms", spread_json(&figures->dissemination));
+}
+
+static void set_counts(json_t *object, const struct figures *figures) {
     json_object_set_new(object, "update_bytes",
                         figures->update_bytes == UINT64_MAX
                             ? json_null()
@@ -128,14 +137,8 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     json_object_set_new(object, "converged_ms",
                         result->is_converged ? json_integer((json_int_t)result->converged_ms)
                                              : json_null());
-    set_counts(object, result);
-    json_object_set_new(object, "detect_ms", spread_json(&figures->detect));
-    json_object_set_new(object, "detect_first_ms", spread_json(&figures->detect_first));
-    json_object_set_new(object, "detect_all_ms", spread_json(&figures->detect_all));
-    json_object_set_new(object, "flag_all_ms", spread_json(&figures->flag_all));
-    json_object_set_new(object, "outage_ms", spread_json(&figures->outage));
-    json_object_set_new(object, "outage_first_ms", spread_json(&figures->outage_first));
-    json_object_set_new(object, "dissemination_ms", spread_json(&figures->dissemination));
+    report_detection_json(object, &result->counts, figures);
+    set_counts(object, figures);
     json_object_set_new(object, "broadcasts", broadcasts_json(result, settings->hosts));
     json_object_set_new(object, "topology",
                         settings->topology_stores > 0 ? topology_json(figures) : json_null());
@@ -210,9 +213,8 @@ static void text_topology(const struct figures *figures, uint32_t nodes, FILE *o
     row(out, "nodes behind the last epoch", topology->behind);
 }
 
-static void text_results(const struct run_result *result, FILE *out) {
-    const struct figures *figures = &result->figures;
-    const struct checkers_counts *counts = &result->counts;
+void report_detection_text(const struct checkers_counts *counts, const struct figures *figures,
+                           FILE *out) {
     row(out, "false positives (FP)", counts->false_positives);
     row(out, "among healthy nodes (FP-)", counts->false_positives_healthy);
     row(out, "faulty nodes declared dead", counts->verdicts_about_faulty);
@@ -234,6 +236,9 @@ static void text_results(const struct run_result *result, FILE *out) {
         }
         row(out, "never delivered (update, node)", figures->undelivered);
     }
+}
+
+static void text_results(const struct figures *figures, FILE *out) {
     row(out, "ring versions, max (healthy node)", figures->ring_versions_max);
     if (figures->ring_versions_max_faulty > 0) {
         row(out, "ring versions, max (faulty node)", figures->ring_versions_max_faulty);
@@ -272,7 +277,8 @@ void report_text(const struct report_head *head, const struct run_result *result
     if (result->liveness_unjudged != NULL) {
         fprintf(out, "  liveness: not evaluated: %s\n", result->liveness_unjudged);
     }
-    text_results(result, out);
+    report_detection_text(&result->counts, &result->figures, out);
+    text_results(&result->figures, out);
     text_broadcasts(result, settings->hosts, out);
     if (settings->topology_stores > 0) {
         text_topology(&result->figures, settings->hosts, out);

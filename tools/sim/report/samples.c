@@ -20,3 +20,15 @@ void samples_sort(struct samples *samples) {
         qsort(samples->values, samples->count, sizeof(*samples->values), by_value);
     }
 }
+
+struct spread samples_spread(struct samples *samples) {
+    size_t count = samples->count;
+    if (count == 0) {
+        return (struct spread){UINT64_MAX, UINT64_MAX, UINT64_MAX, 0};
+    }
+    samples_sort(samples);
+    /* Nearest rank. */
+    return (struct spread){samples->values[(count - 1) / 2],
+                           samples->values[(count * 99 + 99) / 100 - 1], samples->values[count - 1],
+                           count};
+}

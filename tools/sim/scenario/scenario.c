@@ -333,5 +333,6 @@ bool scenario_complete(struct scenario *scenario) {
             (scenario->count - added) * sizeof(*scenario->actions));
     memcpy(scenario->actions, starts, added * sizeof(*starts));
     scenario->is_booting = true;
+    scenario->has_implicit_starts = true;
     return true;
 }

@@ -49,10 +49,11 @@ enum scenario_fixed {
 
 struct scenario {
     struct sim_settings settings;
-    uint64_t duration_ns; /* 0: not said */
-    uint64_t mark_ns;     /* measuring starts here */
-    bool is_settling;     /* at the end: everything is healed, liveness is demanded in time */
-    bool is_booting;      /* only actions start hosts; otherwise all join through host 0 */
+    uint64_t duration_ns;     /* 0: not said */
+    uint64_t mark_ns;         /* measuring starts here */
+    bool is_settling;         /* at the end: everything is healed, liveness is demanded in time */
+    bool is_booting;          /* only actions start hosts; otherwise all join through host 0 */
+    bool has_implicit_starts; /* scenario_complete has added the starts at time 0 */
     struct sim_action *actions;
     size_t count, capacity;
     /* While it is read. */
@@ -128,6 +129,7 @@ bool scenario_is_host_word(const char *word);
 
 /* scenario_verbs.c: one line of what happens, its "at" read already. */
 bool scenario_verb(struct scenario *scenario, uint64_t at_ns, char **words, uint32_t count);
+const char *scenario_verb_name(uint8_t kind);
 /* The verb of an action, with its amount in the form that is read back. */
 void scenario_verb_write(const struct sim_action *action, FILE *out);
 

@@ -61,6 +61,10 @@ static uint8_t kind_named(const char *name) {
     return kind;
 }
 
+const char *scenario_verb_name(uint8_t kind) {
+    return verbs[kind].name;
+}
+
 static bool joins(uint8_t kind) {
     return kind == SIM_START || kind == SIM_RESTART || kind == SIM_JOIN;
 }
