@@ -50,8 +50,10 @@
     X(COUNTER, packets_received, counter_get(&io->packets_received), \
       "Datagrams and stream frames received.") \
     X(COUNTER, packets_sent, counter_get(&io->packets_sent), "Datagrams sent.") \
-    X(COUNTER, bytes_received, counter_get(&io->bytes_received), "Bytes received.") \
-    X(COUNTER, bytes_sent, counter_get(&io->bytes_sent), "Bytes sent.") \
+    X(COUNTER, bytes_received, counter_get(&io->bytes_received), \
+      "Membership bytes received, in datagrams and streams.") \
+    X(COUNTER, bytes_sent, counter_get(&io->bytes_sent), \
+      "Membership bytes sent, in datagrams and streams.") \
     X(COUNTER, packets_forged, unauthenticated_count(io), "Packets that failed authentication.") \
     X(COUNTER, packets_malformed, \
       members.malformed + detector.malformed + counter_get(&node->keys_malformed), \

@@ -316,6 +316,13 @@ static void on_endpoint_closed(void *context, uint32_t endpoint) {
     role->endpoints[endpoint] = (struct io_endpoint){0};
 }
 
+static void on_bytes_sent(void *context, uint32_t endpoint, uint32_t bytes) {
+    struct henge_node *node = node_of(context, endpoint);
+    if (node != NULL) {
+        counter_add(&node->io.bytes_sent, bytes);
+    }
+}
+
 static void on_stream_payload_done(void *context, uint32_t endpoint, uint8_t channel,
                                    uint64_t stream_payload_token) {
     struct io_role *role = context;
@@ -368,6 +375,7 @@ struct stream_sink io_stream_sink(struct io_role *role) {
         .admits = admits,
         .on_frame = on_frame,
         .on_forged = on_forged,
+        .on_bytes_sent = on_bytes_sent,
         .on_stream_payload_done = on_stream_payload_done,
         .on_stream_ended = on_stream_ended,
         .sender_of = sender_of,

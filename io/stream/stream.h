@@ -47,6 +47,8 @@ struct stream_sink {
     /* A frame is not authentic, or replies to another request. The stream is closed afterwards. */
     void (*on_forged)(void *context, uint32_t endpoint, const struct henge_address *peer,
                       enum seal_refusal refusal);
+    /* The transport has written this many bytes of a stream. May be NULL. */
+    void (*on_bytes_sent)(void *context, uint32_t endpoint, uint32_t bytes);
     /* The payload lent to stream_request or stream_answer is no longer in use. */
     void (*on_stream_payload_done)(void *context, uint32_t endpoint, uint8_t channel,
                                    uint64_t payload_token);

@@ -322,6 +322,9 @@ void stream_hub_read(struct stream_hub *hub, uint32_t id, int32_t bytes) {
 
 void stream_hub_written(struct stream_hub *hub, uint32_t id, int32_t bytes) {
     struct hub_stream *stream = find(hub, id);
+    if (stream != NULL && bytes > 0 && hub->sink.on_bytes_sent != NULL) {
+        hub->sink.on_bytes_sent(hub->sink.context, stream->endpoint, (uint32_t)bytes);
+    }
     if (stream == NULL || stream->state != HUB_OPEN) {
         return;
     }
