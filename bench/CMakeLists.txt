@@ -72,14 +72,25 @@ if(URING_FOUND) # these compare henge with plain liburing
     set(uring_benchmarks net messages)
 endif()
 henge_bench(messenger/fanout LINK henge_static)
-# It uses only the public API, and talks to daemons as the henge command does.
+# Its phases use only the public API, and it talks to daemons as the henge command does.
 add_executable(bench_cluster
     cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/routers.c cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE
-    bench_report control_client tools_common daemons henge_static Threads::Threads)
+    bench_report control_client tools_common daemons runtime Threads::Threads)
+# Scenarios hook into the library at link time, so that the library itself has no fault injection.
+target_sources(bench_cluster PRIVATE
+    cluster/scenario/calls.c cluster/scenario/faults.c cluster/scenario/injector.c
+    cluster/scenario/injector_datagrams.c cluster/scenario/injector_streams.c
+    cluster/scenario/observer.c cluster/scenario/outside.c cluster/scenario/plan.c
+    cluster/scenario/recorder.c cluster/scenario/report.c cluster/scenario/runner.c
+    cluster/scenario/site.c)
+target_link_libraries(bench_cluster PRIVATE sim_runs)
+set(hooked transport_create proactor_stream_socket role_loop_begin node_halves_create gossip_node_step)
+list(TRANSFORM hooked PREPEND LINKER:--wrap=)
+target_link_options(bench_cluster PRIVATE ${hooked})
 add_library(bench_slowed_clock OBJECT cluster/slowed_clock.c)
 target_link_libraries(bench_slowed_clock PUBLIC base Threads::Threads)
 target_link_options(bench_slowed_clock INTERFACE LINKER:--wrap=clock_gettime)

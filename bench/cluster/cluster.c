@@ -1,7 +1,7 @@
 /* bench/cluster/cluster.c - what do N full nodes cost, and how fast do they learn of a change?
  *
  * N nodes run in this process, each with a UDP and a TCP port on 127.0.1.x, an identity and a view
- * that is read. Packets are real and encrypted. Only the API in include/henge is used.
+ * that is read. Packets are real and encrypted. The phases use only the API in include/henge.
  *
  * Reading the results. `nodes` is N. A single measurement has no spread; crashes, joins and leaves
  * are repeated, and show quartiles. CPU time is this process's, without the measuring thread.
@@ -57,6 +57,7 @@
  *
  * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/scenario/runner.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -66,6 +67,18 @@ static void (*const phases[PHASES])(void) = {phase_idle, phase_single,  phase_up
                                              phase_join, phase_restart, phase_kill,   phase_churn,
                                              phase_hint, phase_flood};
 
+static bool run_phases(void) {
+    if (!bootstrap() || !loss_begin() || !busy_begin()) {
+        return false;
+    }
+    for (size_t i = 0; i < PHASES; i++) {
+        if (cluster.options.has_phase[i]) {
+            phases[i]();
+        }
+    }
+    return true;
+}
+
 static bool run(void) {
     const struct options *options = &cluster.options;
     const uint32_t processes_count = options->has_processes ? options->nodes : 1;
@@ -74,13 +87,8 @@ static bool run(void) {
     row("setting: threads of each", options->config.threads, "");
     row("setting: packets lost", options->loss_percent, "%");
     row("setting: busy processes", options->busy, "");
-    if (!bootstrap() || !loss_begin() || !busy_begin()) {
+    if (!(options->scenario != NULL ? scenario_run(&local_site) : run_phases())) {
         return false;
-    }
-    for (size_t i = 0; i < PHASES; i++) {
-        if (options->has_phase[i]) {
-            phases[i]();
-        }
     }
     const struct totals totals = totals_now();
     row("dropped: queue of the socket full", (double)totals.packets_dropped_kernel, "packets");

@@ -19,6 +19,7 @@
  *     routers.c     two more nodes that give hints
  *     loss.c        lost packets
  *     busy.c        other programs that take CPU time
+ *     scenario/     --scenario, which replaces the phases
  *     svg.c         the run as a picture
  *
  * The main thread runs the phases and watches; the crew makes the calls that block. */
@@ -42,7 +43,7 @@ enum {
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
     BUSY_MAX = 256,
-    ROWS_MAX = 128,
+    ROWS_MAX = 192,
     ROW_NAME_BYTES = 48,
     TURNS_MAX = 16, /* of the phases crash and join */
     SPARE = 16,     /* nodes beyond N that may join */
@@ -60,7 +61,11 @@ struct options {
     bool has_phase[PHASES];
     enum clock_mode clock;
     bool is_json;
-    const char *svg; /* NULL: no picture */
+    const char *svg;      /* NULL: no picture */
+    const char *scenario; /* NULL: run the phases */
+    uint32_t seed;        /* 0: the scenario's */
+    uint32_t outside;
+    const char *outside_dir;
     struct henge_config config;
     char flags[FLAGS_MAX][FLAG_BYTES]; /* what was set in it, as henged takes it */
     uint32_t flags_count;
@@ -236,6 +241,7 @@ void usage_end(struct usage *usage);
  * publish.window_ms. False, with a complaint, if it takes longer than limit_s. */
 enum agreement { MEMBERS, RINGS };
 bool wait_agreed(const char *what, enum agreement on);
+bool nodes_agree(enum agreement on); /* without waiting; the crew must be done */
 
 /* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
  * time is marked as slowed, except by row_real, which is for CPU time and wall time. */
@@ -282,7 +288,7 @@ bool busy_begin(void);
 bool svg_write(const char *path);
 
 /* machine.c */
-enum memory {
+enum memory_metric {
     RESIDENT,
     RESIDENT_MOST,
     RESIDENT_EXACT, /* counted page by page, which takes longer */
@@ -290,9 +296,9 @@ enum memory {
     PRIVATE_CLEAN,
     SHARE /* a page that n processes have counts as 1/n */
 };
-double process_memory_kib(pid_t pid, enum memory what);
+double process_memory_kib(pid_t pid, enum memory_metric what);
 /* Of all processes that hold nodes. */
-double memory_kib(enum memory what);
+double memory_kib(enum memory_metric what);
 /* CPU of the nodes so far, those that have ended included, without the main thread, which only
  * measures; and of their live threads of this name. */
 uint64_t cpu_ns(void);

@@ -1,5 +1,6 @@
 /* bench/cluster/in_process.c - nodes of runtimes in this process; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/slowed_clock.h"
 #ifdef HENGE_BENCH_JEMALLOC
 #include "henge/jemalloc.h"
@@ -103,6 +104,7 @@ static bool begin(uint32_t slot) {
     struct henge_node *node;
     struct henge_reader *reader = NULL;
     node_name(slot, config.name);
+    plan_configure(slot, &config);
     snprintf(config.bind, sizeof(config.bind), "%s", node_bind(slot, bind));
     enum henge_status status =
         henge_node_create(runtimes[runtime_of(slot)], &config, &node, reason, sizeof(reason));

@@ -36,7 +36,7 @@ static char *text_after(const char *word, const char *path, char line[LINE_BYTES
     return is_found ? line + length : line;
 }
 
-double process_memory_kib(pid_t pid, enum memory what) {
+double process_memory_kib(pid_t pid, enum memory_metric what) {
     static const struct {
         const char *file, *word;
     } sources[] = {[RESIDENT] = {"status", "VmRSS:"},
@@ -50,7 +50,7 @@ double process_memory_kib(pid_t pid, enum memory what) {
     return strtod(text_after(sources[what].word, path, line), NULL);
 }
 
-double memory_kib(enum memory what) {
+double memory_kib(enum memory_metric what) {
     double sum = 0;
     for (uint32_t i = 0; i < processes_count(); i++) {
         sum += process_memory_kib(process_at(i), what);

@@ -1,5 +1,6 @@
 /* bench/cluster/options.c - the command line of bench_cluster; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/scenario/plan.h"
 #include <getopt.h>
 #include <sched.h>
 #include <stdio.h>
@@ -33,6 +34,13 @@ static const char help[] =
     "  --phases LIST    any of idle,single,update,crash,join,restart,kill,churn,hint,\n"
     "                   flood (all; a cluster that outgrows the default members_max omits\n"
     "                   restart, kill and flood, which need many more CPUs)\n"
+    "  --scenario NAME  run a scenario of the simulator instead of the phases: a file, or a\n"
+    "                   name from henge sim --list. It also sets the default for --nodes\n"
+    "  --var NAME=VALUE override a variable of the scenario\n"
+    "  --seed S         seed for the scenario's random choices of hosts (the scenario's)\n"
+    "  --outside N      wait until N of your own processes have joined, 0..1000 (0), and then\n"
+    "                   start the scenario\n"
+    "  --outside-dir D  directory in which to write their settings and key (henge-bench)\n"
     "  --idle S         duration of the idle phase, and of each part of the flood phase, in\n"
     "                   seconds, 1..86400 (30)\n"
     "  --updates N      updates in the update phase, 1..1000 (10)\n"
@@ -52,11 +60,19 @@ static const char help[] =
     "  --help           show this help\n";
 
 static bool has_threads; /* --threads or --set threads was given */
-static bool has_members_max, has_phases;
+static bool has_members_max, has_phases, has_nodes;
 
 static bool refuse(const char *name, const char *text) {
     fprintf(stderr, "henge bench cluster: --%s: invalid value '%s'; see --help\n", name, text);
     return false;
+}
+
+static int format_flag(char flag[FLAG_BYTES], const char *name, const char *value) {
+    const int length = snprintf(flag, FLAG_BYTES, "--%s=%s", name, value);
+    for (char *at = flag; *at != '='; at++) {
+        *at = *at == '.' || *at == '_' ? '-' : *at;
+    }
+    return length;
 }
 
 /* Keeps the setting as a flag of henged: "--probe-period-ms=200". */
@@ -65,11 +81,7 @@ static bool add_flag(const char *name, const char *value) {
     if (options->flags_count == FLAGS_MAX) {
         return refuse("set", "(too many settings)");
     }
-    char *flag = options->flags[options->flags_count++];
-    const int length = snprintf(flag, FLAG_BYTES, "--%s=%s", name, value);
-    for (char *at = flag; *at != '='; at++) {
-        *at = *at == '.' || *at == '_' ? '-' : *at;
-    }
+    const int length = format_flag(options->flags[options->flags_count++], name, value);
     return length < FLAG_BYTES || refuse("set", value);
 }
 
@@ -134,6 +146,7 @@ static const struct word {
         PHASE_LIST,
         CLOCK,
         SETTING,
+        VARIABLE,
         HELP
     } kind;
     void *value;
@@ -158,6 +171,11 @@ static const struct word {
              {"phases", PHASE_LIST, NULL, 0, 0},
              {"clock", CLOCK, NULL, 0, 0},
              {"set", SETTING, NULL, 0, 0},
+             {"scenario", TEXT, &cluster.options.scenario, 0, 0},
+             {"var", VARIABLE, NULL, 0, 0},
+             {"seed", NUMBER, &cluster.options.seed, 1, UINT32_MAX},
+             {"outside", NUMBER, &cluster.options.outside, 0, PROCESSES_MAX},
+             {"outside-dir", TEXT, &cluster.options.outside_dir, 0, 0},
              {"help", HELP, NULL, 0, 0}};
 enum { WORDS = sizeof(words) / sizeof(words[0]) };
 
@@ -194,6 +212,7 @@ static bool take_decimal(const struct word *word, const char *text) {
 static bool take(const struct word *word, const char *text) {
     switch (word->kind) {
     case NUMBER:
+        has_nodes |= word->value == &cluster.options.nodes;
         return take_number(word, text);
     case SECONDS:
         return take_seconds(word, text);
@@ -215,6 +234,8 @@ static bool take(const struct word *word, const char *text) {
         return clock_mode_parse(text, &cluster.options.clock) || refuse(word->name, text);
     case SETTING:
         return take_pair(text);
+    case VARIABLE:
+        return plan_add_variable(text) || refuse(word->name, text);
     case HELP:
         break;
     }
@@ -229,11 +250,37 @@ static bool set_defaults(void) {
                                        .changes = 3,
                                        .restart_s = 60,
                                        .churn_s = 60,
+                                       .outside_dir = "henge-bench",
                                        .has_readers = true};
     memset(cluster.options.has_phase, true, sizeof(cluster.options.has_phase));
     henge_config_init(&cluster.options.config, HENGE_PRESET_LAN);
     return take_setting("key", key) && take_setting("ring_salt", salt) &&
            take_setting("label", "bench");
+}
+
+/* As in the simulator, --set overrides the scenario. */
+static bool take_scenario_setting(const char *name, const char *value) {
+    char prefix[FLAG_BYTES];
+    const size_t length = (size_t)format_flag(prefix, name, "");
+    for (uint32_t i = 0; i < cluster.options.flags_count; i++) {
+        if (strncmp(cluster.options.flags[i], prefix, length) == 0) {
+            return true;
+        }
+    }
+    return take_setting(name, value);
+}
+
+static bool load_scenario(void) {
+    struct options *options = &cluster.options;
+    if (options->scenario != NULL) {
+        if (has_phases || options->has_processes || options->churn_per_s > 0) {
+            fail("--scenario", "cannot be combined with --phases, --churn or --processes");
+            return false;
+        }
+        memset(options->has_phase, 0, sizeof(options->has_phase));
+        has_phases = true;
+    }
+    return plan_load(has_nodes, take_scenario_setting);
 }
 
 /* Some options exclude each other. */
@@ -288,7 +335,8 @@ static bool scale_defaults(void) {
         const double ratio = (double)options->nodes / LIMIT_NODES;
         options->limit_s = ratio > 1 ? (uint32_t)(LIMIT_S * ratio * ratio) : LIMIT_S;
     }
-    if (has_members_max || options->config.members_max >= options->nodes + SPARE) {
+    if (has_members_max ||
+        options->config.members_max >= options->nodes + options->outside + SPARE) {
         return true;
     }
     if (!has_phases) {
@@ -326,6 +374,9 @@ int options_parse(int count, char **arguments) {
     }
     if (optind < count) {
         fputs(help, stderr);
+        return 2;
+    }
+    if (!load_scenario()) {
         return 2;
     }
     return check() && choose_runtimes() && scale_defaults() && clock_mode_check(has_phases) ? -1

@@ -136,7 +136,7 @@ static bool node_view_get(uint32_t slot, struct node_view *view_out) {
 
 /* Called every few milliseconds, so the common answer, no, must be cheap: the node that differed
  * last is checked first. The thread pool is idle, so no node starts during the call. */
-static bool are_agreed(enum agreement on) {
+bool nodes_agree(enum agreement on) {
     static uint32_t cursor; /* the last node that differed */
     struct node_view first = {0, 0}, own;
     uint32_t asked = 0, slot = cursor;
@@ -256,7 +256,7 @@ void wait_s(double seconds) {
 
 bool wait_agreed(const char *what, enum agreement on) {
     const double until_s = now_s() + cluster.options.limit_s;
-    while (!are_agreed(on)) {
+    while (!nodes_agree(on)) {
         if (now_s() > until_s) {
             fprintf(stderr,
                     "henge bench cluster: %s: not converged after %u s; only %.1f %% of "

@@ -1,0 +1,15 @@
+/* bench/cluster/scenario/outside.h - lets the user's own processes join before a scenario starts.
+ *
+ * Main thread only. Both functions do nothing without --outside, and fail the run if they return
+ * false. */
+#ifndef BENCH_CLUSTER_SCENARIO_OUTSIDE_H
+#define BENCH_CLUSTER_SCENARIO_OUTSIDE_H
+
+#include <stdbool.h>
+
+/* Creates the directory before the bootstrap, so that a wrong path fails early. */
+bool outside_prepare(void);
+/* Writes the key file and a configuration file, and waits until all nodes see the new members. */
+bool outside_wait(void);
+
+#endif

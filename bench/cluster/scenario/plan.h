@@ -1,0 +1,34 @@
+/* bench/cluster/scenario/plan.h - the scenario that the command line asks for.
+ *
+ * It is loaded before any thread starts, and is constant afterwards, so any thread may read it. */
+#ifndef BENCH_CLUSTER_SCENARIO_PLAN_H
+#define BENCH_CLUSTER_SCENARIO_PLAN_H
+
+#include "henge/config.h"
+#include <stdbool.h>
+#include <stddef.h>
+
+struct scenario; /* tools/sim/scenario/scenario.h */
+
+/* Takes a --var NAME=VALUE. Returns false if it is malformed, or there are too many. */
+bool plan_add_variable(const char *pair);
+/* Loads options.scenario, if any, and sets options.nodes unless it is fixed. Passes each of the
+ * scenario's node settings to `set`. Returns false, with the reason on stderr, if the scenario is
+ * invalid or needs the simulator. */
+bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value));
+
+/* Returns NULL without a scenario. */
+const struct scenario *plan_scenario(void);
+/* Returns true if the scenario starts from a formed cluster, and false if it starts the nodes. */
+bool plan_needs_bootstrap(void);
+/* Sets the zone and weight of a host's node. Does nothing without a scenario. */
+void plan_configure(uint32_t host, struct henge_config *config);
+bool plan_is_owner(uint32_t host);
+/* Writes the set of all owners (member_set.h). */
+void plan_owners(uint64_t *set_out);
+/* Returns SIM_NOBODY for a member that is not one of the scenario's hosts. */
+uint32_t plan_host_named(const char *name);
+/* The benchmark's clock, in the unit of scenarios. */
+uint64_t plan_now_ns(void);
+
+#endif

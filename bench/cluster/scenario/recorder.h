@@ -1,0 +1,32 @@
+/* bench/cluster/scenario/recorder.h - feeds the simulator's measurements from real nodes.
+ *
+ * It judges observations by the fault table, so pass it all earlier ones before changing that.
+ * Each input takes effect at the time of the last recorder_advance. Main thread only. */
+#ifndef BENCH_CLUSTER_SCENARIO_RECORDER_H
+#define BENCH_CLUSTER_SCENARIO_RECORDER_H
+
+#include "bench/cluster/scenario/site.h"
+#include "tools/sim/report/measures.h"
+
+struct recording {
+    struct checkers_counts counts; /* only the verdicts */
+    struct figures figures;        /* only the fields of detection.h, and the impact */
+    uint64_t overflows;
+};
+
+void recorder_open(void);
+void recorder_close(struct recording *recording_out);
+
+/* Ignores a time in the past. */
+void recorder_advance(uint64_t now_ns);
+void recorder_mark(void);
+/* An action is about to take effect, or a fault is about to end. */
+void recorder_action(const struct sim_action *action, bool is_end);
+/* These commands have been applied to the fault table. */
+void recorder_applied(const struct site_command *commands, size_t count);
+void recorder_observe(const struct observation *observation);
+
+bool recorder_considers_alive(uint32_t host, uint32_t subject);
+struct impact_snapshot recorder_snapshot(void);
+
+#endif

@@ -1,0 +1,147 @@
+/* bench/cluster/scenario/report.c - see report.h. */
+#include "bench/cluster/scenario/report.h"
+#include "bench/cluster/cluster.h"
+#include "bench/cluster/scenario/plan.h"
+#include "tools/sim/impact/impact_report.h"
+#include "tools/sim/report/report.h"
+#include "tools/sim/scenario/scenario.h"
+#include <inttypes.h>
+#include <string.h>
+
+static struct {
+    uint64_t begin_ns;
+    json_t *actions, *timeline, *report;
+    struct impact_snapshot last;
+    uint32_t repeats; /* of `last` */
+} results;
+
+static double seconds(uint64_t ns) {
+    const uint64_t ms = ns / NS_PER_MS;
+    return (double)ms / 1000;
+}
+
+void scenario_report_open(void) {
+    results.begin_ns = plan_now_ns();
+    results.actions = json_array();
+    results.timeline = json_array();
+}
+
+/* The parser splits a line into one action per range of hosts, which this merges again. */
+void scenario_report_action(const struct sim_action *action, bool is_end, uint64_t now_ns) {
+    static struct {
+        uint64_t at_ns;
+        uint8_t kind;
+        bool is_end;
+        bool has_host[NODES_MAX];
+        json_t *count;
+    } entry;
+    if (entry.at_ns != now_ns || entry.kind != action->kind || entry.is_end != is_end) {
+        entry.at_ns = now_ns;
+        entry.kind = action->kind;
+        entry.is_end = is_end;
+        entry.count = json_integer(0);
+        memset(entry.has_host, 0, sizeof(entry.has_host));
+        json_array_append_new(results.actions,
+                              json_pack("{s:f, s:s, s:b, s:o}", "at_s", seconds(now_ns), "action",
+                                        scenario_verb_name(action->kind), "is_end", is_end, "hosts",
+                                        entry.count));
+    }
+    for (uint32_t i = 0; i < action->who.count; i++) {
+        bool *has_host = &entry.has_host[action->who.first + i * action->who.step];
+        json_integer_set(entry.count, json_integer_value(entry.count) + !*has_host);
+        *has_host = true;
+    }
+}
+
+/* Keeps only the first and the last of consecutive equal points. */
+void scenario_report_snapshot(const struct impact_snapshot *snapshot, uint64_t now_ns) {
+    const bool is_same = memcmp(snapshot, &results.last, sizeof(*snapshot)) == 0;
+    const double agreement =
+        snapshot->observers > 0 ? (double)snapshot->agreeing / snapshot->observers : 1;
+    results.repeats = is_same ? results.repeats + 1 : 1;
+    results.last = *snapshot;
+    if (results.repeats > 2) {
+        json_array_remove(results.timeline, json_array_size(results.timeline) - 1);
+    }
+    json_array_append_new(results.timeline,
+                          json_pack("{s:f, s:i, s:i, s:i, s:f}", "at_s", seconds(now_ns), "flagged",
+                                    (int)snapshot->flagged, "flagged_reachable",
+                                    (int)snapshot->flagged_reachable, "rings", (int)snapshot->rings,
+                                    "agreement", agreement));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the report is three levels deep */
+static void add_rows(const char *prefix, const char *separator, json_t *object,
+                     void (*add)(const char *name, double value, const char *unit)) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(object, key, value) {
+        char name[ROW_NAME_BYTES];
+        if (snprintf(name, sizeof(name), "%s%s%s", prefix, separator, key) >= ROW_NAME_BYTES) {
+            fail(name, "the name is too long for a row");
+        } else if (json_is_object(value)) {
+            add_rows(name, ".", value, add);
+        } else if (json_is_number(value) && strcmp(key, "count") != 0) {
+            add(name, json_number_value(value), strstr(name, "_ms") != NULL ? "ms" : "");
+        }
+    }
+}
+
+void scenario_rows(json_t *report, void (*add)(const char *name, double value, const char *unit)) {
+    add_rows("scenario", ": ", report, add);
+}
+
+json_t *scenario_json(void) {
+    return results.report;
+}
+
+static json_t *describe_run(void) {
+    const struct scenario *scenario = plan_scenario();
+    json_t *variables = json_object();
+    for (uint32_t i = 0; i < scenario->variables_count; i++) {
+        json_object_set_new(variables, scenario->variables[i].name,
+                            json_string(scenario->variables[i].value));
+    }
+    return json_pack("{s:o?, s:I, s:i, s:o, s:f, s:f, s:O, s:O}", "scenario",
+                     json_string(cluster.options.scenario), "seed",
+                     (json_int_t)scenario->settings.seed, "nodes", (int)scenario->settings.hosts,
+                     "variables", variables, "begin_s", seconds(results.begin_ns), "mark_s",
+                     seconds(results.begin_ns + scenario->mark_ns), "actions", results.actions,
+                     "timeline", results.timeline);
+}
+
+static void add_json(const struct recording *recording) {
+    json_t *report = json_object();
+    json_t *run = describe_run();
+    report_detection_json(report, &recording->counts, &recording->figures);
+    json_object_set_new(report, "impact", impact_json(&recording->figures.impact));
+    scenario_rows(report, row);
+    json_object_set_new(run, "time_unit", json_string(clock_mode_unit("s")));
+    json_object_update(run, report);
+    json_decref(report);
+    results.report = run;
+}
+
+static void print_text(const struct recording *recording) {
+    const struct sim_settings *settings = &plan_scenario()->settings;
+    fputs(cluster.is_terminal ? "\r\033[K" : "", stderr);
+    printf("%s: %" PRIu32 " real nodes, seed %" PRIu64 "\n", cluster.options.scenario,
+           settings->hosts, settings->seed);
+    if (cluster.options.clock == CLOCK_MODE_SLOWED) {
+        puts("  all times are on the slowed clock, and are not real time");
+    }
+    report_detection_text(&recording->counts, &recording->figures, stdout);
+    impact_print(&recording->figures.impact, stdout);
+    putchar('\n');
+}
+
+void scenario_report_close(const struct recording *recording) {
+    row("dropped: too many delayed", (double)recording->overflows, "packets");
+    if (cluster.options.is_json) {
+        add_json(recording);
+    } else {
+        print_text(recording);
+    }
+    json_decref(results.actions);
+    json_decref(results.timeline);
+}
