@@ -215,10 +215,23 @@ static bool recovers(const struct trial *trial) {
     return failures == 0 && managed_converge();
 }
 
+/* No failover is promised while the only coordinator hangs or is behind a firewall. */
+static bool has_other_coordinator(const struct member *victim) {
+    bool has_any = false;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        has_any |= i != victim->index && set_has(operator_staying(), i) &&
+                   model_has_store(&world.members[i]);
+    }
+    return has_any;
+}
+
 bool gray_check(void) {
     struct trial trial = {.kind = (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS)};
     if (!prepare(&trial)) {
         return failures == 0;
+    }
+    if (trial.kind == GRAY_APPLICATION_HANGS && !has_other_coordinator(trial.victim)) {
+        return true;
     }
     if (trial.kind == GRAY_REACHES_ONE && set_count(operator_staying()) == 3) {
         trial.kind = GRAY_LINK_CUT; /* among three members, that is the same fault */
@@ -250,16 +263,6 @@ static void await_lasting_service(const struct trial *trial) {
         await_service(trial, FAILOVER_MS);
     } while (++rounds < world.stores_used);
     check_steady_service(trial, FAILOVER_MS);
-}
-
-/* No failover is promised while the only coordinator is behind a firewall. */
-static bool has_other_coordinator(const struct member *victim) {
-    bool has_any = false;
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        has_any |= i != victim->index && set_has(operator_staying(), i) &&
-                   model_has_store(&world.members[i]);
-    }
-    return has_any;
 }
 
 static void add_second_fault(const struct trial *trial, enum second_fault fault) {
