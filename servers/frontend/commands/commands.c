@@ -32,6 +32,11 @@ static void run_ping(struct session *session, const struct command *command) {
     }
 }
 
+/* It reports the same clock as in a script. */
+static void run_time(struct session *session, const struct command *command) {
+    keys_start_as_block(session, NULL, 0, command);
+}
+
 static void run_dbsize(struct session *session, const struct command *command) {
     const struct engine *engine = &session->clients->engine;
     (void)command;
@@ -118,7 +123,8 @@ static void run_quit(struct session *session, const struct command *command) {
 enum {
     RUNS_IN_TRANSACTION = SIGNATURE_FLAGS_END, /* instead of being queued */
     NO_AUTH = 2 * RUNS_IN_TRANSACTION,
-    SCRIPT = 2 * NO_AUTH
+    SCRIPT = 2 * NO_AUTH,
+    READ_ONLY = 2 * SCRIPT
 };
 
 static void run_command(struct session *session, const struct command *command);
@@ -130,6 +136,8 @@ static const struct definition {
 } definitions[] = {
     {{"evalsha", 3, ANY, SCRIPT | RUNS_IN_TRANSACTION}, scripts_evalsha},
     {{"eval", 3, ANY, SCRIPT | RUNS_IN_TRANSACTION}, scripts_eval},
+    {{"evalsha_ro", 3, ANY, SCRIPT | READ_ONLY | RUNS_IN_TRANSACTION}, scripts_evalsha},
+    {{"eval_ro", 3, ANY, SCRIPT | READ_ONLY | RUNS_IN_TRANSACTION}, scripts_eval},
     {{"multi", 1, ANY, RUNS_IN_TRANSACTION}, transactions_multi},
     {{"exec", 1, 1, RUNS_IN_TRANSACTION}, transactions_exec},
     {{"discard", 1, 1, RUNS_IN_TRANSACTION}, transactions_discard},
@@ -143,6 +151,7 @@ static const struct definition {
     {{"export", 2, ANY, 0}, scans_export},
     {{"ping", 1, 2, 0}, run_ping},
     {{"echo", 2, 2, 0}, run_echo},
+    {{"time", 1, 1, 0}, run_time},
     {{"dbsize", 1, 1, 0}, run_dbsize},
     {{"info", 1, ANY, 0}, run_info},
     {{"primary", 2, 2, 0}, run_primary},
@@ -191,18 +200,23 @@ static const struct signature *commands_at(size_t index) {
                                         : &definitions[index - key_commands_count()].signature;
 }
 
+/* Returns 0 if there is none. Clients know where the keys of EVAL are, but not those of EVAL_RO. */
+static int first_key_of(const struct signature *signature) {
+    return (signature->flags & READ_ONLY) != 0 ? 3 : is_on_keys(signature);
+}
+
 /* Writes the name, the arity, the flags, the first and last key, the step between keys, and four
  * lists that may be empty. */
 static void write_definition(struct buffer *out, const struct signature *signature) {
-    const bool has_key = is_on_keys(signature);
-    const char *flags = !has_key                          ? "*0"
-                        : (signature->flags & READS) != 0 ? "*1\r\n+readonly"
-                                                          : "*1\r\n+write";
+    const int first_key = first_key_of(signature);
+    const char *flags = (signature->flags & (READS | READ_ONLY)) != 0 ? "*1\r\n+readonly"
+                        : (signature->flags & WRITES) != 0            ? "*1\r\n+write"
+                                                                      : "*0";
     char text[128];
     snprintf(text, sizeof(text), ":%s%zu\r\n%s\r\n:%d\r\n:%d\r\n:%d\r\n*0\r\n*0\r\n*0\r\n*0",
-             signature->least == signature->most ? "" : "-", signature->least, flags, has_key,
-             (signature->flags & MANY_KEYS) != 0 ? -1 : has_key,
-             has_key ? (int)signature_key_step(signature) : 0);
+             signature->least == signature->most ? "" : "-", signature->least, flags, first_key,
+             (signature->flags & MANY_KEYS) != 0 ? -1 : first_key,
+             first_key > 0 ? (int)signature_key_step(signature) : 0);
     resp_write_number(out, '*', 10);
     resp_write_string(out, signature->name);
     resp_write_text(out, text);

@@ -21,12 +21,20 @@ const struct slice *scripts_key(const struct command *command) {
                                                                        : NULL;
 }
 
+/* The flag no-writes does not count, because an older primary ignores it. */
+static bool is_read_only(const struct command *command) {
+    const struct slice name = command->arguments[0];
+    return resp_is_word(name, "eval_ro") || resp_is_word(name, "evalsha_ro");
+}
+
 /* An EVALSHA whose script is unknown is queued too, and fails when its turn comes. */
 static void submit(struct session *session, const struct command *command) {
+    const struct slice name = command->arguments[0];
+    const bool writes = !is_read_only(command);
     if (session->transaction.state == QUEUING) {
-        transactions_queue_script(session, scripts_key(command), command);
-    } else if (resp_is_word(command->arguments[0], "eval")) {
-        keys_start_as_block(session, scripts_key(command), 0, command);
+        transactions_queue_script(session, scripts_key(command), writes, command);
+    } else if (resp_is_word(name, "eval") || resp_is_word(name, "eval_ro")) {
+        keys_start_as_block(session, scripts_key(command), writes ? 0 : BLOCK_ONLY_READS, command);
     } else {
         session_reply(session, NO_SCRIPT_ERROR);
     }
@@ -34,7 +42,8 @@ static void submit(struct session *session, const struct command *command) {
 
 static void submit_as_eval(struct session *session, const struct command *command,
                            const struct buffer *source) {
-    command->arguments[0] = (struct slice){"eval", strlen("eval")};
+    const char *name = is_read_only(command) ? "eval_ro" : "eval";
+    command->arguments[0] = (struct slice){name, strlen(name)};
     command->arguments[1] = (struct slice){buffer_bytes(source), buffer_size(source)};
     submit(session, command);
 }

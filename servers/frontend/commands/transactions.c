@@ -77,9 +77,9 @@ void transactions_queue(struct session *session, const struct signature *signatu
     append(session, command);
 }
 
-void transactions_queue_script(struct session *session, const struct slice *key,
+void transactions_queue_script(struct session *session, const struct slice *key, bool writes,
                                const struct command *command) {
-    session->transaction.writes = true;
+    session->transaction.writes |= writes;
     if (key != NULL) {
         note_key(&session->transaction, *key);
     }

@@ -20,7 +20,7 @@ void transactions_unwatch(struct session *session, const struct command *command
 /* These reply with QUEUED. `key` is NULL if the script has none. */
 void transactions_queue(struct session *session, const struct signature *signature,
                         const struct command *command);
-void transactions_queue_script(struct session *session, const struct slice *key,
+void transactions_queue_script(struct session *session, const struct slice *key, bool writes,
                                const struct command *command);
 /* Call it after replying with an error, which fails the block if there is one. */
 void transactions_note_error(struct session *session);

@@ -153,12 +153,6 @@ static const char *read_source(lua_State *lua, void *context, size_t *size_out) 
 }
 
 static void compile(lua_State *lua, struct slice source) {
-    static const char shebang[] = "#!lua"; /* its flags have no meaning here */
-    if (source.size >= strlen(shebang) && memcmp(source.bytes, shebang, strlen(shebang)) == 0) {
-        while (source.size > 0 && source.bytes[0] != '\n') {
-            source = (struct slice){source.bytes + 1, source.size - 1};
-        }
-    }
     /* Lua does not verify bytecode, which could therefore access any memory. */
     if (source.size > 0 && source.bytes[0] == LUA_SIGNATURE[0]) {
         sandbox_fail(lua, "-ERR a script must be source code, not bytecode; nothing was changed");

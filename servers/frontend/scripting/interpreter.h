@@ -20,6 +20,6 @@ struct script_call {
 
 /* Returns the error for all scripts if this build cannot run them, and otherwise NULL. */
 const char *interpreter_refusal(void);
-/* Like script_run, for a script that is allowed. */
+/* Like script_run, for a script that is allowed, without its "#!lua" line. */
 const char *interpreter_run(const struct script_call *call, struct buffer *reply);
 #endif

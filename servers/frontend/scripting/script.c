@@ -25,9 +25,34 @@ const char *script_refusal(size_t source_size) {
     return interpreter_refusal();
 }
 
+/* Returns the line without its end. It is empty if the script has none. */
+static struct slice shebang_of(struct slice source) {
+    static const char start[] = "#!lua";
+    if (source.size < strlen(start) || memcmp(source.bytes, start, strlen(start)) != 0) {
+        return (struct slice){source.bytes, 0};
+    }
+    const char *end = memchr(source.bytes, '\n', source.size);
+    return (struct slice){source.bytes, end != NULL ? (size_t)(end - source.bytes) : source.size};
+}
+
+enum script_access script_declared_access(struct slice source) {
+    static const char flag[] = "no-writes";
+    const struct slice line = shebang_of(source);
+    if (line.size == 0) {
+        return SCRIPT_UNDECLARED;
+    }
+    return memmem(line.bytes, line.size, flag, strlen(flag)) != NULL ? SCRIPT_NO_WRITES
+                                                                     : SCRIPT_MAY_WRITE;
+}
+
 const char *script_run(const struct script_call *call, struct buffer *reply) {
     const char *refusal = script_refusal(call->source.size);
-    return refusal != NULL ? refusal : interpreter_run(call, reply);
+    const size_t skipped = shebang_of(call->source).size;
+    struct script_call body = *call;
+    if (skipped > 0) {
+        body.source = (struct slice){call->source.bytes + skipped, call->source.size - skipped};
+    }
+    return refusal != NULL ? refusal : interpreter_run(&body, reply);
 }
 
 bool script_check(struct slice source, struct buffer *error) {

@@ -20,5 +20,9 @@ bool script_check(struct slice source, struct buffer *error);
 /* Returns the error for any script of this size, or NULL if it is allowed. */
 const char *script_refusal(size_t source_size);
 
+/* What a first line such as "#!lua flags=no-writes" declares. Other flags have no meaning here. */
+enum script_access { SCRIPT_UNDECLARED, SCRIPT_MAY_WRITE, SCRIPT_NO_WRITES };
+enum script_access script_declared_access(struct slice source);
+
 void script_configure(bool is_enabled); /* for the process; call it before any thread starts */
 #endif

@@ -15,6 +15,7 @@ struct block {
     struct draft *draft; /* NULL if it has no key */
     uint64_t now_ms;     /* without a draft; 0: unknown */
     bool hides_key;      /* from the running script: see block_run_locally */
+    bool is_read_only;   /* the running script is */
     bool needs_time;     /* which is unknown */
     uint32_t seed;
     bool is_resp3;
@@ -113,6 +114,10 @@ static const char *run_on_key(const struct block *block, const struct key_comman
         signature_write_mismatch(&definition->signature, out);
         return NULL;
     }
+    if (block->is_read_only && (definition->signature.flags & WRITES) != 0) {
+        resp_write_text(out, "-ERR Write commands are not allowed from read-only scripts.");
+        return NULL;
+    }
     const char *failure = check_keys(block, &definition->signature, command);
     if (failure != NULL) {
         return failure;
@@ -165,7 +170,7 @@ static const char *run_plain(struct block *block, const struct command *command,
 }
 
 bool block_supports(struct slice name) {
-    return resp_is_word(name, "ping") || resp_is_word(name, "echo");
+    return resp_is_word(name, "ping") || resp_is_word(name, "echo") || resp_is_word(name, "time");
 }
 
 /* --- Scripts --- */
@@ -213,7 +218,12 @@ static const char *run_script(struct block *block, const struct command *command
                                .is_resp3 = block->is_resp3,
                                .execute = run_for_script,
                                .context = block};
+    const bool is_eval_ro = resp_is_word(command->arguments[0], "eval_ro");
+    const enum script_access access = script_declared_access(call.source);
     const char *error = block_parse_key_count(command, &call.key_count);
+    if (error == NULL && is_eval_ro && access == SCRIPT_MAY_WRITE) {
+        error = "-ERR a read-only command needs flags=no-writes in the script's #!lua line";
+    }
     if (error != NULL) {
         resp_write_text(out, error);
         return NULL;
@@ -221,18 +231,21 @@ static const char *run_script(struct block *block, const struct command *command
     call.argument_count = command->count - 3 - call.key_count;
     block->hides_key =
         call.key_count == 0 && block->draft != NULL && block->draft->update->key_bytes == 0;
+    block->is_read_only = is_eval_ro || access == SCRIPT_NO_WRITES;
     const char *failure = script_run(&call, out);
-    block->hides_key = false;
+    block->hides_key = block->is_read_only = false;
     return failure;
 }
 
 /* --- The block --- */
 static const char *run_command(struct block *block, const struct command *command,
                                struct buffer *out) {
-    if (command->count >= 3 && resp_is_word(command->arguments[0], "eval")) {
+    const struct slice name = command->arguments[0];
+    if (command->count >= 3 && (resp_is_word(name, "eval") || resp_is_word(name, "eval_ro"))) {
         return run_script(block, command, out);
     }
-    if (resp_is_word(command->arguments[0], "evalsha")) { /* a known script is sent as EVAL */
+    /* A known script is sent with its source. */
+    if (resp_is_word(name, "evalsha") || resp_is_word(name, "evalsha_ro")) {
         resp_write_text(out, NO_SCRIPT_ERROR);
         return NULL;
     }

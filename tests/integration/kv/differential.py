@@ -49,6 +49,7 @@ STRING_SCRIPTS = [f"local s, p, n = ARGV[1], ARGV[2], tonumber(ARGV[3]) {body}" 
     "local t = {s:byte(1, -1)} table.sort(t) return {table.remove(t, n), unpack(t, n)}",
     "local t = {s:byte(1, -1)} table.insert(t, n, 0) table.insert(t, 1) return t",
     "local t = {s:byte(1, -1)} table.sort(t, function(a, b) return a > b end) return t")]
+SHEBANGS = [""] * 5 + ["#!lua\n", "#!lua flags=no-writes\n", "#!lua flags=allow-oom,no-writes\n"]
 KEY_SCRIPTS = [
     "return {1, 2.9, -2.9, 'x', true, false, {3, {}}, nil, 4}", "return 2^63", "return", "return (",
     "return {KEYS, ARGV}", "return {ok = 'fine'}", "return {err = 'BAD thing'}", "error('x')",
@@ -129,7 +130,8 @@ class Generator(random.Random):
             lambda: ["setbit", key, self.position(), self.choice([0, 1, 1, 2, "x"])],
             lambda: ["bitcount", key, self.position(), self.position(),
                      self.choice(["bit", "BYTE", "what"])][:self.randint(2, 5)],
-            lambda: self.choice([["ping"], ["ping", self.value()], ["echo", self.value()]]),
+            lambda: self.choice([["ping"], ["ping", self.value()], ["echo", self.value()],
+                                 ["time"]]),
         ])()
 
     def command(self):
@@ -146,8 +148,9 @@ class Generator(random.Random):
 
     def script(self):
         if self.random() < 0.4:
-            return ["eval", self.choice(KEY_SCRIPTS), self.choice([1] * 9 + [3, -1, "x"]),
-                    self.key(), self.value()]
+            return [self.choice(["eval", "eval", "eval_ro"]),
+                    self.choice(SHEBANGS) + self.choice(KEY_SCRIPTS),
+                    self.choice([1] * 9 + [3, -1, "x"]), self.key(), self.value()]
         pattern = "".join([self.choice(["", "", "^"]),
                            *self.choices(LUA_PATTERN_PARTS, k=self.randint(0, 4)),
                            self.choice(["", "", "$"])])
@@ -166,8 +169,8 @@ class Generator(random.Random):
         key, commands = self.block()
         if kind < 0.85:
             words = [word for command in commands for word in (len(command), *command)]
-            return [([*self.choice([["eval", RELAY], ["evalsha", RELAY_SHA]]), 1, key, *words],
-                     commands)]
+            name, script = self.choice([("eval", RELAY), ("evalsha", RELAY_SHA)])
+            return [([name + self.choice(["", "", "_ro"]), script, 1, key, *words], commands)]
         commands += self.choice([[]] * 8 + [[["get"]], [["eval", KEY_SCRIPTS[-1], 1, key, 1]]])
         return [(["multi"], None), *((command, None) for command in commands),
                 (self.choice([["exec"]] * 9 + [["discard"]]), commands)]
@@ -217,6 +220,10 @@ def agree(command, parts, ours, theirs, lag_ms):
         return all(agree(part, None, *replies, lag_ms)
                    for part, *replies in zip(parts, ours[1], theirs[1]))
     name = command[0]
+    if name == "time" and ours[0] == theirs[0] == b"*":
+        mine, other = (int(seconds) * 1000 + int(micros) / 1000
+                       for (_, seconds), (_, micros) in (ours[1], theirs[1]))
+        return abs(mine - other) <= lag_ms + 2
     if ours != theirs and name.endswith(("ttl", "time")) and ours[0] == theirs[0] == b":":
         mine, other = int(ours[1]), int(theirs[1])
         is_exact = other < 0 or (name.endswith("time") and other in (*FIXED_MS, *FIXED_S))

@@ -73,6 +73,22 @@ def one_key(client):
     expect(client, ("GETDEL k", "changed"))
 
 
+def read_only(client):
+    read, flag = "return redis.call('get', KEYS[1])", "#!lua flags=allow-oom,no-writes\n"
+    client("set", "k", "kept")
+    for name, source in (("eval_ro", WRITE), ("eval", flag + WRITE),
+                         ("evalsha_ro", client("script", "load", WRITE)),
+                         ("eval_ro", "#!lua\n" + read)):
+        assert "read-only" in client(name, source, 1, "k"), (name, source)
+    assert client("eval_ro", flag + read, 1, "k") == "kept"
+    assert client("evalsha_ro", sha_of(flag + read), 1, "k") == "kept"
+    denied, unknown, written, (seconds, _) = block(
+        client, ["eval_ro", WRITE, 1, "k"], "EVALSHA_RO 0 0", "APPEND k !", "TIME")
+    assert "read-only" in denied and "NOSCRIPT" in unknown and written == 5
+    assert abs(int(client("time")[0]) - int(seconds)) < 3600
+    assert client("eval", "#!lua\n-- no-writes\nreturn redis.call('del', KEYS[1])", 1, "k") == 1
+
+
 def contention(cluster):
     """Each script and block reads and writes, so any interleaving would repeat a number."""
     def count(member):
@@ -140,6 +156,7 @@ def commands(program, directory):
         for member in cluster.members[:2]:
             strings(member.ask)
             one_key(member.ask)
+            read_only(member.ask)
         contention(cluster)
         pipelined_blocks(cluster.members[2].ask)
         sweeps(cluster)
