@@ -8,7 +8,7 @@ add_custom_target(bench_commit
 
 add_library(bench_report STATIC common/report.c)
 target_include_directories(bench_report PRIVATE ${HENGE_COMMIT_DIR})
-target_link_libraries(bench_report PUBLIC base)
+target_link_libraries(bench_report PUBLIC base PkgConfig::JANSSON)
 add_dependencies(bench_report bench_commit)
 
 # Real daemons, for the integration tests and the benchmarks.
@@ -77,7 +77,12 @@ add_executable(bench_cluster
     cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
     cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
-    cluster/routers.c cluster/svg.c cluster/watch.c)
+    cluster/routers.c cluster/rows.c cluster/saturation.c cluster/watch.c
+    cluster/results/chart.c cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
+    cluster/results/curves.c cluster/results/output.c cluster/results/page.c
+    cluster/results/record.c cluster/results/request.c cluster/results/results.c
+    cluster/results/simulate.c cluster/results/sweep.c cluster/results/table.c
+    cluster/results/timeline.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons runtime Threads::Threads)
 # Scenarios hook into the library at link time, so that the library itself has no fault injection.

@@ -48,7 +48,7 @@ bool clock_mode_check(bool has_selected_phases) {
         return refuse("--phases single", not_shared, CLOCK_MODE_SLOWED_BOOTSTRAP);
     }
     if (options->has_phase[PHASE_SINGLE]) {
-        fprintf(stderr, "henge bench cluster: omitting the phase single, because %s\n", not_shared);
+        phase_skip("single", not_shared);
         options->has_phase[PHASE_SINGLE] = false;
     }
     return true;

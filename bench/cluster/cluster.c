@@ -57,10 +57,13 @@
  *
  * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
+#include "base/clock.h"
+#include "bench/cluster/results/commands.h"
+#include "bench/cluster/results/output.h"
+#include "bench/cluster/results/record.h"
+#include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/runner.h"
-#include <errno.h>
 #include <stdio.h>
-#include <string.h>
 
 /* In the order of the names that --phases accepts. */
 static void (*const phases[PHASES])(void) = {phase_idle, phase_single,  phase_update, phase_crash,
@@ -90,6 +93,7 @@ static bool run(void) {
     if (!(options->scenario != NULL ? scenario_run(&local_site) : run_phases())) {
         return false;
     }
+    phase_end();
     const struct totals totals = totals_now();
     row("dropped: queue of the socket full", (double)totals.packets_dropped_kernel, "packets");
     row("dropped: receive buffers taken", (double)totals.packets_dropped_quota, "packets");
@@ -100,14 +104,14 @@ static bool run(void) {
     return true;
 }
 
-/* Checked before the run, which may take half an hour. */
-static bool is_writable(const char *path) {
-    FILE *file = path != NULL ? fopen(path, "a") : NULL;
-    if (path != NULL && file == NULL) {
-        fail(path, strerror(errno));
-        return false;
+static int run_without_nodes(void) {
+    if (results_request.is_comparing) {
+        return command_compare();
     }
-    return file == NULL || fclose(file) == 0;
+    if (results_request.is_reading) {
+        return command_read();
+    }
+    return request_is_sweep() ? command_sweep() : command_simulate();
 }
 
 int main(int count, char **arguments) {
@@ -115,8 +119,15 @@ int main(int count, char **arguments) {
     if (code >= 0) {
         return code;
     }
-    if (!is_writable(cluster.options.svg)) {
+    if (!output_check()) {
         return 1;
+    }
+    cluster.started_ms = clock_wall_ms();
+    if (!request_starts_nodes()) {
+        return run_without_nodes();
+    }
+    if (results_request.is_dry_run) {
+        return loss_prepare() && nodes_check() ? 0 : 1;
     }
     watch_open();
     if (!loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {
@@ -125,12 +136,8 @@ int main(int count, char **arguments) {
     if (cluster.is_terminal) {
         fputs("\r\033[K", stderr);
     }
-    rows_print();
-    if (fflush(stdout) != 0) {
-        fail("cannot write the table", strerror(errno));
-    }
-    if (cluster.options.svg != NULL && !svg_write(cluster.options.svg)) {
-        fail(cluster.options.svg, "cannot be written");
+    if (!record_finish()) {
+        cluster.has_failed = true;
     }
     nodes_close();
     return cluster.has_failed ? 1 : 0;

@@ -20,7 +20,9 @@
  *     loss.c        lost packets
  *     busy.c        other programs that take CPU time
  *     scenario/     --scenario, which replaces the phases
- *     svg.c         the run as a picture
+ *     saturation.c  detects that the CPUs limit the run
+ *     rows.c        collects the measurements
+ *     results/      sweeps, comparisons and the output formats
  *
  * The main thread runs the phases and watches; the crew makes the calls that block. */
 #ifndef BENCH_CLUSTER_CLUSTER_H
@@ -39,6 +41,8 @@ enum {
     PHASES = 10,  /* after the bootstrap, in the order of cluster.c */
     DRAIN_S = 15, /* until the gossip about a change has drained; at most --idle */
     PHASE_SINGLE = 1,
+    PHASE_CHURN = 7,
+    PROGRESS_S = 10, /* between progress lines in a log */
     NODES_MAX = 10000,
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
@@ -60,8 +64,6 @@ struct options {
     bool has_readers;      /* every node is read, so every node has a view and a ring */
     bool has_phase[PHASES];
     enum clock_mode clock;
-    bool is_json;
-    const char *svg;      /* NULL: no picture */
     const char *scenario; /* NULL: run the phases */
     uint32_t seed;        /* 0: the scenario's */
     uint32_t outside;
@@ -120,9 +122,8 @@ enum sampled {
     CPU,    /* of all nodes, in CPUs */
     UP,     /* nodes */
     RESIDENT_KIB,
-    ALLOCATED_KIB,              /* 0 where nodes are processes */
-    CURVES,                     /* of the picture */
-    ALLOCATED_TAG_KIB = CURVES, /* and by the following tags */
+    ALLOCATED_KIB,     /* 0 where nodes are processes */
+    ALLOCATED_TAG_KIB, /* and by the following tags */
     SAMPLED = ALLOCATED_TAG_KIB + HENGE_MEMORY_TAG_COUNT
 };
 
@@ -145,7 +146,10 @@ extern struct cluster {
     size_t samples_count;
     const char *phase_names[1 + PHASES];
     double phase_begins_s[1 + PHASES];
+    double phase_limited_s[1 + PHASES]; /* for how long the CPUs were saturated */
     uint32_t phases_count;
+    bool is_in_phase;
+    uint64_t started_ms; /* wall clock */
 } cluster;
 
 /* options.c: -1: go on; else the exit code. */
@@ -179,6 +183,7 @@ bool descriptors_open(void); /* false, with the reason on stderr */
 bool descriptors_call(bool (*job)(uint32_t slot), uint32_t slot);
 
 /* nodes.c. False, with the reason on stderr. */
+bool nodes_check(void); /* instead of nodes_open: only checks that the nodes could start */
 bool nodes_open(void);
 void nodes_close(void);
 /* Starts a node under the slot's name and former address, and joins. Blocks. */
@@ -211,8 +216,9 @@ double memory_sum(const double kib[HENGE_MEMORY_TAG_COUNT]);
 
 /* watch.c */
 void watch_open(void);
-double now_s(void); /* since watch_open */
-void phase_begin(const char *name);
+double now_s(void);                 /* since watch_open */
+void phase_begin(const char *name); /* ends the previous one */
+void phase_end(void);
 /* Every node tells events of the mask to `hear`, until events_ignore. `observer` is the slot of the
  * node that tells it. */
 void events_hear(uint32_t mask, void *context,
@@ -223,6 +229,7 @@ uint64_t events_lost(void);
  * when only time passes, or events tell the moment. */
 void watch_turn(void);
 void watch_rest(void);
+void watch_without_sample(uint32_t pause_ms);
 void wait_s(double seconds);
 /* Does `job` for slots first .. first + count - 1, evenly over `over_s` seconds (0: as fast as can
  * be), in the threads of the crew, while the main thread watches. False if a job failed. */
@@ -243,13 +250,18 @@ enum agreement { MEMBERS, RINGS };
 bool wait_agreed(const char *what, enum agreement on);
 bool nodes_agree(enum agreement on); /* without waiting; the crew must be done */
 
-/* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
+/* rows.c. Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
  * time is marked as slowed, except by row_real, which is for CPU time and wall time. */
 void row_real(const char *name, double value, const char *unit);
 void row(const char *name, double value, const char *unit);
 void row_goal(const char *name, double value, const char *unit, double goal);
 void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal);
+/* Adds the delays with which the nodes saw one change. */
+void distribution_add(const char *name, const double *sorted_ms, size_t count);
+/* Reports, on stderr and in the results, that a selected phase does not run. */
+void phase_skip(const char *name, const char *reason);
 void rows_print(void);
+json_t *rows_json(void);
 
 /* Phases; they measure, and add rows. */
 bool bootstrap(void);
@@ -283,9 +295,6 @@ bool loss_begin(void);
  * with the reason on stderr. */
 bool busy_prepare(void);
 bool busy_begin(void);
-
-/* svg.c. False: not written. */
-bool svg_write(const char *path);
 
 /* machine.c */
 enum memory_metric {

@@ -51,6 +51,22 @@ static void announce_duration(void) {
     }
 }
 
+static bool settings_check(void) {
+    char reason[HENGE_REASON_BYTES];
+    struct henge_config config = cluster.options.config;
+    node_name(0, config.name);
+    snprintf(config.bind, sizeof(config.bind), "127.0.0.1:0");
+    if (henge_config_validate(&config, reason, sizeof(reason)) != HENGE_OK) {
+        fail("--set", reason);
+        return false;
+    }
+    return true;
+}
+
+bool nodes_check(void) {
+    return settings_check() && descriptors_open() && memory_ensure();
+}
+
 bool nodes_open(void) {
     const uint32_t slots = cluster.options.nodes + SPARE;
     cluster.kind = cluster.options.has_processes ? &processes : &in_process;

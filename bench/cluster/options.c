@@ -1,5 +1,6 @@
 /* bench/cluster/options.c - the command line of bench_cluster; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include <getopt.h>
 #include <sched.h>
@@ -19,8 +20,8 @@ static const char *const phase_names[PHASES] = {"idle",    "single", "update", "
 static const char help[] =
     "usage: henge bench cluster [OPTIONS]\n\n"
     "Runs N complete nodes over loopback, in this process or in one process each, and measures\n"
-    "their resource usage and how quickly they detect changes. The results are explained at the\n"
-    "top of bench/cluster/cluster.c.\n\n"
+    "their resource usage and how quickly they detect changes. The results are explained in\n"
+    "the manual's benchmarking.md.\n\n"
     "  --nodes N        number of nodes, 2..10000 (100)\n"
     "  --processes      run each node as a henged process, at most 1000; cannot be combined\n"
     "                   with --runtimes or --no-readers\n"
@@ -55,9 +56,25 @@ static const char help[] =
     "                   4000 nodes)\n"
     "  --no-readers     create no readers, so that nodes build no views or rings\n"
     "  --set KEY=VALUE  apply any setting except name, bind and join to all nodes\n"
-    "  --svg FILE       write a chart of convergence and CPU usage over time\n"
-    "  --json           print one JSON object instead of the table\n"
     "  --help           show this help\n";
+
+static const char results_help[] =
+    "\nExperiments:\n"
+    "  --sweep NAME=A,B run once for each value of an option (no,yes for a switch), a setting\n"
+    "                   or a scenario variable; several sweeps run every combination\n"
+    "  --repeat N       run everything N times, 1..1000 (1); scenarios get consecutive seeds\n"
+    "  --simulate       run the scenario in the simulator instead of on real nodes\n"
+    "  --dry-run        only check the options, and that the nodes fit on this machine\n"
+    "  --read FILE...   merge and show saved results, without running anything\n"
+    "  --compare A B    compare two files of saved results\n"
+    "\nOutput:\n"
+    "  --json           print one JSON object instead of the table\n"
+    "  --output FILE    save that JSON object\n"
+    "  --csv FILE       save every result with its settings, one per line\n"
+    "  --html FILE      write a page with scaling curves, distributions and timelines\n"
+    "  --svg FILE       write one chart: a run's timeline, or a sweep's first metric\n"
+    "  --metric TEXT    in summaries and charts, show the results with TEXT in their names,\n"
+    "                   or all (the headline results)\n";
 
 static bool has_threads; /* --threads or --set threads was given */
 static bool has_members_max, has_phases, has_nodes;
@@ -147,6 +164,7 @@ static const struct word {
         CLOCK,
         SETTING,
         VARIABLE,
+        SWEEP,
         HELP
     } kind;
     void *value;
@@ -165,8 +183,6 @@ static const struct word {
              {"loss", DECIMAL, &cluster.options.loss_percent, 0, 50},
              {"processes", ON, &cluster.options.has_processes, 0, 0},
              {"no-readers", OFF, &cluster.options.has_readers, 0, 0},
-             {"json", ON, &cluster.options.is_json, 0, 0},
-             {"svg", TEXT, &cluster.options.svg, 0, 0},
              {"threads", THREADS, NULL, 0, 0},
              {"phases", PHASE_LIST, NULL, 0, 0},
              {"clock", CLOCK, NULL, 0, 0},
@@ -176,6 +192,19 @@ static const struct word {
              {"seed", NUMBER, &cluster.options.seed, 1, UINT32_MAX},
              {"outside", NUMBER, &cluster.options.outside, 0, PROCESSES_MAX},
              {"outside-dir", TEXT, &cluster.options.outside_dir, 0, 0},
+             {"simulate", ON, &results_request.is_simulated, 0, 0},
+             /* The options from here on do not describe a run: see describes_run. */
+             {"sweep", SWEEP, NULL, 0, 0},
+             {"repeat", NUMBER, &results_request.repeat, 1, RUNS_MAX},
+             {"dry-run", ON, &results_request.is_dry_run, 0, 0},
+             {"read", ON, &results_request.is_reading, 0, 0},
+             {"compare", ON, &results_request.is_comparing, 0, 0},
+             {"json", ON, &results_request.is_json, 0, 0},
+             {"output", TEXT, &results_request.paths[FORMAT_JSON], 0, 0},
+             {"csv", TEXT, &results_request.paths[FORMAT_CSV], 0, 0},
+             {"html", TEXT, &results_request.paths[FORMAT_HTML], 0, 0},
+             {"svg", TEXT, &results_request.paths[FORMAT_SVG], 0, 0},
+             {"metric", TEXT, &results_request.metric, 0, 0},
              {"help", HELP, NULL, 0, 0}};
 enum { WORDS = sizeof(words) / sizeof(words[0]) };
 
@@ -236,6 +265,9 @@ static bool take(const struct word *word, const char *text) {
         return take_pair(text);
     case VARIABLE:
         return plan_add_variable(text) || refuse(word->name, text);
+    case SWEEP:
+        request_add_sweep(text);
+        return true;
     case HELP:
         break;
     }
@@ -350,6 +382,69 @@ static bool scale_defaults(void) {
     return take_setting("members_max", members_max);
 }
 
+/* Such an option is recorded with the results, can be swept, and is passed to a sweep's runs. */
+static bool describes_run(const struct word *word) {
+    for (const struct word *other = words; other->kind != SWEEP; other++) {
+        if (other == word) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *phases_json(void) {
+    char list[FLAG_BYTES] = "";
+    for (size_t i = 0; i < PHASES; i++) {
+        const size_t used = strlen(list);
+        if (cluster.options.has_phase[i]) {
+            snprintf(list + used, sizeof(list) - used, "%s%s", used > 0 ? "," : "", phase_names[i]);
+        }
+    }
+    return json_string(list);
+}
+
+/* The value in effect. NULL for --set and --var, whose values are recorded separately. */
+static json_t *value_json(const struct word *word) {
+    switch (word->kind) {
+    case NUMBER:
+    case SECONDS:
+        return json_sprintf("%u", *(uint32_t *)word->value);
+    case DECIMAL:
+        return json_sprintf("%g", *(double *)word->value);
+    case ON:
+    case OFF:
+        return json_boolean(*(bool *)word->value == (word->kind == ON));
+    case TEXT:
+        return json_string(*(const char **)word->value != NULL ? *(const char **)word->value : "");
+    case THREADS:
+        return json_sprintf("%u", cluster.options.config.threads);
+    case PHASE_LIST:
+        return phases_json();
+    case CLOCK:
+        return json_string(clock_mode_name(cluster.options.clock));
+    case SETTING:
+    case VARIABLE:
+    case SWEEP:
+    case HELP:
+        break;
+    }
+    return NULL;
+}
+
+/* Checks the options of a run on real nodes, and derives the defaults that depend on others. */
+static bool complete(void) {
+    if (!load_scenario() || !check() || !choose_runtimes() || !scale_defaults()) {
+        return false;
+    }
+    if (!has_phases && cluster.options.churn_per_s <= 0) {
+        cluster.options.has_phase[PHASE_CHURN] = false;
+    }
+    if (cluster.options.churn_per_s > 0 && !cluster.options.has_phase[PHASE_CHURN]) {
+        phase_skip("churn", "--churn is given, but --phases does not include it");
+    }
+    return clock_mode_check(has_phases);
+}
+
 int options_parse(int count, char **arguments) {
     struct option table[WORDS + 1] = {{0}};
     int code;
@@ -366,19 +461,24 @@ int options_parse(int count, char **arguments) {
         const struct word *word = code >= FIRST_WORD ? &words[code - FIRST_WORD] : NULL;
         if (code == 'h' || (word != NULL && word->kind == HELP)) {
             fputs(help, stdout);
+            fputs(results_help, stdout);
             return 0;
         }
         if (word == NULL || !take(word, optarg)) {
             return 2;
         }
+        if (describes_run(word)) {
+            request_add_argument(word->name, optarg);
+        }
     }
-    if (optind < count) {
-        fputs(help, stderr);
+    results_request.files = &arguments[optind];
+    results_request.files_count = count - optind;
+    if (!request_check() || (request_starts_nodes() && !complete())) {
         return 2;
     }
-    if (!load_scenario()) {
-        return 2;
+    results_request.options = json_object();
+    for (const struct word *word = words; describes_run(word); word++) {
+        json_put(results_request.options, word->name, value_json(word));
     }
-    return check() && choose_runtimes() && scale_defaults() && clock_mode_check(has_phases) ? -1
-                                                                                            : 2;
+    return -1;
 }

@@ -2,15 +2,14 @@
  * see cluster.h. The opening comment of cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 enum {
-    KILL_ONE_IN = 10,
-    CHURN_ONE_IN = 10, /* these come and go; the others stay */
-    CHURN_DOWN = 8,    /* members that are down concurrently */
-    TIDY_S = 7,        /* until unused ring tables have been freed */
+    CHURN_DOWN = 8, /* the most members that are down concurrently */
+    TIDY_S = 7,     /* until unused ring tables have been freed */
     KIB = 1024
 };
 
@@ -155,13 +154,18 @@ static bool crash(uint32_t slot) {
     return true;
 }
 
+/* The number of nodes that the phases kill and churn affect. */
+static uint32_t tenth_of_nodes(void) {
+    return cluster.options.nodes >= 10 ? cluster.options.nodes / 10 : 1;
+}
+
 void phase_kill(void) {
-    const uint32_t nodes = cluster.options.nodes, killed = nodes / KILL_ONE_IN;
+    const uint32_t nodes = cluster.options.nodes, killed = tenth_of_nodes();
     const uint32_t left = nodes - killed;
     double *rings = calloc(nodes, sizeof(*rings));
     phase_begin("kill");
-    if (killed == 0 || rings == NULL) {
-        free(rings);
+    if (rings == NULL) {
+        fail("kill", "out of memory");
         return;
     }
     add_ring_versions(rings, left, -1);
@@ -186,20 +190,29 @@ void phase_kill(void) {
     row("kill of a tenth: back, all agree", now_s() - begin_s, "s");
 }
 
+static _Atomic uint32_t churn_changes;
+
 /* Churn event `number`. The events alternate: one of the last slots leaves, and one that left
- * earlier returns. */
+ * earlier returns. An event is dropped if its node is still busy with the previous one. */
 static bool churn(uint32_t number) {
-    const uint32_t span = cluster.options.nodes / CHURN_ONE_IN;
-    const uint32_t first = cluster.options.nodes - span, turn = number / 2;
-    const uint32_t leaves = first + turn % span;
-    const uint32_t returns = first + (turn + span - CHURN_DOWN) % span;
-    if (number % 2 == 1) {
-        return turn < CHURN_DOWN || cluster.nodes[returns].is_up || node_start(returns);
+    static _Atomic bool is_changing[NODES_MAX];
+    const uint32_t span = tenth_of_nodes(), down = span > CHURN_DOWN ? CHURN_DOWN : span / 2;
+    const bool is_leave = number % 2 == 0;
+    const uint32_t position = number / 2 + (is_leave ? 0 : span - down);
+    const uint32_t slot = cluster.options.nodes - span + position % span;
+    bool is_good = true;
+    if (atomic_exchange(&is_changing[slot], true)) {
+        return true;
     }
-    if (cluster.nodes[leaves].is_up) {
-        node_stop(leaves, true);
+    if (is_leave && cluster.nodes[slot].is_up) {
+        node_stop(slot, true);
+        churn_changes++;
+    } else if (!is_leave && !cluster.nodes[slot].is_up) {
+        is_good = node_start(slot);
+        churn_changes++;
     }
-    return true;
+    is_changing[slot] = false;
+    return is_good;
 }
 
 static bool come_back(uint32_t slot) {
@@ -225,11 +238,12 @@ static void churn_memory_rows(double begin_s, double end_s) {
 }
 
 void phase_churn(void) {
-    const uint32_t nodes = cluster.options.nodes, changing = nodes / CHURN_ONE_IN;
+    const uint32_t nodes = cluster.options.nodes, changing = tenth_of_nodes();
     const uint32_t seconds = cluster.options.churn_s;
     const uint32_t events = (uint32_t)(cluster.options.churn_per_s * seconds);
     double unused;
-    if (cluster.options.churn_per_s <= 0 || changing <= CHURN_DOWN) {
+    if (events == 0) {
+        phase_skip("churn", "--churn times --duration is less than one event");
         return;
     }
     phase_begin("churn");
@@ -247,7 +261,7 @@ void phase_churn(void) {
     const double back_s = now_s() - end_s;
     wait_s(TIDY_S);
     usage_end(&usage);
-    row("churn: joins and leaves", events, "in all");
+    row("churn: joins and leaves", churn_changes, "in all");
     row("churn: share that agreed, mean",
         mean_of(usage.begin_s, end_s, &unused).values[AGREED] * 100, "%");
     row("churn: all agree after the end", back_s, "s");

@@ -108,7 +108,7 @@ uint64_t routers_flood(uint32_t members, uint32_t seconds) {
     const uint64_t begin_ns = clock_monotonic_ns();
     uint64_t hints = 0;
     for (uint64_t elapsed_ns = 0; members > 0 && elapsed_ns < seconds * NS_PER_S;) {
-        daemon_sleep_ms(1);
+        watch_without_sample(1);
         elapsed_ns = clock_monotonic_ns() - begin_ns;
         for (; hints < elapsed_ns * HINTS_PER_MS / NS_PER_MS; hints++) {
             henge_node_hint_failure(routers[0].node, names[hints % members]);

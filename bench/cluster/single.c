@@ -32,7 +32,8 @@ static bool find(const char *installed, const char *built, char path[PATH_MAX]) 
             return true;
         }
     }
-    fprintf(stderr, "henge bench cluster: single: no %s\n", installed);
+    snprintf(path, PATH_MAX, "%s is not installed", installed);
+    phase_skip("single", path);
     return false;
 }
 

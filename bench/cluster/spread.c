@@ -50,7 +50,7 @@ static int compare(const void *one, const void *other) {
 }
 
 /* Waits until `count` nodes have reported the change. */
-static void spread_wait(uint32_t count) {
+static void spread_wait(uint32_t count, const char *distribution) {
     const double until_s = now_s() + cluster.options.limit_s;
     while (spread.heard < count && now_s() < until_s) {
         watch_rest();
@@ -64,6 +64,7 @@ static void spread_wait(uint32_t count) {
         cluster.has_failed = true;
     }
     qsort(spread.delays_ms, spread.heard, sizeof(spread.delays_ms[0]), compare);
+    distribution_add(distribution, spread.delays_ms, spread.heard);
 }
 
 /* The delay of the first (0), median (0.5) or last (1) report. */
@@ -92,13 +93,16 @@ void phase_update(void) {
     size_t count = 0;
     phase_begin("update");
     if (delays_ms == NULL) {
+        fail("update", "out of memory");
         return;
     }
     events_hear(1U << HENGE_MEMBER_UPDATED, NULL, hear);
     for (uint32_t turn = 0; turn < updates; turn++) {
         spread_begin(subject_of(turn), HENGE_MEMBER_UPDATED);
         if (descriptors_call(annotate, spread.subject)) {
-            spread_wait(others);
+            spread_wait(others, "Update propagation");
+        } else {
+            fail("update", "a node could not change its metadata");
         }
         for (uint32_t i = 0; i < spread.heard && i < others; i++) {
             delays_ms[count++] = spread.delays_ms[i];
@@ -125,7 +129,7 @@ void phase_crash(void) {
         events_hear(1U << HENGE_MEMBER_FAILED | 1U << HENGE_MEMBER_SUSPECTED, NULL, hear);
         spread_begin(subject_of(turn), HENGE_MEMBER_FAILED);
         node_stop(spread.subject, false);
-        spread_wait(others);
+        spread_wait(others, "Crash detection");
         first_s[turn] = delay_ms(0) / 1000;
         median_s[turn] = delay_ms(0.5) / 1000;
         last_s[turn] = delay_ms(1) / 1000;
@@ -156,7 +160,7 @@ void phase_hint(void) {
         routers_connect(spread.subject);
         spread.begin_ms = clock_wall_ms();
         node_stop(spread.subject, false);
-        spread_wait(others);
+        spread_wait(others, "Hinted crash detection");
         routers_disconnect();
         events_ignore();
         first_s[turn] = delay_ms(0) / 1000;
@@ -186,7 +190,7 @@ void phase_join(void) {
         cluster.has_failed |= !node_start(joiner);
         (void)wait_agreed("join", RINGS);
         joined_s[turn] = now_s() - begin_s;
-        spread_wait(others);
+        spread_wait(others, "Join propagation");
         joined_ms[turn] = delay_ms(1);
 
         spread_begin(joiner, HENGE_MEMBER_LEFT);
@@ -194,7 +198,7 @@ void phase_join(void) {
         node_stop(joiner, true);
         (void)wait_agreed("leave", RINGS);
         left_s[turn] = now_s() - begin_s;
-        spread_wait(others);
+        spread_wait(others, "Leave propagation");
         left_ms[turn] = delay_ms(1);
     }
     events_ignore();

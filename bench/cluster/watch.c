@@ -1,13 +1,20 @@
 /* bench/cluster/watch.c - what the main thread does while it waits: it reads events, checks whether
- * all nodes agree, and samples the timeline. Also collects the rows of the table. See cluster.h. */
+ * all nodes agree, and samples the timeline. See cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/saturation.h"
 #include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { REST_MS = 50, HEAR_MS = 250, SAMPLED_NODES = 1500, PROGRESS_S = 10 };
+enum {
+    REST_MS = 50,
+    HEAR_MS = 250,
+    SAMPLED_NODES = 1500,
+    SATURATION_MS = 500,
+    SATURATION_MIN_MS = 100
+};
 
 static struct {
     void *context;
@@ -20,13 +27,11 @@ static struct {
 static struct {
     size_t capacity;
     uint64_t taken_ns, shown_ns; /* in real time, so that progress shows while the clock waits */
-    uint64_t cpu_ns;
+    uint64_t cpu_ns, saturation_ns;
+    bool was_slowed; /* at saturation_ns */
 } sampling;
 
 static uint64_t begin_ns; /* of the run */
-static struct report_row rows[ROWS_MAX];
-static char row_names[ROWS_MAX][ROW_NAME_BYTES];
-static size_t rows_count;
 
 void watch_open(void) {
     begin_ns = clock_monotonic_ns();
@@ -224,6 +229,23 @@ static void take_sample(uint64_t now_ns) {
     show_progress(&sample);
 }
 
+/* Saturation does not distort times on the slowed clock, which waits for it to pass. */
+static void check_saturation(void) {
+    const uint64_t now_ns = real_clock_ns(), elapsed_ns = now_ns - sampling.saturation_ns;
+    if (saturation_sample() && cluster.is_in_phase && !sampling.was_slowed &&
+        elapsed_ns >= SATURATION_MIN_MS * NS_PER_MS) {
+        cluster.phase_limited_s[cluster.phases_count - 1] += (double)elapsed_ns / NS_PER_S;
+    }
+    sampling.saturation_ns = now_ns;
+    sampling.was_slowed = slowed_clock_is_active();
+}
+
+static void show_phase(void) {
+    sampling.shown_ns = real_clock_ns();
+    fprintf(stderr, "%s%7.1f %s  %s\n", cluster.is_terminal ? "\r\033[K" : "", now_s(),
+            clock_mode_unit("s"), cluster.phase_names[cluster.phases_count - 1]);
+}
+
 /* sample_ms 0: no samples. */
 static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     daemon_sleep_ms(pause_ms);
@@ -237,6 +259,16 @@ static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     if (sample_ms > 0 && now_ns - sampling.taken_ns >= apart_ms * NS_PER_MS) {
         take_sample(now_ns);
     }
+    if (sample_ms == 0 && now_ns - sampling.shown_ns >= PROGRESS_S * NS_PER_S) {
+        show_phase();
+    }
+    if (now_ns - sampling.saturation_ns >= SATURATION_MS * NS_PER_MS) {
+        check_saturation();
+    }
+}
+
+void watch_without_sample(uint32_t pause_ms) {
+    watch(pause_ms, 0);
 }
 
 void watch_turn(void) {
@@ -289,48 +321,15 @@ void usage_end(struct usage *usage) {
     usage->totals.wakes -= before.wakes;
 }
 
+void phase_end(void) {
+    check_saturation();
+    cluster.is_in_phase = false;
+}
+
 void phase_begin(const char *name) {
+    phase_end();
     cluster.phase_begins_s[cluster.phases_count] = now_s();
     cluster.phase_names[cluster.phases_count++] = name;
-    fprintf(stderr, "%s%7.1f %s  %s\n", cluster.is_terminal ? "\r\033[K" : "", now_s(),
-            clock_mode_unit("s"), name);
-}
-
-/* The table. */
-
-static void row_add(const char *name, double *samples, size_t count, const char *unit,
-                    double goal) {
-    if (count == 0 || rows_count == ROWS_MAX) {
-        return;
-    }
-    struct report_row *next = &rows[rows_count];
-    snprintf(row_names[rows_count], ROW_NAME_BYTES, "%s", name);
-    *next = (struct report_row){
-        .name = row_names[rows_count], .n = cluster.options.nodes, .unit = unit, .goal = goal};
-    report_set_samples(next, samples, count);
-    rows_count++;
-}
-
-/* A goal for a time applies only to real time. */
-void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal) {
-    const char *marked = clock_mode_unit(unit);
-    row_add(name, samples, count, marked, marked == unit ? goal : 0);
-}
-
-void row_real(const char *name, double value, const char *unit) {
-    row_add(name, &value, 1, unit, 0);
-}
-
-void row_goal(const char *name, double value, const char *unit, double goal) {
-    row_samples(name, &value, 1, unit, goal);
-}
-
-void row(const char *name, double value, const char *unit) {
-    row_goal(name, value, unit, 0);
-}
-
-void rows_print(void) {
-    if (rows_count > 0 || cluster.options.is_json) {
-        report_print("cluster", "nodes", rows, rows_count, cluster.options.is_json);
-    }
+    cluster.is_in_phase = true;
+    show_phase();
 }

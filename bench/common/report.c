@@ -1,6 +1,7 @@
 /* bench/common/report.c - see report.h. */
 #include "bench/common/report.h"
 #include <getopt.h>
+#include <math.h>
 #include <report_commit.h>
 #include <sched.h>
 #include <stdio.h>
@@ -9,7 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-enum { MACHINE_BYTES = 160, NUMBERS_MAX = 8, FIRST_NUMBER = 256 };
+enum { MACHINE_BYTES = 160, NUMBERS_MAX = 8, FIRST_NUMBER = 256, DIGITS = 4, EXACT_DIGITS = 15 };
 
 static int pinned_cpu = -1;
 
@@ -82,6 +83,19 @@ void report_set_samples(struct report_row *row, double *samples, size_t count) {
     row->high = samples[count - 1 - count / 4];
 }
 
+double *report_sorted(const json_t *numbers) {
+    const size_t count = json_array_size(numbers);
+    double *sorted = count > 0 ? calloc(count, sizeof(*sorted)) : NULL;
+    if (sorted == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < count; i++) {
+        sorted[i] = json_number_value(json_array_get(numbers, i));
+    }
+    qsort(sorted, count, sizeof(*sorted), compare_doubles);
+    return sorted;
+}
+
 /* The processor's name and the number of CPUs. */
 static void describe_machine(char machine[MACHINE_BYTES]) {
     char line[256];
@@ -119,60 +133,6 @@ static bool is_met(const struct report_row *row) {
                                               : ratio_of(row) >= row->goal;
 }
 
-static void print_text(const char *text) {
-    putchar('"');
-    for (; *text != '\0'; text++) {
-        if (*text == '"' || *text == '\\') {
-            putchar('\\');
-        }
-        if ((unsigned char)*text >= 0x20) {
-            putchar(*text);
-        }
-    }
-    putchar('"');
-}
-
-static void print_pair(const char *before, const char *text) {
-    fputs(before, stdout);
-    print_text(text);
-}
-
-static void print_json_row(const struct report_row *row) {
-    const int digits = row->unit[0] == '\0' ? 15 : 4; /* a count is exact */
-    print_pair("{\"name\":", row->name);
-    printf(",\"n\":%llu,\"value\":%.*g,\"low\":%.*g,\"high\":%.*g", (unsigned long long)row->n,
-           digits, row->value, digits, row->low, digits, row->high);
-    print_pair(",\"unit\":", row->unit);
-    if (row->reference == NULL) {
-        fputs(",\"reference\":null,\"reference_value\":null,\"ratio\":null", stdout);
-    } else {
-        print_pair(",\"reference\":", row->reference);
-        printf(",\"reference_value\":%.4g,\"ratio\":%.4g", row->reference_value, ratio_of(row));
-        print_pair(",\"ratio_is\":", row->ratio == REPORT_TIMES_FASTER ? "reference_value / value"
-                                                                       : "value / reference_value");
-    }
-    if (row->goal <= 0) {
-        fputs(",\"goal\":null,\"met\":null}", stdout);
-    } else {
-        printf(",\"goal\":%.4g,\"met\":%s}", row->goal, is_met(row) ? "true" : "false");
-    }
-}
-
-static void print_json(const char *bench, const char *machine, const char *kernel,
-                       const struct report_row *rows, size_t count) {
-    print_pair("{\"bench\":", bench);
-    print_pair(",\"machine\":", machine);
-    print_pair(",\"kernel\":", kernel);
-    print_pair(",\"commit\":", REPORT_COMMIT);
-    printf(",\"pinned_cpu\":%d,\"optimised\":%s,\"rows\":[", pinned_cpu,
-           build_warning()[0] == '\0' ? "true" : "false");
-    for (size_t i = 0; i < count; i++) {
-        fputs(i == 0 ? "\n" : ",\n", stdout);
-        print_json_row(&rows[i]);
-    }
-    puts("\n]}");
-}
-
 static void print_table_row(const struct report_row *row) {
     printf("%-36s %8llu %8.3f %-11s %8.3f .. %-8.3f", row->name, (unsigned long long)row->n,
            row->value, row->unit, row->low, row->high);
@@ -192,6 +152,78 @@ static const char *kernel_release(struct utsname *system) {
     return uname(system) == 0 ? system->release : "unknown";
 }
 
+json_t *report_round(double value, int digits) {
+    char text[32];
+    if (!isfinite(value)) {
+        return json_null();
+    }
+    snprintf(text, sizeof(text), "%.*g", digits, value);
+    return json_loads(text, JSON_DECODE_ANY, NULL);
+}
+
+static json_t *row_json(const struct report_row *row) {
+    const int digits = row->unit[0] == '\0' ? EXACT_DIGITS : DIGITS; /* a count is exact */
+    const bool has_reference = row->reference != NULL, has_goal = row->goal > 0;
+    json_t *object = json_pack("{s:s, s:I}", "name", row->name, "n", (json_int_t)row->n);
+    json_object_set_new(object, "value", report_round(row->value, digits));
+    json_object_set_new(object, "low", report_round(row->low, digits));
+    json_object_set_new(object, "high", report_round(row->high, digits));
+    json_object_set_new(object, "unit", json_string(row->unit));
+    json_object_set_new(object, "reference",
+                        has_reference ? json_string(row->reference) : json_null());
+    json_object_set_new(object, "reference_value",
+                        has_reference ? report_round(row->reference_value, DIGITS) : json_null());
+    json_object_set_new(object, "ratio",
+                        has_reference ? report_round(ratio_of(row), DIGITS) : json_null());
+    if (has_reference) {
+        const char *formula = row->ratio == REPORT_TIMES_FASTER ? "reference_value / value"
+                                                                : "value / reference_value";
+        json_object_set_new(object, "ratio_is", json_string(formula));
+    }
+    json_object_set_new(object, "goal", has_goal ? report_round(row->goal, DIGITS) : json_null());
+    json_object_set_new(object, "met", has_goal ? json_boolean(is_met(row)) : json_null());
+    return object;
+}
+
+json_t *report_to_json(const char *bench, const struct report_row *rows, size_t count) {
+    char machine[MACHINE_BYTES];
+    struct utsname system;
+    json_t *list = json_array();
+    describe_machine(machine);
+    for (size_t i = 0; i < count; i++) {
+        json_array_append_new(list, row_json(&rows[i]));
+    }
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:b, s:o}", "bench", bench, "machine", machine,
+                     "kernel", kernel_release(&system), "commit", REPORT_COMMIT, "pinned_cpu",
+                     pinned_cpu, "optimised", build_warning()[0] == '\0', "rows", list);
+}
+
+static void value_write(FILE *out, const json_t *value) {
+    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(EXACT_DIGITS);
+    if (!json_is_array(value)) {
+        json_dumpf(value, out, flags);
+        return;
+    }
+    fputc('[', out);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        fputs(i == 0 ? "\n" : ",\n", out);
+        json_dumpf(json_array_get(value, i), out, flags);
+    }
+    fputs("\n]", out);
+}
+
+void report_write_json(FILE *out, json_t *report) {
+    const char *key, *separator = "";
+    json_t *value;
+    fputc('{', out);
+    json_object_foreach(report, key, value) {
+        fprintf(out, "%s\"%s\":", separator, key);
+        value_write(out, value);
+        separator = ",";
+    }
+    fputs("}\n", out);
+}
+
 void report_print_heading(const char *bench) {
     char machine[MACHINE_BYTES];
     struct utsname system;
@@ -207,10 +239,9 @@ void report_print_heading(const char *bench) {
 void report_print(const char *bench, const char *n_name, const struct report_row *rows,
                   size_t count, bool json) {
     if (json) {
-        char machine[MACHINE_BYTES];
-        struct utsname system;
-        describe_machine(machine);
-        print_json(bench, machine, kernel_release(&system), rows, count);
+        json_t *report = report_to_json(bench, rows, count);
+        report_write_json(stdout, report);
+        json_decref(report);
         return;
     }
     report_print_heading(bench);

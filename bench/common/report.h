@@ -5,6 +5,7 @@
 #ifndef BENCH_COMMON_REPORT_H
 #define BENCH_COMMON_REPORT_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -51,5 +52,14 @@ void report_print_heading(const char *bench);
 /* n_name heads the column of `n`. */
 void report_print(const char *bench, const char *n_name, const struct report_row *rows,
                   size_t count, bool json);
+
+/* Returns the object that report_print writes, for a program that adds to it. */
+json_t *report_to_json(const char *bench, const struct report_row *rows, size_t count);
+/* Writes an object whose keys need no escaping, with each element of an array on its own line. */
+void report_write_json(FILE *out, json_t *report);
+/* Returns a number with that many significant digits, or a JSON null if it is not finite. */
+json_t *report_round(double value, int digits);
+/* Returns a sorted copy of an array of numbers, for free(). NULL if it is empty or memory is out. */
+double *report_sorted(const json_t *numbers);
 
 #endif

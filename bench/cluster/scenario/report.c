@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/report.c - see report.h. */
 #include "bench/cluster/scenario/report.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include "tools/sim/impact/impact_report.h"
 #include "tools/sim/report/report.h"
@@ -137,9 +138,8 @@ static void print_text(const struct recording *recording) {
 
 void scenario_report_close(const struct recording *recording) {
     row("dropped: too many delayed", (double)recording->overflows, "packets");
-    if (cluster.options.is_json) {
-        add_json(recording);
-    } else {
+    add_json(recording);
+    if (!results_request.is_json) {
         print_text(recording);
     }
     json_decref(results.actions);

@@ -1,0 +1,126 @@
+/* bench/cluster/results/compare.c - merges or compares saved results. See commands.h. */
+#include "bench/cluster/results/commands.h"
+#include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/output.h"
+#include "bench/cluster/results/request.h"
+#include <string.h>
+
+static json_t *merged_create(void) {
+    return json_pack("{sssis[]}", "bench", "cluster", "planned", 0, "runs");
+}
+
+static void merge(json_t *merged, const struct results *results) {
+    const int64_t runs = (int64_t)json_array_size(results->runs);
+    json_put_u64(merged, "planned",
+                 (uint64_t)json_number(merged, "planned", 0) +
+                     (uint64_t)json_number(results->document, "planned", runs));
+    json_array_extend(json_object_get(merged, "runs"), results->runs);
+}
+
+static bool file_open(const char *path, struct results *results_out) {
+    json_t *document = results_load(path);
+    if (document == NULL) {
+        return false;
+    }
+    *results_out = results_open(document, NULL);
+    json_decref(document);
+    return true;
+}
+
+int command_read(void) {
+    json_t *merged = merged_create();
+    bool is_good = true;
+    for (int i = 0; is_good && i < results_request.files_count; i++) {
+        struct results results;
+        is_good = file_open(results_request.files[i], &results);
+        if (is_good) {
+            merge(merged, &results);
+            results_close(&results);
+        }
+    }
+    is_good = is_good && output_summarize(merged);
+    json_decref(merged);
+    return is_good ? 0 : 1;
+}
+
+/* Finds a run of each side at the same point. */
+static bool pair_find(const struct results sides[2], const json_t *pair_out[2]) {
+    const char *label;
+    json_t *runs;
+    json_object_foreach(sides[0].points, label, runs) {
+        pair_out[0] = json_array_get(runs, 0);
+        pair_out[1] = json_array_get(json_object_get(sides[1].points, label), 0);
+        if (pair_out[1] != NULL) {
+            return true;
+        }
+    }
+    request_error("the files have no successful runs with the same parameters; use --read to see "
+                  "them together");
+    return false;
+}
+
+/* Lists what could explain a change in the results. */
+static void differences_note(json_t *notes, const json_t *const pair[2]) {
+    json_t *names = json_pack("{snsnsnsn}", "clock", "commit", "machine", "kernel"), *unused;
+    const char *name;
+    json_object_update(names, json_object_get(pair[0], "parameters"));
+    json_object_update(names, json_object_get(pair[1], "parameters"));
+    if (json_object_get(pair[0], "settings") != NULL) {
+        json_object_update(names, json_object_get(pair[1], "settings"));
+    }
+    json_object_del(names, "file");
+    json_object_foreach(names, name, unused) {
+        const char *first = run_parameter(pair[0], name), *second = run_parameter(pair[1], name);
+        if (strcmp(first, second) != 0) {
+            json_array_append_new(
+                notes, json_sprintf("The files differ in %s: %s, then %s.", name, first, second));
+        }
+    }
+    json_decref(names);
+}
+
+/* In charts and saved files, a comparison is a sweep with the file as one more axis. */
+static bool comparison_write(const struct results sides[2], const json_t *const pair[2]) {
+    json_t *merged = merged_create(), *axes = json_copy(sides[0].axes), *run;
+    size_t i;
+    for (int side = 0; side < 2; side++) {
+        json_array_foreach(sides[side].runs, i, run) {
+            json_put_text(json_object_get(run, "parameters"), "file", results_request.files[side]);
+        }
+        merge(merged, &sides[side]);
+    }
+    json_put_bool(axes, "file", true);
+    if (strcmp(run_parameter(pair[0], "clock"), run_parameter(pair[1], "clock")) != 0) {
+        json_put_bool(axes, "clock", true);
+    }
+    struct results both = results_open(merged, axes);
+    differences_note(both.notes, pair);
+    if (!results_request.is_json) {
+        table_write_comparison(stdout, &sides[0], &sides[1]);
+    }
+    const bool is_written = output_finish(&both);
+    results_close(&both);
+    json_decref(axes);
+    json_decref(merged);
+    return is_written;
+}
+
+int command_compare(void) {
+    struct results files[2] = {0}, sides[2] = {0};
+    const json_t *pair[2];
+    bool is_good = file_open(results_request.files[0], &files[0]) &&
+                   file_open(results_request.files[1], &files[1]);
+    if (is_good) {
+        json_t *axes = json_copy(files[0].axes);
+        json_object_update(axes, files[1].axes);
+        sides[0] = results_open(files[0].document, axes);
+        sides[1] = results_open(files[1].document, axes);
+        json_decref(axes);
+        is_good = pair_find(sides, pair) && comparison_write(sides, pair);
+    }
+    for (int side = 0; side < 2; side++) {
+        results_close(&sides[side]);
+        results_close(&files[side]);
+    }
+    return is_good ? 0 : 1;
+}

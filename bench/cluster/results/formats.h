@@ -1,0 +1,29 @@
+/* bench/cluster/results/formats.h - the presentations of a result. They read only the recorded
+ * JSON, so a saved file can be rendered again later. The caller checks the stream for errors. */
+#ifndef BENCH_CLUSTER_RESULTS_FORMATS_H
+#define BENCH_CLUSTER_RESULTS_FORMATS_H
+
+#include "bench/cluster/results/results.h"
+#include <stdio.h>
+
+/* table.c */
+void table_write(FILE *out, const struct results *results);
+/* Both sets must have been opened with the same axes. */
+void table_write_comparison(FILE *out, const struct results *first, const struct results *second);
+void table_write_notes(FILE *out, const struct results *results);
+
+/* csv.c: one line for each row of each run. */
+void csv_write(FILE *out, const struct results *results);
+
+/* timeline.c: one run over time, as SVG. */
+bool timeline_exists(const json_t *run);
+void timeline_write(FILE *out, const json_t *run);
+
+/* curves.c: SVG charts that cover all points. */
+void curves_write_scaling(FILE *out, const struct results *results, const json_t *metric);
+void curves_write_distribution(FILE *out, const struct results *results, const char *name);
+
+/* page.c: all of the above in one HTML file. */
+void page_write(FILE *out, const struct results *results);
+
+#endif

@@ -1,0 +1,18 @@
+/* bench/cluster/results/output.h - writes results where the command line asks for them. Each
+ * function returns false, with the reason on stderr, if it fails. */
+#ifndef BENCH_CLUSTER_RESULTS_OUTPUT_H
+#define BENCH_CLUSTER_RESULTS_OUTPUT_H
+
+#include "bench/cluster/results/results.h"
+
+/* Checks that the files can be written, before a run that may take hours. Changes none of them. */
+bool output_check(void);
+/* Replaces the files, atomically where possible. */
+bool output_save(const struct results *results);
+/* Saves the files, and prints the JSON. Without --json, it prints the notes instead, below the
+ * table that the caller has printed. */
+bool output_finish(const struct results *results);
+/* Like output_finish, with a summary as the table. */
+bool output_summarize(json_t *document);
+
+#endif

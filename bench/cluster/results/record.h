@@ -1,0 +1,14 @@
+/* bench/cluster/results/record.h - turns this process's run into the JSON from which all other
+ * formats are derived. Main thread only. */
+#ifndef BENCH_CLUSTER_RESULTS_RECORD_H
+#define BENCH_CLUSTER_RESULTS_RECORD_H
+
+#include "admin/common/json_tools.h"
+#include "henge/config.h"
+
+/* Returns what real and simulated runs have in common: rows, machine, version and settings. */
+json_t *record_create(const struct henge_config *config, const char *clock);
+/* Prints and saves the results of a run on real nodes. Returns false with the reason on stderr. */
+bool record_finish(void);
+
+#endif

@@ -1,0 +1,332 @@
+/* bench/cluster/results/results.c - see results.h. */
+#include "bench/cluster/results/results.h"
+#include "bench/cluster/results/request.h"
+#include "bench/common/report.h"
+#include <math.h>
+#include <string.h>
+
+static const struct {
+    const char *row, *title;
+} headlines[] = {
+    {"crash: all have it DEAD", "Crash detection, last node"},
+    {"crash: first has it DEAD", "Crash detection, first node"},
+    {"scenario: detect_all_ms.median", "Crash detection, last node"},
+    {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
+    {"scenario: false_positives", "False positives"},
+    {"scenario: impact.majority.flagged", "Unaffected members flagged as down"},
+    {"scenario: impact.majority.dead", "Unaffected members declared dead"},
+    {"scenario: impact.settled_ms", "Time until the rings settle"},
+    {"hint: all flag it down", "Hinted crash flagged by all nodes"},
+    {"update: p99", "Update propagation, 99th percentile"},
+    {"join: all have it", "Join propagation"},
+    {"restart of all: all agree", "Rolling restart"},
+    {"kill of a tenth: all agree", "Convergence after a tenth crashes"},
+    {"churn: share that agreed, mean", "Nodes in sync during churn"},
+    {"flood about all: traffic to idle", "Traffic under false hints, relative to idle"},
+    {"single node: resident", "Memory of a standalone node"},
+    {"idle: CPU per node and second", "Idle CPU per node per second"},
+    {"idle: bytes sent per node, second", "Idle traffic per node per second"},
+    {"bootstrap: all see all", "Time to form the cluster"},
+    {"memory per node, resident", "Memory per node"},
+};
+enum { HEADLINES = sizeof(headlines) / sizeof(headlines[0]) };
+
+/* Runs. */
+
+const char *run_parameter(const json_t *run, const char *name) {
+    const json_t *const sources[] = {
+        json_object_get(run, "parameters"), json_object_get(run, "settings"),
+        json_object_get(run, "options"),
+        json_object_get(json_object_get(run, "scenario"), "variables"), run};
+    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
+        const json_t *value = json_object_get(sources[i], name);
+        if (json_is_string(value)) {
+            return json_string_value(value);
+        }
+        if (json_is_boolean(value)) {
+            return json_is_true(value) ? "yes" : "no";
+        }
+    }
+    return "default";
+}
+
+const char *run_label(const json_t *run, json_t *axes, const char *except,
+                      char label[LABEL_BYTES]) {
+    const char *name;
+    json_t *unused;
+    label[0] = '\0';
+    json_object_foreach(axes, name, unused) {
+        const size_t used = strlen(label);
+        if (except == NULL || strcmp(name, except) != 0) {
+            snprintf(label + used, LABEL_BYTES - used, "%s%s=%s", used > 0 ? ", " : "", name,
+                     run_parameter(run, name));
+        }
+    }
+    return label;
+}
+
+const char *run_clock_note(const json_t *run) {
+    const char *clock = json_text(run, "clock", "real");
+    if (strcmp(clock, "simulated") == 0) {
+        return "Simulated runs report virtual time.";
+    }
+    if (strcmp(clock, "real") != 0) {
+        return "Times marked \"slowed\" are not real time: that clock waits while the CPUs are busy.";
+    }
+    return NULL;
+}
+
+const char *run_limited_phases(const json_t *run, char text[LABEL_BYTES]) {
+    json_t *phase;
+    size_t i;
+    text[0] = '\0';
+    json_array_foreach(json_object_get(run, "phases"), i, phase) {
+        const size_t used = strlen(text);
+        const double seconds = json_fraction(phase, "cpu_limited_s", 0);
+        if (seconds > 0) {
+            snprintf(text + used, LABEL_BYTES - used, "%s%s (%.1f s)", used > 0 ? ", " : "",
+                     json_text(phase, "name", ""), seconds);
+        }
+    }
+    return text;
+}
+
+static const json_t *row_find(const json_t *rows, const json_t *metric) {
+    const json_t *name = json_object_get(metric, "name"), *unit = json_object_get(metric, "unit");
+    json_t *row;
+    size_t i;
+    json_array_foreach(rows, i, row) {
+        if (json_equal(json_object_get(row, "name"), name) &&
+            json_equal(json_object_get(row, "unit"), unit)) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+const json_t *run_row(const json_t *run, const json_t *metric) {
+    const json_t *row = row_find(json_object_get(run, "rows"), metric);
+    return json_is_number(json_object_get(row, "value")) ? row : NULL;
+}
+
+/* Files. */
+
+static json_t *runs_of(json_t *document) {
+    json_t *runs = json_object_get(document, "runs");
+    return json_is_array(runs) ? json_incref(runs) : json_pack("[O]", document);
+}
+
+/* Earlier releases recorded only the rows, and had only the real clock. */
+static bool run_upgrade(json_t *run) {
+    const json_t *rows = json_object_get(run, "rows");
+    if (!json_is_object(json_object_get(run, "parameters"))) {
+        const long long nodes = json_number(json_array_get(rows, 0), "n", 0);
+        json_put(run, "parameters", json_pack("{so}", "nodes", json_sprintf("%lld", nodes)));
+        json_put_text(run, "clock", json_text(run, "clock", "real"));
+    }
+    return json_is_array(rows);
+}
+
+json_t *results_load(const char *path) {
+    json_error_t error;
+    json_t *document = json_load_file(path, 0, &error);
+    if (document == NULL) {
+        request_error("cannot read JSON results from %s: %s", path, error.text);
+        return NULL;
+    }
+    bool is_valid = strcmp(json_text(document, "bench", ""), "cluster") == 0;
+    json_t *runs = runs_of(document);
+    for (size_t i = 0; is_valid && i < json_array_size(runs); i++) {
+        is_valid = run_upgrade(json_array_get(runs, i));
+    }
+    json_decref(runs);
+    if (!is_valid) {
+        request_error("%s was not written by this benchmark's --output or --json", path);
+        json_decref(document);
+        return NULL;
+    }
+    return document;
+}
+
+/* Grouping. */
+
+static bool has_rows(const json_t *run) {
+    return json_array_size(json_object_get(run, "rows")) > 0;
+}
+
+static void add_differences(json_t *axes, json_t *names, const json_t *one, const json_t *other) {
+    const char *name;
+    json_t *unused;
+    json_object_foreach(names, name, unused) {
+        if (strcmp(run_parameter(one, name), run_parameter(other, name)) != 0) {
+            json_put_bool(axes, name, true);
+        }
+    }
+}
+
+static json_t *axes_of(const json_t *runs) {
+    json_t *axes = json_object(), *run;
+    json_t *implicit = json_pack("{snsnsn}", "clock", "commit", "machine");
+    const json_t *first = NULL;
+    size_t i;
+    json_array_foreach(runs, i, run) {
+        if (has_rows(run)) {
+            first = first != NULL ? first : run;
+            add_differences(axes, json_object_get(first, "parameters"), first, run);
+            add_differences(axes, json_object_get(run, "parameters"), first, run);
+            add_differences(axes, implicit, first, run);
+        }
+    }
+    json_decref(implicit);
+    json_object_del(axes, "seed"); /* another seed is a repetition */
+    if (json_object_size(axes) == 0) {
+        json_put_bool(axes, "nodes", true);
+    }
+    return axes;
+}
+
+static void add_to_point(struct results *results, json_t *run) {
+    char label[LABEL_BYTES];
+    json_t *row;
+    size_t i;
+    if (json_object_get(results->points, run_label(run, results->axes, NULL, label)) == NULL) {
+        json_put(results->points, label, json_array());
+    }
+    json_array_append(json_object_get(results->points, label), run);
+    json_array_foreach(json_object_get(run, "rows"), i, row) {
+        if (row_find(results->metrics, row) == NULL) {
+            json_array_append(results->metrics, row);
+        }
+    }
+}
+
+/* Takes ownership of the note, and drops a duplicate. */
+static void add_note(struct results *results, json_t *note) {
+    for (size_t i = 0; i < json_array_size(results->notes); i++) {
+        if (json_equal(json_array_get(results->notes, i), note)) {
+            json_decref(note);
+            return;
+        }
+    }
+    json_array_append_new(results->notes, note);
+}
+
+static void add_run_notes(struct results *results, const json_t *run, size_t number) {
+    char label[LABEL_BYTES], phases[LABEL_BYTES];
+    const char *phase;
+    json_t *reason;
+    run_label(run, has_rows(run) ? results->axes : json_object_get(run, "parameters"), NULL, label);
+    if (json_flag(run, "failed") && run == results->document) {
+        add_note(results, json_string("The run failed."));
+    } else if (json_flag(run, "failed")) {
+        add_note(results, json_sprintf("Run %zu (%s) failed, and is left out of the statistics.",
+                                       number, label));
+    }
+    if (json_flag(run, "cpu_limited")) {
+        add_note(results, json_sprintf("Run %zu (%s) was limited by the CPUs during: %s.", number,
+                                       label, run_limited_phases(run, phases)));
+    }
+    if (run_clock_note(run) != NULL) {
+        add_note(results, json_string(run_clock_note(run)));
+    }
+    if (json_is_false(json_object_get(run, "optimised"))) {
+        add_note(results, json_string("The benchmark was built without optimization."));
+    }
+    json_object_foreach(json_object_get(run, "skipped"), phase, reason) {
+        add_note(results, json_sprintf("The phase %s was skipped: %s.", phase,
+                                       json_text(json_object_get(run, "skipped"), phase, "")));
+    }
+}
+
+struct results results_open(json_t *document, json_t *axes) {
+    struct results results = {.document = json_incref(document),
+                              .runs = runs_of(document),
+                              .points = json_object(),
+                              .metrics = json_array(),
+                              .notes = json_array()};
+    results.axes = axes != NULL ? json_incref(axes) : axes_of(results.runs);
+    const size_t count = json_array_size(results.runs);
+    const size_t planned = (size_t)json_number(document, "planned", 0);
+    if (count < planned) {
+        add_note(&results, json_sprintf("Only %zu of %zu planned runs finished.", count, planned));
+    }
+    for (size_t i = 0; i < count; i++) {
+        json_t *run = json_array_get(results.runs, i);
+        add_run_notes(&results, run, i + 1);
+        if (!json_flag(run, "failed") || run == document) {
+            add_to_point(&results, run);
+        }
+    }
+    return results;
+}
+
+void results_close(struct results *results) {
+    json_decref(results->document);
+    json_decref(results->runs);
+    json_decref(results->axes);
+    json_decref(results->points);
+    json_decref(results->metrics);
+    json_decref(results->notes);
+}
+
+/* Metrics. */
+
+struct summary summary_of(const json_t *runs, const json_t *metric) {
+    struct summary summary = {0};
+    json_t *samples = json_array();
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *row = run_row(json_array_get(runs, i), metric);
+        if (row != NULL) {
+            json_array_append(samples, json_object_get(row, "value"));
+            summary.is_cpu_limited |= json_flag(row, "cpu_limited");
+        }
+    }
+    double *values = report_sorted(samples);
+    if (values != NULL) {
+        summary.count = json_array_size(samples);
+        summary.least = values[0];
+        summary.median = (values[(summary.count - 1) / 2] + values[summary.count / 2]) / 2;
+        summary.most = values[summary.count - 1];
+    }
+    free(values);
+    json_decref(samples);
+    return summary;
+}
+
+json_t *results_selected(const struct results *results) {
+    const char *wanted = results_request.metric;
+    json_t *selected = json_array(), *metric;
+    size_t i;
+    if (wanted != NULL) {
+        json_array_foreach(results->metrics, i, metric) {
+            if (strcmp(wanted, "all") == 0 ||
+                strstr(json_text(metric, "name", ""), wanted) != NULL) {
+                json_array_append(selected, metric);
+            }
+        }
+        return selected;
+    }
+    for (size_t headline = 0; headline < HEADLINES; headline++) {
+        json_array_foreach(results->metrics, i, metric) {
+            if (strcmp(json_text(metric, "name", ""), headlines[headline].row) == 0) {
+                json_array_append(selected, metric);
+            }
+        }
+    }
+    return selected;
+}
+
+const char *metric_title(const json_t *metric) {
+    const char *name = json_text(metric, "name", "");
+    for (size_t i = 0; i < HEADLINES; i++) {
+        if (strcmp(name, headlines[i].row) == 0) {
+            return headlines[i].title;
+        }
+    }
+    return name;
+}
+
+const char *number_text(double value, char text[NUMBER_BYTES]) {
+    snprintf(text, NUMBER_BYTES, fabs(value) >= 100 && fabs(value) < 1e15 ? "%.0f" : "%.3g", value);
+    return text;
+}

@@ -1,0 +1,56 @@
+/* bench/cluster/results/results.h - a set of runs, grouped for tables and charts.
+ *
+ * A run is the JSON object that record.c builds; docs/benchmarking.md lists its fields. An axis is
+ * a parameter in which runs differ, and a point is the set of runs that agree on every axis. The
+ * clock, the build and the machine count as parameters, so that unlike runs are never averaged.
+ * The failed runs of a sweep are kept, but belong to no point. */
+#ifndef BENCH_CLUSTER_RESULTS_RESULTS_H
+#define BENCH_CLUSTER_RESULTS_RESULTS_H
+
+#include "admin/common/json_tools.h"
+
+enum { LABEL_BYTES = 1024, NUMBER_BYTES = 32 };
+
+struct results {
+    json_t *document; /* a run, or an object with "runs" */
+    json_t *runs;
+    json_t *axes;    /* an object, of which only the keys matter */
+    json_t *points;  /* label -> array of runs */
+    json_t *metrics; /* one row for each distinct name and unit */
+    json_t *notes;   /* sentences that qualify the results */
+};
+
+/* Reads a result file. Returns NULL with the reason on stderr. */
+json_t *results_load(const char *path);
+/* Borrows both arguments. If `axes` is NULL, they are derived from the runs. */
+struct results results_open(json_t *document, json_t *axes);
+void results_close(struct results *results);
+
+/* The value of an option, setting or variable, or "default" if the run does not record it. */
+const char *run_parameter(const json_t *run, const char *name);
+/* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
+const char *run_label(const json_t *run, json_t *axes, const char *except, char label[LABEL_BYTES]);
+/* What a reader must know about the run's times, or NULL if they are real. */
+const char *run_clock_note(const json_t *run);
+/* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs never limited the run. */
+const char *run_limited_phases(const json_t *run, char text[LABEL_BYTES]);
+/* The row with the name and the unit of `metric`, or NULL if the run has no value for it. */
+const json_t *run_row(const json_t *run, const json_t *metric);
+
+/* One metric over the runs of a point. */
+struct summary {
+    size_t count; /* 0: not measured */
+    double median, least, most;
+    bool is_cpu_limited; /* in any of the runs */
+};
+struct summary summary_of(const json_t *runs, const json_t *metric);
+
+/* A new array of the metrics that --metric selects, or else of the headline results. */
+json_t *results_selected(const struct results *results);
+/* A description of a headline result, or else the row's name. */
+const char *metric_title(const json_t *metric);
+
+/* Formats a value with three significant digits, or as a whole number. Returns `text`. */
+const char *number_text(double value, char text[NUMBER_BYTES]);
+
+#endif

@@ -1,0 +1,131 @@
+/* bench/cluster/results/table.c - sweeps and comparisons as text. See formats.h. */
+#include "bench/cluster/results/formats.h"
+#include <math.h>
+#include <string.h>
+
+enum { CELL_BYTES = 192, CELL_WIDTH = 34, SPREAD_RUNS_MIN = 3 };
+
+static const char legend[] = "Values are medians, followed by the range and the number of runs.\n"
+                             "--metric all shows every result.\n";
+
+static const char *cell_text(struct summary summary, const json_t *metric, char cell[CELL_BYTES]) {
+    char median[NUMBER_BYTES], least[NUMBER_BYTES], most[NUMBER_BYTES];
+    const char *unit = json_text(metric, "unit", "");
+    if (summary.count == 0) {
+        return "not measured";
+    }
+    snprintf(cell, CELL_BYTES, "%s%s%s (%s..%s, n=%zu)%s", number_text(summary.median, median),
+             unit[0] != '\0' ? " " : "", unit, number_text(summary.least, least),
+             number_text(summary.most, most), summary.count,
+             summary.is_cpu_limited ? " CPU-limited" : "");
+    return cell;
+}
+
+static int labels_width(json_t *points) {
+    const char *label;
+    json_t *runs;
+    size_t width = 0;
+    json_object_foreach(points, label, runs) {
+        width = strlen(label) > width ? strlen(label) : width;
+    }
+    return (int)width;
+}
+
+void table_write_notes(FILE *out, const struct results *results) {
+    for (size_t i = 0; i < json_array_size(results->notes); i++) {
+        fprintf(out, "%s%s\n", i == 0 ? "\n" : "",
+                json_string_value(json_array_get(results->notes, i)));
+    }
+}
+
+void table_write(FILE *out, const struct results *results) {
+    json_t *selected = results_selected(results), *metric, *runs;
+    const int width = labels_width(results->points);
+    const char *label;
+    char cell[CELL_BYTES];
+    size_t i;
+    json_array_foreach(selected, i, metric) {
+        fprintf(out, "%s\n", json_text(metric, "name", ""));
+        json_object_foreach(results->points, label, runs) {
+            fprintf(out, "  %-*s  %s\n", width, label,
+                    cell_text(summary_of(runs, metric), metric, cell));
+        }
+    }
+    fprintf(out, "\n%s", legend);
+    json_decref(selected);
+}
+
+/* The metric as these runs have it. Its unit depends on their clock. */
+static const json_t *metric_find(const json_t *runs, const char *name) {
+    const json_t *metric = NULL;
+    for (size_t i = 0; metric == NULL && i < json_array_size(runs); i++) {
+        metric = json_find_named(json_object_get(json_array_get(runs, i), "rows"), name);
+    }
+    return metric;
+}
+
+static void change_write(FILE *out, struct summary first, struct summary second) {
+    const double change = second.median - first.median;
+    if (fabs(first.median) > 0) {
+        fprintf(out, "%+.1f%%", 100 * change / fabs(first.median));
+    } else {
+        fprintf(out, "%+g", change);
+    }
+    if (first.count < SPREAD_RUNS_MIN || second.count < SPREAD_RUNS_MIN) {
+        fputs(", too few runs to judge", out);
+    } else if (first.most < second.least || second.most < first.least) {
+        fputs(", beyond the spread", out);
+    } else {
+        fputs(", within the spread", out);
+    }
+}
+
+static void pair_write(FILE *out, const json_t *const runs[2], const char *name) {
+    struct summary summaries[2];
+    const char *units[2];
+    char cell[CELL_BYTES];
+    for (int side = 0; side < 2; side++) {
+        const json_t *metric = metric_find(runs[side], name);
+        summaries[side] = summary_of(runs[side], metric);
+        units[side] = json_text(metric, "unit", "");
+        fprintf(out, "%-*s  ", CELL_WIDTH, cell_text(summaries[side], metric, cell));
+    }
+    if (summaries[0].count == 0 || summaries[1].count == 0) {
+        fputc('-', out);
+    } else if (strcmp(units[0], units[1]) != 0) {
+        fputs("not comparable: different clocks", out);
+    } else {
+        change_write(out, summaries[0], summaries[1]);
+    }
+    fputc('\n', out);
+}
+
+void table_write_comparison(FILE *out, const struct results *first, const struct results *second) {
+    json_t *selected = results_selected(first), *others = results_selected(second);
+    json_t *points = json_copy(first->points), *metric, *unused;
+    const char *label;
+    size_t i;
+    json_array_extend(selected, others);
+    json_object_update(points, second->points);
+    const int width = labels_width(points);
+    fprintf(out, "  %-*s  %-*s  %-*s  change\n", width, "", CELL_WIDTH,
+            run_parameter(json_array_get(first->runs, 0), "file"), CELL_WIDTH,
+            run_parameter(json_array_get(second->runs, 0), "file"));
+    json_array_foreach(selected, i, metric) {
+        const char *name = json_text(metric, "name", "");
+        if (json_find_named(selected, name) != metric) {
+            continue; /* already shown */
+        }
+        fprintf(out, "%s\n", name);
+        json_object_foreach(points, label, unused) {
+            const json_t *const runs[2] = {json_object_get(first->points, label),
+                                           json_object_get(second->points, label)};
+            fprintf(out, "  %-*s  ", width, label);
+            pair_write(out, runs, name);
+        }
+    }
+    fprintf(out, "\n%s", legend);
+    json_decref(points);
+    json_decref(others);
+    json_decref(selected);
+}
