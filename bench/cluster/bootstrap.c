@@ -2,10 +2,16 @@
  * see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/slowed_clock.h"
+#include "membership/rules/limits.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { KIB = 1024 };
+enum {
+    KIB = 1024,
+    JOIN_ATTEMPTS = 2, /* per node, because many of a wave's first pulls find the seed busy */
+    /* A larger wave would exceed the seed's rate limit, and be redirected to other joiners. */
+    WAVE_NODES = JOINS_BURST / JOIN_ATTEMPTS
+};
 
 /* `resident_kib`: before there was any node. */
 static void memory_rows(double resident_kib) {
@@ -33,9 +39,9 @@ static bool has_joined(uint32_t slot) {
     return node_stats(slot, &stats) && stats.is_joined;
 }
 
-static bool wait_joined(void) {
+static bool wait_joined(uint32_t end) {
     const double until_s = now_s() + cluster.options.limit_s;
-    for (uint32_t slot = 1; slot < cluster.options.nodes; slot++) {
+    for (uint32_t slot = 1; slot < end; slot++) {
         while (!has_joined(slot)) {
             if (now_s() > until_s) {
                 return complain("join of node", slot, "timed out; raise --limit");
@@ -46,18 +52,37 @@ static bool wait_joined(void) {
     return true;
 }
 
+/* The nodes start and send their join requests at the same instant of the slowed clock. */
+static bool wave_start(uint32_t first, uint32_t end) {
+    slowed_clock_hold(true);
+    const bool has_started = crew_run(node_start_alone, first, end - first, 0) &&
+                             crew_run(node_join_async, first, end - first, 0);
+    slowed_clock_hold(false);
+    return has_started && wait_joined(end);
+}
+
 /* Simultaneous joins are the cheapest, because each node then fetches the member list in few rounds
  * and builds few views. In real time, they would starve a large cluster until it failed to form. */
-static bool nodes_start(void) {
+static bool nodes_start_in_waves(void) {
     const uint32_t nodes = cluster.options.nodes;
-    if (!slowed_clock_is_active()) {
-        return node_start(0) && crew_run(node_start, 1, nodes - 1, 0);
+    uint32_t first = 0;
+    /* The partial wave goes first, because each later one makes all members rebuild their views. */
+    for (uint32_t end = (nodes - 1) % WAVE_NODES + 1; end < nodes; end += WAVE_NODES) {
+        const double refilled_s = now_s() + (double)(end - first) * JOIN_ATTEMPTS / JOINS_PER_S;
+        if (!wave_start(first, end) || !wait_agreed("bootstrap", MEMBERS)) {
+            return false;
+        }
+        wait_s(refilled_s - now_s());
+        first = end;
     }
-    slowed_clock_hold(true);
-    const bool has_started =
-        crew_run(node_start_alone, 0, nodes, 0) && crew_run(node_join_async, 1, nodes - 1, 0);
-    slowed_clock_hold(false);
-    return has_started && wait_joined();
+    return wave_start(first, nodes);
+}
+
+static bool nodes_start(void) {
+    if (slowed_clock_is_active()) {
+        return nodes_start_in_waves();
+    }
+    return node_start(0) && crew_run(node_start, 1, cluster.options.nodes - 1, 0);
 }
 
 bool bootstrap(void) {

@@ -140,7 +140,9 @@ static uint64_t threads_sample(void) {
     pthread_mutex_lock(&watched.lock);
     for (uint32_t i = 0; i < watched.count; i++) {
         struct watched_thread *thread = &watched.threads[i];
-        if (thread->has_exited || is_idle(thread)) {
+        /* While the clock waits, only the threads that it is waiting for need to be sampled. */
+        const bool is_due = now_ns >= thread->idle_ns + SAMPLE_INTERVAL_US * NS_PER_US;
+        if (thread->has_exited || (is_due && is_idle(thread))) {
             thread->idle_ns = now_ns;
         }
         oldest_ns = time_earlier(oldest_ns, thread->idle_ns);

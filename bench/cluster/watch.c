@@ -222,6 +222,7 @@ static void take_sample(uint64_t now_ns) {
                    [UP] = cluster.up,
                    [RESIDENT_KIB] = memory_kib(RESIDENT)}};
     sampling.taken_ns = now_ns;
+    sampling.taken_s = now_s();
     sampling.cpu_ns = cpu;
     totals_memory(&sample.values[ALLOCATED_TAG_KIB]);
     sample.values[ALLOCATED_KIB] = memory_sum(&sample.values[ALLOCATED_TAG_KIB]);
@@ -246,6 +247,14 @@ static void show_phase(void) {
             clock_mode_unit("s"), cluster.phase_names[cluster.phases_count - 1]);
 }
 
+/* A sample asks every node, so thousands of them are asked less often. While the slowed clock
+ * waits, samples are taken only to show progress. */
+static bool is_sample_due(uint64_t sample_ms, uint64_t now_ns) {
+    const uint64_t apart_ms = sample_ms * (1 + cluster.options.nodes / SAMPLED_NODES);
+    return (now_s() - sampling.taken_s) * 1000 >= (double)apart_ms ||
+           now_ns - sampling.taken_ns >= PROGRESS_S * NS_PER_S;
+}
+
 /* sample_ms 0: no samples. */
 static void watch(uint32_t pause_ms, uint64_t sample_ms) {
     daemon_sleep_ms(pause_ms);
@@ -254,9 +263,7 @@ static void watch(uint32_t pause_ms, uint64_t sample_ms) {
         listener.heard_ns = now_ns;
         hear_all();
     }
-    /* A sample asks every node, so thousands of them are asked less often. */
-    const uint64_t apart_ms = sample_ms * (1 + cluster.options.nodes / SAMPLED_NODES);
-    if (sample_ms > 0 && now_ns - sampling.taken_ns >= apart_ms * NS_PER_MS) {
+    if (sample_ms > 0 && is_sample_due(sample_ms, now_ns)) {
         take_sample(now_ns);
     }
     if (sample_ms == 0 && now_ns - sampling.shown_ns >= PROGRESS_S * NS_PER_S) {
