@@ -41,6 +41,9 @@ bool clock_mode_check(bool has_selected_phases) {
     if (options->clock == CLOCK_MODE_SLOWED_BOOTSTRAP) {
         return true;
     }
+    if (options->outside > 0) {
+        return refuse("--outside", not_shared, CLOCK_MODE_SLOWED_BOOTSTRAP);
+    }
     if (options->loss_percent > 0) {
         return refuse("--loss", "TCP retransmits in real time", CLOCK_MODE_SLOWED_BOOTSTRAP);
     }

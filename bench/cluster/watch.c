@@ -27,6 +27,7 @@ static struct {
 static struct {
     size_t capacity;
     uint64_t taken_ns, shown_ns; /* in real time, so that progress shows while the clock waits */
+    double taken_s;              /* on the nodes' clock */
     uint64_t cpu_ns, saturation_ns;
     bool was_slowed; /* at saturation_ns */
 } sampling;
