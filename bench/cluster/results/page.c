@@ -45,16 +45,6 @@ static void details_begin(FILE *out, const char *summary, bool is_open) {
     element(out, "summary", summary);
 }
 
-/* A new object with the keys that any run has in its object `field`. */
-static json_t *keys_of(const struct results *results, const char *field) {
-    json_t *keys = json_object(), *run;
-    size_t i;
-    json_array_foreach(results->runs, i, run) {
-        json_object_update(keys, json_object_get(run, field));
-    }
-    return keys;
-}
-
 /* Lists the distinct values of a parameter. */
 static void parameter_write(FILE *out, const struct results *results, const char *name) {
     json_t *seen = json_object(), *run;
@@ -86,7 +76,7 @@ static void parameters_write(FILE *out, const struct results *results, json_t *n
 }
 
 static void overview_write(FILE *out, const struct results *results) {
-    json_t *names = keys_of(results, "parameters"), *note;
+    json_t *names = runs_keys(results->runs, "parameters"), *note;
     size_t i;
     json_object_update_new(
         names, json_pack("{snsnsnsnsn}", "clock", "machine", "kernel", "version", "commit"));
@@ -109,7 +99,7 @@ static void scaling_write(FILE *out, const struct results *results, const json_t
 }
 
 static void distributions_write(FILE *out, const struct results *results) {
-    json_t *names = keys_of(results, "distributions"), *unused;
+    json_t *names = runs_keys(results->runs, "distributions"), *unused;
     const char *name;
     if (json_object_size(names) > 0 && json_object_size(results->points) > 0) {
         fputs("<h2>Distributions</h2>\n<div class='charts'>\n", out);
@@ -200,10 +190,10 @@ void page_write(FILE *out, const struct results *results) {
     timelines_write(out, results);
     element(out, "h2", "Configuration");
     details_begin(out, "Benchmark options", false);
-    parameters_write(out, results, keys_of(results, "options"));
+    parameters_write(out, results, runs_keys(results->runs, "options"));
     fputs("</details>\n", out);
     details_begin(out, "Node settings", false);
-    parameters_write(out, results, keys_of(results, "settings"));
+    parameters_write(out, results, runs_keys(results->runs, "settings"));
     fputs("</details>\n</html>\n", out);
     json_decref(selected);
 }

@@ -65,7 +65,8 @@ const char *run_label(const json_t *run, json_t *axes, const char *except,
     return label;
 }
 
-const char *run_clock_note(const json_t *run) {
+/* What a reader must know about the run's times, or NULL if they are real. */
+static const char *run_clock_note(const json_t *run) {
     const char *clock = json_text(run, "clock", "real");
     if (strcmp(clock, "simulated") == 0) {
         return "Simulated runs report virtual time.";
@@ -76,14 +77,16 @@ const char *run_clock_note(const json_t *run) {
     return NULL;
 }
 
-const char *run_limited_phases(const json_t *run, char text[LABEL_BYTES]) {
+const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]) {
     json_t *phase;
     size_t i;
     text[0] = '\0';
     json_array_foreach(json_object_get(run, "phases"), i, phase) {
         const size_t used = strlen(text);
         const double seconds = json_fraction(phase, "cpu_limited_s", 0);
-        if (seconds > 0) {
+        const double middle_s =
+            (json_fraction(phase, "begin_s", 0) + json_fraction(phase, "end_s", 0)) / 2;
+        if (seconds > 0 && middle_s >= from_s) {
             snprintf(text + used, LABEL_BYTES - used, "%s%s (%.1f s)", used > 0 ? ", " : "",
                      json_text(phase, "name", ""), seconds);
         }
@@ -154,31 +157,42 @@ static bool has_rows(const json_t *run) {
     return json_array_size(json_object_get(run, "rows")) > 0;
 }
 
-static void add_differences(json_t *axes, json_t *names, const json_t *one, const json_t *other) {
-    const char *name;
-    json_t *unused;
-    json_object_foreach(names, name, unused) {
-        if (strcmp(run_parameter(one, name), run_parameter(other, name)) != 0) {
-            json_put_bool(axes, name, true);
-        }
-    }
-}
-
-static json_t *axes_of(const json_t *runs) {
-    json_t *axes = json_object(), *run;
-    json_t *implicit = json_pack("{snsnsn}", "clock", "commit", "machine");
-    const json_t *first = NULL;
+static bool parameter_varies(const json_t *runs, const char *name) {
+    const char *first = NULL;
+    json_t *run;
     size_t i;
     json_array_foreach(runs, i, run) {
         if (has_rows(run)) {
-            first = first != NULL ? first : run;
-            add_differences(axes, json_object_get(first, "parameters"), first, run);
-            add_differences(axes, json_object_get(run, "parameters"), first, run);
-            add_differences(axes, implicit, first, run);
+            first = first != NULL ? first : run_parameter(run, name);
+            if (strcmp(first, run_parameter(run, name)) != 0) {
+                return true;
+            }
         }
     }
-    json_decref(implicit);
-    json_object_del(axes, "seed"); /* another seed is a repetition */
+    return false;
+}
+
+json_t *runs_keys(const json_t *runs, const char *field) {
+    json_t *keys = json_object(), *run;
+    size_t i;
+    json_array_foreach(runs, i, run) {
+        json_object_update(keys, json_object_get(run, field));
+    }
+    return keys;
+}
+
+static json_t *axes_of(const json_t *runs) {
+    json_t *axes = json_object(), *candidates = runs_keys(runs, "parameters"), *unused;
+    const char *name;
+    json_object_update_new(candidates, json_pack("{snsnsn}", "clock", "commit", "machine"));
+    json_object_del(candidates, "seed");     /* another seed is a repetition */
+    json_object_del(candidates, "simulate"); /* the clock says so */
+    json_object_foreach(candidates, name, unused) {
+        if (parameter_varies(runs, name)) {
+            json_put_bool(axes, name, true);
+        }
+    }
+    json_decref(candidates);
     if (json_object_size(axes) == 0) {
         json_put_bool(axes, "nodes", true);
     }
@@ -212,7 +226,7 @@ static void add_note(struct results *results, json_t *note) {
 }
 
 static void add_run_notes(struct results *results, const json_t *run, size_t number) {
-    char label[LABEL_BYTES], phases[LABEL_BYTES];
+    char label[LABEL_BYTES];
     const char *phase;
     json_t *reason;
     run_label(run, has_rows(run) ? results->axes : json_object_get(run, "parameters"), NULL, label);
@@ -221,10 +235,6 @@ static void add_run_notes(struct results *results, const json_t *run, size_t num
     } else if (json_flag(run, "failed")) {
         add_note(results, json_sprintf("Run %zu (%s) failed, and is left out of the statistics.",
                                        number, label));
-    }
-    if (json_flag(run, "cpu_limited")) {
-        add_note(results, json_sprintf("Run %zu (%s) was limited by the CPUs during: %s.", number,
-                                       label, run_limited_phases(run, phases)));
     }
     if (run_clock_note(run) != NULL) {
         add_note(results, json_string(run_clock_note(run)));
@@ -236,6 +246,40 @@ static void add_run_notes(struct results *results, const json_t *run, size_t num
         add_note(results, json_sprintf("The phase %s was skipped: %s.", phase,
                                        json_text(json_object_get(run, "skipped"), phase, "")));
     }
+}
+
+/* The number of runs in which the CPUs limited each phase. */
+static json_t *limited_counts(const json_t *runs) {
+    json_t *counts = json_object(), *run, *phase;
+    size_t i, j;
+    json_array_foreach(runs, i, run) {
+        json_array_foreach(json_object_get(run, "phases"), j, phase) {
+            const char *name = json_text(phase, "name", "");
+            if (json_fraction(phase, "cpu_limited_s", 0) > 0) {
+                json_put_u64(counts, name, (uint64_t)json_number(counts, name, 0) + 1);
+            }
+        }
+    }
+    return counts;
+}
+
+static void add_cpu_notes(struct results *results) {
+    const size_t runs = json_array_size(results->runs);
+    json_t *counts = limited_counts(results->runs), *count;
+    char phases[LABEL_BYTES];
+    const char *phase;
+    if (runs == 1 && json_object_size(counts) > 0) {
+        add_note(results,
+                 json_sprintf("The run was limited by the CPUs during: %s.",
+                              run_limited_phases(json_array_get(results->runs, 0), 0, phases)));
+    } else {
+        json_object_foreach(counts, phase, count) {
+            add_note(results,
+                     json_sprintf("The %s phase was limited by the CPUs in %lld of %zu runs.",
+                                  phase, json_integer_value(count), runs));
+        }
+    }
+    json_decref(counts);
 }
 
 struct results results_open(json_t *document, json_t *axes) {
@@ -257,6 +301,7 @@ struct results results_open(json_t *document, json_t *axes) {
             add_to_point(&results, run);
         }
     }
+    add_cpu_notes(&results);
     return results;
 }
 

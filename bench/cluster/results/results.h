@@ -26,14 +26,15 @@ json_t *results_load(const char *path);
 struct results results_open(json_t *document, json_t *axes);
 void results_close(struct results *results);
 
+/* A new object with the keys that any run has in its object `field`. */
+json_t *runs_keys(const json_t *runs, const char *field);
 /* The value of an option, setting or variable, or "default" if the run does not record it. */
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
 const char *run_label(const json_t *run, json_t *axes, const char *except, char label[LABEL_BYTES]);
-/* What a reader must know about the run's times, or NULL if they are real. */
-const char *run_clock_note(const json_t *run);
-/* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs never limited the run. */
-const char *run_limited_phases(const json_t *run, char text[LABEL_BYTES]);
+/* Writes "bootstrap (2.0 s), kill (0.5 s)", or "" if the CPUs limited none of the phases
+ * that mostly lie after `from_s`. */
+const char *run_limited_phases(const json_t *run, double from_s, char text[LABEL_BYTES]);
 /* The row with the name and the unit of `metric`, or NULL if the run has no value for it. */
 const json_t *run_row(const json_t *run, const json_t *metric);
 

@@ -94,6 +94,7 @@ static json_t *simulate(const struct command *command, const struct scenario *sc
     }
     json_put(report, "variables", variables);
     json_t *run = record_create(&scenario->settings.config, "simulated");
+    json_put_text(json_object_get(run, "settings"), "profile", scenario->settings.profile->name);
     json_put(run, "scenario", report);
     return run;
 }

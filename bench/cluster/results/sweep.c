@@ -9,6 +9,7 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include "henge/config.h"
+#include <math.h>
 #include <string.h>
 
 static const char self[] = "/proc/self/exe";
@@ -153,7 +154,7 @@ static void progress_show(const struct sweep *sweep, size_t index, const json_t 
     /* Sizes differ too much in duration for an estimate before each has run once. */
     if (index >= sweep->points) {
         const double run_s = (double)(clock_monotonic_ns() - begin_ns) / NS_PER_S / (double)index;
-        fprintf(stderr, " (about %.1f min left)", run_s * (double)(sweep->runs - index) / 60);
+        fprintf(stderr, " (about %.0f min left)", ceil(run_s * (double)(sweep->runs - index) / 60));
     }
     fputc('\n', stderr);
 }

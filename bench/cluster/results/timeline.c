@@ -13,41 +13,41 @@ enum {
     HEADER = 58,
     FOOTER = 48,
     LINE = 16,
-    TITLE = 38, /* the space above each panel */
+    TITLE = 44, /* the space above each panel */
     PANEL = 84,
     PANELS = 4,
     LANES = 4, /* lines for the labels of markers */
     MARKER_BYTES = 96
 };
 
+enum scale { AS_IS, PERCENT, PERCENT_MISSING };
+
 struct panel {
     const char *title;
     const char *fields[2], *keys[2]; /* the second curve is optional */
-    double scale, y_least;           /* the axis reaches at least y_least */
+    enum scale scale;
     bool is_from_scenario;
 };
 
 static const struct panel phase_panels[PANELS] = {
-    {"Nodes with the correct view (%)", {"agreement"}, {NULL}, 100, 100, false},
-    {"Running nodes", {"nodes"}, {NULL}, 1, 2, false},
-    {"CPU of all nodes (% of one core)", {"cpus"}, {NULL}, 100, 2, false},
-    {"Memory of all nodes (MiB)",
-     {"resident_mib", "allocated_mib"},
-     {"resident", "allocated"},
-     1,
-     2,
-     false}};
+    {.title = "Nodes with the correct view (%)", .fields = {"agreement"}, .scale = PERCENT},
+    {.title = "Running nodes", .fields = {"nodes"}},
+    {.title = "CPU of all nodes (% of one core)", .fields = {"cpus"}, .scale = PERCENT},
+    {.title = "Memory of all nodes (MiB)",
+     .fields = {"resident_mib", "allocated_mib"},
+     .keys = {"resident", "allocated"}}};
 
 static const struct panel scenario_panels[PANELS] = {
-    {"Members flagged as down",
-     {"flagged", "flagged_reachable"},
-     {"by any node", "by a node that can reach them"},
-     1,
-     2,
-     true},
-    {"Nodes with the most common ring (%)", {"agreement"}, {NULL}, 100, 100, true},
-    {"Distinct rings", {"rings"}, {NULL}, 1, 2, true},
-    {"CPU of all nodes (% of one core)", {"cpus"}, {NULL}, 100, 2, false}};
+    {.title = "Members flagged as down",
+     .fields = {"flagged", "flagged_reachable"},
+     .keys = {"by any node", "by a node that can reach them"},
+     .is_from_scenario = true},
+    {.title = "Nodes that differ from the most common ring (%)",
+     .fields = {"agreement"},
+     .scale = PERCENT_MISSING,
+     .is_from_scenario = true},
+    {.title = "Distinct rings", .fields = {"rings"}, .is_from_scenario = true},
+    {.title = "CPU of all nodes (% of one core)", .fields = {"cpus"}, .scale = PERCENT}};
 
 struct timeline {
     const json_t *run;
@@ -72,31 +72,28 @@ static void markers_add_phases(struct timeline *timeline) {
     }
 }
 
-static double action_x(const struct timeline *timeline, const json_t *action) {
-    return plot_x(&timeline->plot, json_fraction(action, "at_s", 0) - timeline->origin_s);
+static const char *action_text(const json_t *action, char text[MARKER_BYTES]) {
+    const char *verb = json_text(action, "action", "");
+    const bool is_cut = strcmp(verb, "cut") == 0, is_end = json_flag(action, "is_end");
+    const long long hosts = json_number(action, "hosts", 0);
+    /* A fault between two groups counts the hosts of both, which says little about its size. */
+    if (is_end || hosts == 0 || is_cut || strcmp(verb, "link-delay") == 0) {
+        snprintf(text, MARKER_BYTES, "%s%s", is_cut ? "partition" : verb, is_end ? " ends" : "");
+    } else {
+        snprintf(text, MARKER_BYTES, "%s: %lld node%s", verb, hosts, hosts == 1 ? "" : "s");
+    }
+    return text;
 }
 
-/* Simultaneous actions of one kind share a marker. */
 static void markers_add_actions(struct timeline *timeline) {
-    const json_t *actions = json_object_get(timeline->scenario, "actions");
-    long long hosts = 0;
-    for (size_t i = 0; i < json_array_size(actions); i++) {
-        const json_t *action = json_array_get(actions, i), *next = json_array_get(actions, i + 1);
-        const char *name = json_text(action, "action", "");
-        const double x = action_x(timeline, action);
-        char text[MARKER_BYTES];
-        hosts += (uint32_t)json_number(action, "hosts", 0);
-        if (strcmp(name, json_text(next, "action", "")) == 0 && action_x(timeline, next) - x < 1 &&
-            json_flag(action, "is_end") == json_flag(next, "is_end")) {
-            continue;
-        }
-        if (json_flag(action, "is_end") || hosts == 0) {
-            snprintf(text, sizeof(text), "%s%s", name, json_flag(action, "is_end") ? " ends" : "");
-        } else {
-            snprintf(text, sizeof(text), "%s: %lld node%s", name, hosts, hosts == 1 ? "" : "s");
-        }
-        json_array_append_new(timeline->markers, json_pack("{sfss}", "x", x, "text", text));
-        hosts = 0;
+    char text[MARKER_BYTES];
+    json_t *action;
+    size_t i;
+    json_array_foreach(json_object_get(timeline->scenario, "actions"), i, action) {
+        const double at_s = json_fraction(action, "at_s", 0) - timeline->origin_s;
+        json_array_append_new(timeline->markers,
+                              json_pack("{sfss}", "x", plot_x(&timeline->plot, at_s), "text",
+                                        action_text(action, text)));
     }
 }
 
@@ -143,7 +140,10 @@ static void markers_draw_labels(const struct timeline *timeline) {
 static bool sample_read(const struct timeline *timeline, const struct panel *panel, size_t curve,
                         const json_t *sample, double point[2]) {
     point[0] = json_fraction(sample, "at_s", 0) - timeline->origin_s;
-    point[1] = json_fraction(sample, panel->fields[curve], NAN) * panel->scale;
+    point[1] = json_fraction(sample, panel->fields[curve], NAN);
+    if (panel->scale != AS_IS) {
+        point[1] = 100 * (panel->scale == PERCENT ? point[1] : 1 - point[1]);
+    }
     return !isnan(point[1]) && point[0] >= 0 && point[0] <= timeline->plot.x_high;
 }
 
@@ -158,7 +158,7 @@ static void panel_draw(struct timeline *timeline, const struct panel *panel, dou
     json_t *sample, *marker;
     size_t i;
     chart_text(plot->out, LEFT, title_y, TEXT_TITLE, panel->title);
-    plot->y_high = panel->y_least;
+    plot->y_high = 2; /* so that a count gets whole ticks */
     for (size_t curve = curves; curve-- > 0;) {
         json_array_foreach(samples, i, sample) {
             if (sample_read(timeline, panel, curve, sample, point)) {
@@ -166,7 +166,7 @@ static void panel_draw(struct timeline *timeline, const struct panel *panel, dou
             }
         }
         if (panel->keys[curve] != NULL) {
-            key_x -= chart_text_width(panel->keys[curve]) + 30;
+            key_x -= chart_text_width(panel->keys[curve]) + 40;
             chart_key(plot->out, key_x, title_y, curve, panel->keys[curve]);
         }
     }
@@ -202,11 +202,12 @@ static const char *time_title(const struct timeline *timeline) {
 static double header_draw(const struct timeline *timeline) {
     const json_t *run = timeline->run;
     FILE *out = timeline->plot.out;
-    char text[2 * LABEL_BYTES], label[LABEL_BYTES];
+    char text[2 * LABEL_BYTES], label[LABEL_BYTES], limited[LABEL_BYTES];
     json_t *given = json_copy(json_object_get(run, "parameters"));
     json_object_del(given, "nodes");
     json_object_del(given, "scenario");
-    const int lines = (json_object_size(given) > 0) + json_flag(run, "cpu_limited");
+    const bool is_limited = run_limited_phases(run, timeline->origin_s, limited)[0] != '\0';
+    const int lines = (json_object_size(given) > 0) + is_limited;
     double y = HEADER - 10;
     snprintf(text, sizeof(text), "%s on %s real nodes%s",
              json_text(timeline->scenario, "scenario", "Cluster benchmark"),
@@ -222,9 +223,8 @@ static double header_draw(const struct timeline *timeline) {
         y += LINE;
         chart_text(out, LEFT, y, TEXT_LEFT, run_label(run, given, NULL, label));
     }
-    if (json_flag(run, "cpu_limited")) {
-        snprintf(text, sizeof(text), "Limited by the CPUs during: %s",
-                 run_limited_phases(run, label));
+    if (is_limited) {
+        snprintf(text, sizeof(text), "Limited by the CPUs during: %s", limited);
         chart_text(out, LEFT, y + LINE, TEXT_WARNING, text);
     }
     json_decref(given);
