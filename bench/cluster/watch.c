@@ -130,14 +130,15 @@ static bool is_same(const struct node_view *one, const struct node_view *other, 
     return one->members == other->members && (on == MEMBERS || one->ring == other->ring);
 }
 
-/* Returns false if the node is down, or is wrong about which members are up. */
+/* Returns false if the node is wrong about which members are up. */
+static bool node_view_of(const struct henge_stats *stats, struct node_view *view_out) {
+    *view_out = (struct node_view){stats->view_fingerprint, stats->ring_fingerprint};
+    return stats->members_alive == cluster.up && stats->members_suspect == 0;
+}
+
 static bool node_view_get(uint32_t slot, struct node_view *view_out) {
     struct henge_stats stats;
-    if (!node_stats(slot, &stats)) {
-        return false;
-    }
-    *view_out = (struct node_view){stats.view_fingerprint, stats.ring_fingerprint};
-    return stats.members_alive == cluster.up && stats.members_suspect == 0;
+    return node_stats(slot, &stats) && node_view_of(&stats, view_out);
 }
 
 /* Called every few milliseconds, so the common answer, no, must be cheap: the node that differed
@@ -165,15 +166,19 @@ bool nodes_agree(enum agreement on) {
 }
 
 /* The share of nodes that have the majority's view, which is found with the Boyer-Moore majority
- * vote. */
+ * vote. Members that cannot be queried, such as the routers, do not count. */
 static double agreed_share(void) {
     static struct node_view beliefs[NODES_MAX + SPARE];
     struct node_view most = {0, 0};
-    const uint32_t up = cluster.up;
-    uint32_t count = 0, lead = 0, same = 0;
+    struct henge_stats stats;
+    uint32_t queried = 0, count = 0, lead = 0, same = 0;
     for (uint32_t slot = 0; slot < cluster.slots; slot++) {
         const struct node_view *own = &beliefs[count];
-        if (node_view_get(slot, &beliefs[count])) {
+        if (!node_stats(slot, &stats)) {
+            continue;
+        }
+        queried++;
+        if (node_view_of(&stats, &beliefs[count])) {
             most = lead == 0 ? *own : most;
             lead = is_same(own, &most, RINGS) ? lead + 1 : lead - 1;
             count++;
@@ -182,7 +187,7 @@ static double agreed_share(void) {
     for (uint32_t i = 0; i < count; i++) {
         same += is_same(&beliefs[i], &most, RINGS);
     }
-    return up > 0 && same < up ? (double)same / up : 1;
+    return queried > 0 ? (double)same / queried : 1;
 }
 
 /* The timeline. */
