@@ -141,14 +141,6 @@ add_executable(bench_costs EXCLUDE_FROM_ALL replica/calls.c replica/replica.c)
 target_link_libraries(bench_costs PRIVATE bench_report henge_shared henge_stores_shared)
 target_compile_definitions(bench_costs PRIVATE BENCH_UNDER_VALGRIND)
 target_link_options(bench_costs PRIVATE ${counted})
-if(HENGE_SANITIZE STREQUAL "thread") # for bench/replica/sharing
-    add_executable(bench_sharing EXCLUDE_FROM_ALL replica/calls.c replica/lines.c replica/replica.c)
-    set_source_files_properties(replica/lines.c PROPERTIES
-        COMPILE_OPTIONS "-fno-sanitize=thread;-Wno-unused-parameter")
-    target_link_libraries(bench_sharing PRIVATE bench_report henge_stores_static)
-    target_link_options(bench_sharing PRIVATE ${counted} -fno-sanitize=thread
-        LINKER:--wrap=memcpy,--wrap=memmove,--wrap=memset)
-endif()
 add_executable(bench_store_load # for store/run and store/stress
     store/connection.c store/grpc.c store/load.c store/main.c store/resp.c store/tally.c)
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})

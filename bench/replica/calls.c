@@ -15,33 +15,11 @@ _Thread_local uint64_t probes_allocations, probes_locks;
         return __real_##name arguments;                                                            \
     }
 
-static void count_lock(pthread_mutex_t *mutex) {
-    probes_locks++;
-    lines_note(mutex, 1);
-}
-
 WRAP(void *, malloc, (size_t bytes), (bytes), probes_allocations++)
 WRAP(void *, calloc, (size_t count, size_t bytes), (count, bytes), probes_allocations++)
 WRAP(void *, realloc, (void *block, size_t bytes), (block, bytes), probes_allocations++)
 WRAP(int, posix_memalign, (void **block, size_t alignment, size_t bytes), (block, alignment, bytes),
      probes_allocations++)
-WRAP(int, pthread_mutex_lock, (pthread_mutex_t * mutex), (mutex), count_lock(mutex))
-WRAP(int, pthread_mutex_trylock, (pthread_mutex_t * mutex), (mutex), count_lock(mutex))
+WRAP(int, pthread_mutex_lock, (pthread_mutex_t * mutex), (mutex), probes_locks++)
+WRAP(int, pthread_mutex_trylock, (pthread_mutex_t * mutex), (mutex), probes_locks++)
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*,bugprone-macro-parentheses) */
-
-__attribute__((weak)) void lines_begin(size_t member, size_t shard) {
-    (void)member;
-    (void)shard;
-}
-
-__attribute__((weak)) void lines_end(void) {
-}
-
-__attribute__((weak)) void lines_note(const volatile void *address, size_t bytes) {
-    (void)address;
-    (void)bytes;
-}
-
-__attribute__((weak)) void lines_report(uint64_t operations) {
-    (void)operations;
-}

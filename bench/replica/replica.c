@@ -194,11 +194,7 @@ static void *run_worker(void *context) {
         step(worker);
     }
     const struct counts before = {worker->operations, probes_allocations, probes_locks};
-    if (shards <= SHARDS_MAX) {
-        lines_begin(worker->member, worker->index);
-    }
     measure_worker(worker);
-    lines_end();
     worker->measured =
         (struct counts){worker->operations - before.operations,
                         probes_allocations - before.allocations, probes_locks - before.locks};
@@ -321,9 +317,6 @@ static void run_round(size_t ms, double samples[METRICS][ROUNDS_MAX], size_t rou
     }
     (void)nftw(directory, remove_file, 8, FTW_DEPTH | FTW_PHYS); /* NOLINT(concurrency-mt-unsafe) */
     check(total.operations > 0, "no operation has completed; raise --ms");
-    if (shards == SHARDS_MAX) {
-        lines_report(total.operations);
-    }
     const double operations = (double)total.operations;
     samples[CPU][round] = (double)cpu_ns / (reads ? 1 : MEMBERS) / operations;
     samples[RATE][round] = operations / (double)ms;
