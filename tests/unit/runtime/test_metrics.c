@@ -56,6 +56,40 @@ Test(metrics, every_row_is_rendered_with_one_header, .timeout = 60) {
     henge_runtime_destroy(runtime);
 }
 
+static struct henge_stats stats_of(const struct henge_node *node) {
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
+    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
+    return stats;
+}
+
+/* Large metadata makes the member list too long for a datagram, so joiners fetch it in streams. */
+Test(metrics, every_byte_received_was_counted_as_sent, .timeout = 120) {
+    enum { NODES = 12, POLL_MS = 10 };
+    struct henge_config config = nodes_config("a", 1);
+    struct henge_node *nodes[NODES];
+    char text[256];
+    snprintf(text, sizeof(text), "padding=%0200d", 0);
+    cr_assert_eq(henge_config_set(&config, "meta", text, NULL, 0), HENGE_OK);
+    config.nodes_max = NODES;
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    for (int i = 0; i < NODES; i++) {
+        snprintf(text, sizeof(text), "n%d", i);
+        nodes[i] = nodes_start(runtime, &config, text, i > 0 ? nodes[0] : NULL);
+    }
+    cr_assert_gt(stats_of(nodes[0]).streams_accepted, 0u);
+    int64_t uncounted = 1;
+    for (int ms = 0; uncounted > 0 && ms < NODES_WAIT_MS; ms += POLL_MS) {
+        nodes_sleep_ms(POLL_MS);
+        uncounted = 0;
+        for (int i = 0; i < NODES; i++) {
+            const struct henge_stats stats = stats_of(nodes[i]);
+            uncounted += (int64_t)stats.bytes_received - (int64_t)stats.bytes_sent;
+        }
+    }
+    cr_expect_leq(uncounted, 0);
+    henge_runtime_destroy(runtime);
+}
+
 Test(metrics, the_original_conditions_fit_the_array_of_a_released_caller) {
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
     const char *names[HENGE_CONDITIONS_MAX];
