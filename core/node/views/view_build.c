@@ -1,6 +1,7 @@
 /* core/node/views/view_build.c - see view_build.h. */
 #include "core/node/views/view_build.h"
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "membership/rules/limits.h"
 #include "membership/state/table.h"
 #include <string.h>
@@ -222,9 +223,26 @@ static void member_put(const struct view_source *source, struct henge_view *view
     view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
 }
 
+/* The sorted records form a linked list, so each one would be a cache miss that delays the next.
+ * The previous view has nearly the same order, and predicts them. */
+static void prefetch_following(const struct view_source *source, const struct henge_view *before,
+                               uint32_t slot) {
+    enum { AHEAD = 8 };
+    const uint32_t shown_slot = slot_map_shown(source->slots, slot);
+    if (before == NULL || shown_slot >= before->slots || before->index_by_slot[shown_slot] == 0) {
+        return;
+    }
+    const uint32_t index = before->index_by_slot[shown_slot] + (uint32_t)AHEAD;
+    if (index < before->count) {
+        const struct record *record = view_member_at(before, index)->record;
+        prefetch_bytes(record, sizeof(*record));
+    }
+}
+
 /* The record store sorts the records once for all nodes. Each node picks out those that it
  * holds. */
-static struct henge_view *view_from_scratch(const struct view_source *source) {
+static struct henge_view *view_from_scratch(const struct view_source *source,
+                                            const struct henge_view *before) {
     struct henge_view *view = view_allocate(source);
     if (view == NULL) {
         return NULL;
@@ -236,6 +254,7 @@ static struct henge_view *view_from_scratch(const struct view_source *source) {
         const uint32_t slot =
             membership_find_record(source->membership, LIST_ITEM(link, struct record, order));
         if (slot != NO_SLOT) {
+            prefetch_following(source, before, slot);
             member_put(source, view, index++, slot);
         }
     }
@@ -263,7 +282,7 @@ struct henge_view *view_build(const struct view_source *source, const struct hen
                               struct view_changes *changes) {
     struct henge_view *view = view_is_incremental(before, changes)
                                   ? view_renewed(source, before, changes)
-                                  : view_from_scratch(source);
+                                  : view_from_scratch(source, before);
     if (view == NULL) {
         return NULL;
     }
