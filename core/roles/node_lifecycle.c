@@ -45,9 +45,11 @@ static void on_event(void *context, const struct henge_event *event) {
     struct henge_node *node = context;
     /* Acquire: pairs with the exchange that published it (services/messenger/messenger.c). */
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
-    struct henge_event stamped = *event;
-    stamped.time_ms = runtime_wall_ms(node->runtime);
-    subscriptions_publish(node->subscriptions, &stamped);
+    if (node->subscriptions->count > 0) { /* a join would read the clock once per member */
+        struct henge_event stamped = *event;
+        stamped.time_ms = runtime_wall_ms(node->runtime);
+        subscriptions_publish(node->subscriptions, &stamped);
+    }
     if (inboxes != NULL && (1u << event->type & MEMBER_MAY_BE_GONE) != 0) {
         inboxes_notify(inboxes);
     }
