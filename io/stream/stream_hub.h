@@ -13,8 +13,10 @@
 #include "io/stream/stream.h"
 
 enum {
-    FRAME_HEADER_BYTES = 2,        /* the u16 length of a packet, or of a message in a payload */
-    STREAM_BUFFER_BYTES = 4 * 1024 /* per stream and direction; at least two full frames */
+    FRAME_HEADER_BYTES = 2, /* the u16 length of a packet, or of a message in a payload */
+    /* Per stream and direction. It holds five full frames, since the kernel's cost of sending a
+     * member list depends mostly on the number of writes. */
+    STREAM_BUFFER_BYTES = 8 * 1024
 };
 _Static_assert(STREAM_BUFFER_BYTES >= 2 * (FRAME_HEADER_BYTES + PACKET_BYTES_MAX),
                "a frame fits after the remainder of the previous one");
