@@ -11,7 +11,7 @@
  *
  * - bootstrap: all nodes but the seed start and join through it, 64 at a time, or 512 if the seed
  *   has its own runtime. Timed from the first start until all see all, and until their rings, which
- *   lag by publish.window_ms, are equal
+ *   lag by publish.window_ms, are equal. On the slowed clock, they join in waves: see bootstrap.c
  * - memory: the growth of the process's resident memory, 15 seconds after the bootstrap, and the
  *   bytes that the runtimes have allocated
  * - idle: --idle seconds without any change. Wake-ups are system calls that wake a thread. The rows
