@@ -69,6 +69,7 @@ struct options {
     uint32_t outside;
     const char *outside_dir;
     struct henge_config config;
+    void (*configure)(uint32_t slot, struct henge_config *config); /* per node; may be NULL */
     char flags[FLAGS_MAX][FLAG_BYTES]; /* what was set in it, as henged takes it */
     uint32_t flags_count;
 };

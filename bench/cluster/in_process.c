@@ -1,6 +1,5 @@
 /* bench/cluster/in_process.c - nodes of runtimes in this process; see cluster.h. */
 #include "bench/cluster/cluster.h"
-#include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/slowed_clock.h"
 #ifdef HENGE_BENCH_JEMALLOC
 #include "henge/jemalloc.h"
@@ -104,7 +103,9 @@ static bool begin(uint32_t slot) {
     struct henge_node *node;
     struct henge_reader *reader = NULL;
     node_name(slot, config.name);
-    plan_configure(slot, &config);
+    if (cluster.options.configure != NULL) {
+        cluster.options.configure(slot, &config);
+    }
     snprintf(config.bind, sizeof(config.bind), "%s", node_bind(slot, bind));
     enum henge_status status =
         henge_node_create(runtimes[runtime_of(slot)], &config, &node, reason, sizeof(reason));
@@ -169,7 +170,12 @@ static size_t ring_members(uint32_t slot) {
     const struct henge_view *view;
     struct henge_reader *reader = cluster.nodes[slot].reader;
     henge_reader_begin(reader, &view);
-    const size_t members = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    size_t members = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    /* A live member of weight 0 is in no ring, and is not missing from it either. */
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        members += member.weight == 0 && member.status == HENGE_ALIVE;
+    }
     henge_reader_end(reader);
     return members;
 }

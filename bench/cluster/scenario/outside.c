@@ -62,6 +62,8 @@ static void write_config(FILE *out) {
     fprintf(out, "members_max = %u\n", config->members_max);
     fprintf(out, "vnodes = %u\n", config->vnodes);
     fprintf(out, "probe.period_ms = %u\n", config->probe_period_ms);
+    fprintf(out, "probe.timeout_min_ms = %u\n", config->probe_timeout_min_ms);
+    fprintf(out, "probe.timeout_max_ms = %u\n", config->probe_timeout_max_ms);
 }
 
 /* The file appears atomically, with mode 600. */

@@ -92,6 +92,16 @@ static bool pass_settings(const struct sim_settings *defaults,
            set("profile", scenario.settings.profile->name);
 }
 
+static void configure(uint32_t host, struct henge_config *config) {
+    if (scenario.settings.zones > 0) {
+        snprintf(config->zone, sizeof(config->zone), "z%u",
+                 (unsigned)(host % scenario.settings.zones));
+    }
+    if (!plan_is_owner(host)) {
+        config->weight = 0;
+    }
+}
+
 bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) {
     struct options *options = &cluster.options;
     if (options->scenario == NULL) {
@@ -120,7 +130,12 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) 
         network->delay_random_ns == defaults.network.delay_random_ns) {
         network->delay_ns = network->delay_random_ns = 0;
     }
+    /* Unlike the simulator, the library rejects a probe timeout that exceeds the period. */
+    struct henge_config *config = &scenario.settings.config;
+    config->probe_timeout_max_ms = min_of(config->probe_timeout_max_ms, config->probe_period_ms);
+    config->probe_timeout_min_ms = min_of(config->probe_timeout_min_ms, config->probe_period_ms);
     options->nodes = scenario.settings.hosts;
+    options->configure = configure;
     is_loaded = true;
     return pass_settings(&defaults, set);
 }
@@ -140,16 +155,6 @@ bool plan_is_owner(uint32_t host) {
 void plan_owners(uint64_t *set_out) {
     for (uint32_t host = 0; host < scenario.settings.hosts; host++) {
         member_set_put(set_out, host, plan_is_owner(host));
-    }
-}
-
-void plan_configure(uint32_t host, struct henge_config *config) {
-    if (scenario.settings.zones > 0) {
-        snprintf(config->zone, sizeof(config->zone), "z%u",
-                 (unsigned)(host % scenario.settings.zones));
-    }
-    if (!plan_is_owner(host)) {
-        config->weight = 0;
     }
 }
 

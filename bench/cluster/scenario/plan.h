@@ -21,8 +21,6 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value));
 const struct scenario *plan_scenario(void);
 /* Returns true if the scenario starts from a formed cluster, and false if it starts the nodes. */
 bool plan_needs_bootstrap(void);
-/* Sets the zone and weight of a host's node. Does nothing without a scenario. */
-void plan_configure(uint32_t host, struct henge_config *config);
 bool plan_is_owner(uint32_t host);
 /* Writes the set of all owners (member_set.h). */
 void plan_owners(uint64_t *set_out);

@@ -13,7 +13,7 @@ void scenario_report_snapshot(const struct impact_snapshot *snapshot, uint64_t n
 /* Adds the results to the benchmark's JSON and rows, or prints them as the simulator does. */
 void scenario_report_close(const struct recording *recording);
 
-/* The report, after a run with --json, and otherwise NULL. The reference is borrowed. */
+/* The report, or NULL until a scenario has run. The reference is borrowed. */
 json_t *scenario_json(void);
 /* Passes on each number of a report in the simulator's format, named by its path. */
 void scenario_rows(json_t *report, void (*add)(const char *name, double value, const char *unit));

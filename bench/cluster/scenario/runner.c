@@ -74,9 +74,8 @@ static uint64_t observe(void) {
             }
         }
     } while (count > 0 && batch[count - 1].at_ns < until_ns);
-    const uint64_t now_ns = plan_now_ns();
-    recorder_advance(now_ns);
-    return now_ns;
+    recorder_advance(until_ns); /* later observations may still be on their way */
+    return plan_now_ns();
 }
 
 /* Actions. */
@@ -203,6 +202,9 @@ static bool iterate(void) {
     const uint64_t duration_ns = plan_scenario()->duration_ns;
     const uint64_t now_ns = observe();
     const uint64_t elapsed_ns = min_of(now_ns - runner.begin_ns, duration_ns);
+    if (event_queue_time(&runner.steps) <= elapsed_ns) {
+        recorder_advance(now_ns);
+    }
     while (event_queue_time(&runner.steps) <= elapsed_ns) {
         const struct event step = event_queue_pop(&runner.steps);
         take_step(&step, now_ns);
