@@ -101,6 +101,17 @@ target_link_libraries(bench_slowed_clock PUBLIC base Threads::Threads)
 target_link_options(bench_slowed_clock INTERFACE LINKER:--wrap=clock_gettime)
 target_sources(bench_cluster PRIVATE cluster/bootstrap.c cluster/clock_mode.c)
 target_link_libraries(bench_cluster PRIVATE bench_slowed_clock)
+# MPICH is loaded at run time, and only under mpirun, so the build needs just its header.
+target_sources(bench_cluster PRIVATE cluster/bind.c
+    cluster/ranks/clocks.c cluster/ranks/identity.c cluster/ranks/parcel.c cluster/ranks/ranks.c
+    cluster/ranks/remote_nodes.c cluster/ranks/remote_sites.c cluster/ranks/rpc.c
+    cluster/ranks/worker.c cluster/ranks/worker_nodes.c cluster/ranks/world.c)
+pkg_check_modules(BENCH_MPICH QUIET mpich)
+if(BENCH_MPICH_FOUND)
+    list(TRANSFORM BENCH_MPICH_INCLUDE_DIRS PREPEND -isystem OUTPUT_VARIABLE mpich_includes)
+    set_property(SOURCE cluster/ranks/world.c
+        PROPERTY COMPILE_OPTIONS -DHENGE_BENCH_MPI ${mpich_includes})
+endif()
 # Like henged, it uses jemalloc unless a sanitizer replaces malloc.
 if(TARGET henge_jemalloc)
     target_compile_definitions(bench_cluster PRIVATE HENGE_BENCH_JEMALLOC)

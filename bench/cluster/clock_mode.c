@@ -35,6 +35,9 @@ bool clock_mode_check(bool has_selected_phases) {
     if (options->clock == CLOCK_MODE_REAL) {
         return true;
     }
+    if (cluster.ranks > 1) {
+        return refuse("several ranks", not_shared, CLOCK_MODE_REAL);
+    }
     if (options->has_processes) {
         return refuse("--processes", not_shared, CLOCK_MODE_REAL);
     }

@@ -84,17 +84,18 @@ static bool run_phases(void) {
 
 static bool run(void) {
     const struct options *options = &cluster.options;
-    const uint32_t processes_count = options->has_processes ? options->nodes : 1;
+    const uint32_t processes_count = options->has_processes ? options->nodes : cluster.ranks;
     row("setting: processes", processes_count, "");
-    row("setting: runtimes", options->has_processes ? options->nodes : options->runtimes, "");
+    row("setting: runtimes", processes_count * options->runtimes, "");
     row("setting: threads of each", options->config.threads, "");
     row("setting: packets lost", options->loss_percent, "%");
     row("setting: busy processes", options->busy, "");
-    if (!(options->scenario != NULL ? scenario_run(&local_site) : run_phases())) {
+    if (!(options->scenario != NULL ? scenario_run(ranks_sites()) : run_phases())) {
         return false;
     }
     phase_end();
     const struct totals totals = totals_now();
+    ranks_add_rows();
     row("dropped: queue of the socket full", (double)totals.packets_dropped_kernel, "packets");
     row("dropped: receive buffers taken", (double)totals.packets_dropped_quota, "packets");
     row("dropped: nothing to send with", (double)totals.packets_dropped_send, "packets");
@@ -114,10 +115,15 @@ static int run_without_nodes(void) {
     return request_is_sweep() ? command_sweep() : command_simulate();
 }
 
-int main(int count, char **arguments) {
+static int run_command(int count, char **arguments) {
     const int code = options_parse(count, arguments);
     if (code >= 0) {
         return code;
+    }
+    if (cluster.ranks > 1 && !request_starts_nodes()) {
+        fail("several ranks", "--sweep, --repeat, --simulate, --read and --compare need a single "
+                              "rank; save each run with --output, and combine them with --read");
+        return 2;
     }
     if (!output_check()) {
         return 1;
@@ -141,4 +147,16 @@ int main(int count, char **arguments) {
     }
     nodes_close();
     return cluster.has_failed ? 1 : 0;
+}
+
+int main(int count, char **arguments) {
+    if (!ranks_open()) {
+        return 2;
+    }
+    if (cluster.rank > 0) {
+        return ranks_serve(options_parse, count, arguments);
+    }
+    const int code = run_command(count, arguments);
+    ranks_close();
+    return code;
 }

@@ -18,6 +18,8 @@
  *     single.c      one more node in a process of its own (single_node.c)
  *     routers.c     two more nodes that give hints
  *     loss.c        lost packets
+ *     bind.c        this host's address for --bind
+ *     ranks/        one run on several hosts, with MPI
  *     busy.c        other programs that take CPU time
  *     scenario/     --scenario, which replaces the phases
  *     saturation.c  detects that the CPUs limit the run
@@ -46,6 +48,7 @@ enum {
     NODES_MAX = 10000,
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
+    RANKS_MAX = 256,
     BUSY_MAX = 256,
     ROWS_MAX = 192,
     ROW_NAME_BYTES = 48,
@@ -68,6 +71,8 @@ struct options {
     uint32_t seed;        /* 0: the scenario's */
     uint32_t outside;
     const char *outside_dir;
+    const char *bind; /* NULL: loopback, with ports that the kernel chooses */
+    uint32_t port;    /* of slot 0, with `bind` */
     struct henge_config config;
     void (*configure)(uint32_t slot, struct henge_config *config); /* per node; may be NULL */
     char flags[FLAGS_MAX][FLAG_BYTES]; /* what was set in it, as henged takes it */
@@ -75,6 +80,8 @@ struct options {
 };
 
 struct control_client;
+struct resource;
+struct sites;
 
 /* A slot for one member, whose node may end and start again. The crew does that; the main thread
  * only looks. */
@@ -111,6 +118,8 @@ struct kind {
     bool (*subscribe)(uint32_t slot, uint32_t mask);
     void (*unsubscribe)(uint32_t slot);
     bool (*event_next)(uint32_t slot, struct henge_event *event_out);
+    /* Optional: passes the events that event_next cannot read to events_deliver. */
+    void (*fetch_events)(void);
     /* How often the main thread looks where it waits for a moment, and takes samples there, and
      * where time only passes (0: never). */
     uint32_t turn_ms, sample_ms, rest_sample_ms;
@@ -150,13 +159,22 @@ extern struct cluster {
     double phase_limited_s[1 + PHASES]; /* for how long the CPUs were saturated */
     uint32_t phases_count;
     bool is_in_phase;
-    uint64_t started_ms; /* wall clock */
+    uint64_t started_ms;                    /* wall clock */
+    uint32_t rank, ranks, ranks_on_machine; /* 0, 1 and 1 without MPI */
+    char host[sizeof("255.255.255.255")];   /* the IP address that --bind selects, or empty */
+    double (*sum_over_ranks)(const struct resource *resource); /* NULL: count only this rank */
 } cluster;
 
 /* options.c: -1: go on; else the exit code. */
 int options_parse(int count, char **arguments);
 
 /* state.c */
+/* Each rank has a contiguous block of slots, and rank 0 also has the spare ones. */
+uint32_t rank_of(uint32_t slot);
+uint32_t rank_first_slot(uint32_t rank);
+uint32_t nodes_per_rank(void); /* those of rank 0; others may have one fewer */
+/* Where a member without a slot listens. Returns `text`. */
+const char *extra_member_bind(char text[HENGE_ADDRESS_TEXT_BYTES]);
 uint32_t runtime_of(uint32_t slot);
 /* The number of runtimes that the nodes are spread over evenly. */
 uint32_t runtimes_shared(void);
@@ -167,6 +185,17 @@ const char *node_bind(uint32_t slot, char text[HENGE_ADDRESS_TEXT_BYTES]);
 bool complain(const char *what, uint32_t number, const char *reason);
 /* The same, and the run has failed. */
 void fail(const char *what, const char *reason);
+
+/* bind.c: sets cluster.host. False, with the reason on stderr. */
+bool bind_resolve(void);
+
+/* ranks/. Without a launcher, there is one rank and MPI is not loaded. */
+bool ranks_open(void); /* false, with the reason on stderr */
+/* All that a rank other than 0 does. `parse` is like options_parse. Returns the exit code. */
+int ranks_serve(int (*parse)(int count, char **arguments), int count, char **arguments);
+const struct sites *ranks_sites(void);
+void ranks_add_rows(void);
+void ranks_close(void);
 
 /* crew.c */
 bool crew_open(void);
@@ -182,6 +211,8 @@ bool descriptors_open(void); /* false, with the reason on stderr */
 /* Runs `job` on a thread that has the descriptors of the slot's runtime, and returns its result.
  * Slot r belongs to runtime r, so a runtime's number may be passed too. */
 bool descriptors_call(bool (*job)(uint32_t slot), uint32_t slot);
+/* The thread has a small stack, and shares the caller's descriptors. */
+bool detached_thread_start(void *(*run)(void *), void *argument);
 
 /* nodes.c. False, with the reason on stderr. */
 bool nodes_check(void); /* instead of nodes_open: only checks that the nodes could start */
@@ -218,6 +249,7 @@ double memory_sum(const double kib[HENGE_MEMORY_TAG_COUNT]);
 /* watch.c */
 void watch_open(void);
 double now_s(void);                 /* since watch_open */
+uint64_t watch_begin_ns(void);      /* the monotonic clock at watch_open */
 void phase_begin(const char *name); /* ends the previous one */
 void phase_end(void);
 /* Every node tells events of the mask to `hear`, until events_ignore. `observer` is the slot of the
@@ -225,6 +257,10 @@ void phase_end(void);
 void events_hear(uint32_t mask, void *context,
                  void (*hear)(void *context, uint32_t observer, const struct henge_event *event));
 void events_ignore(void);
+void events_deliver(uint32_t observer, const struct henge_event *event);
+/* Reads the queued events now. For a rank that does not watch. */
+void events_drain(void *context,
+                  void (*hear)(void *context, uint32_t observer, const struct henge_event *event));
 uint64_t events_lost(void);
 /* One turn of watching: a short sleep, now and then events and a sample. watch_rest is for times
  * when only time passes, or events tell the moment. */
@@ -313,7 +349,24 @@ double memory_kib(enum memory_metric what);
  * measures; and of their live threads of this name. */
 uint64_t cpu_ns(void);
 uint64_t threads_cpu_ns(const char *name);
-double machine_busy_s(void);   /* CPU of all programs so far */
-double machine_free_kib(void); /* memory that programs may still take; 0: unknown */
+double machine_busy_s(void); /* CPU of all programs so far */
+double machine_cpus(void);
+bool any_rank_is_saturated(void); /* see saturation_sample */
+double machine_free_kib(void);    /* memory that programs may still take; 0: unknown */
+
+/* What the functions above sum over all ranks, or over their machines. */
+struct resource {
+    enum {
+        RESOURCE_MEMORY_KIB,
+        RESOURCE_CPU_NS,
+        RESOURCE_THREADS_CPU_NS,
+        RESOURCE_SATURATION,
+        RESOURCE_MACHINE_BUSY_S, /* from here on, each machine counts once */
+        RESOURCE_MACHINE_CPUS
+    } kind;
+    enum memory_metric memory;
+    char thread[16];
+};
+double resource_read(const struct resource *resource); /* of this rank alone */
 
 #endif

@@ -42,7 +42,7 @@ static uint64_t hard_limit(void) {
 
 /* The size of each table, if `runtimes` are spread over `tables`. */
 static uint64_t table_size(uint32_t runtimes, uint32_t tables) {
-    const uint64_t slots = (cluster.options.nodes + SPARE + tables - 1) / tables;
+    const uint64_t slots = (nodes_per_rank() + SPARE + tables - 1) / tables;
     const uint64_t streams_max = (uint64_t)STREAMS_MAX * runtimes / tables;
     return slots * FILES_PER_NODE + (slots < streams_max ? slots : streams_max) + FILES_RESERVED;
 }
@@ -60,7 +60,7 @@ static void semaphore_wait(sem_t *semaphore) {
     }
 }
 
-static bool thread_start(void *(*run)(void *), void *argument) {
+bool detached_thread_start(void *(*run)(void *), void *argument) {
     pthread_t thread;
     pthread_attr_t attributes;
     pthread_attr_init(&attributes);
@@ -90,7 +90,7 @@ static void *dispatch(void *dispatcher) {
     call_run(call_take(dispatcher));
     for (;;) {
         struct call *call = call_take(dispatcher);
-        if (!thread_start(call_run, call)) {
+        if (!detached_thread_start(call_run, call)) {
             call_run(call);
         }
     }
@@ -126,7 +126,7 @@ static bool dispatchers_start(uint32_t count) {
     for (uint32_t runtime = 0; runtime < count; runtime++) {
         sem_init(&dispatchers[runtime].vacant, 0, 1);
         sem_init(&dispatchers[runtime].posted, 0, 0);
-        if (!thread_start(dispatch, &dispatchers[runtime])) {
+        if (!detached_thread_start(dispatch, &dispatchers[runtime])) {
             return complain("runtime", runtime, "cannot start a thread");
         }
         if (!descriptors_call(table_detach, runtime)) {

@@ -44,7 +44,8 @@ static bool runtime_open(uint32_t number) {
                                                   .allocator = allocator_open(number)};
     struct henge_config config = cluster.options.config;
     /* A runtime that has only the seed still needs as many streams. */
-    config.nodes_max = (cluster.slots + runtimes_shared() - 1) / runtimes_shared();
+    config.nodes_max = (nodes_per_rank() + SPARE + runtimes_shared() - 1) / runtimes_shared();
+    config.nodes_max += cluster.ranks > 1; /* the spare slots are not adjacent to the others */
     if (config.readers_max < config.nodes_max) {
         config.readers_max = config.nodes_max;
     }

@@ -2,6 +2,7 @@
  * /proc and the kernel's clocks; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
+#include "bench/cluster/saturation.h"
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,7 +51,7 @@ double process_memory_kib(pid_t pid, enum memory_metric what) {
     return strtod(text_after(sources[what].word, path, line), NULL);
 }
 
-double memory_kib(enum memory_metric what) {
+static double local_memory_kib(enum memory_metric what) {
     double sum = 0;
     for (uint32_t i = 0; i < processes_count(); i++) {
         sum += process_memory_kib(process_at(i), what);
@@ -89,7 +90,7 @@ static uint64_t ended_cpu_ns(void) {
            (uint64_t)(ended.ru_utime.tv_usec + ended.ru_stime.tv_usec) * NS_PER_US;
 }
 
-uint64_t cpu_ns(void) {
+static uint64_t local_cpu_ns(void) {
     if (!cluster.options.has_processes) {
         const uint64_t own_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
         const uint64_t all_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
@@ -124,7 +125,7 @@ static uint64_t process_threads_cpu_ns(pid_t pid, const char *name) {
     return sum_ns;
 }
 
-uint64_t threads_cpu_ns(const char *name) {
+static uint64_t local_threads_cpu_ns(const char *name) {
     uint64_t sum_ns = 0;
     for (uint32_t i = 0; i < processes_count(); i++) {
         sum_ns += process_threads_cpu_ns(process_at(i), name);
@@ -132,7 +133,7 @@ uint64_t threads_cpu_ns(const char *name) {
     return sum_ns;
 }
 
-double machine_busy_s(void) {
+static double local_busy_s(void) {
     enum { USER, NICE, SYSTEM, IDLE, WAIT, IRQ, SOFT_IRQ, COUNT };
     uint64_t ticks[COUNT];
     char line[LINE_BYTES], *at = text_after("cpu ", "/proc/stat", line);
@@ -141,4 +142,53 @@ double machine_busy_s(void) {
     }
     const uint64_t busy = ticks[USER] + ticks[NICE] + ticks[SYSTEM] + ticks[IRQ] + ticks[SOFT_IRQ];
     return (double)busy / (double)sysconf(_SC_CLK_TCK);
+}
+
+double resource_read(const struct resource *resource) {
+    switch (resource->kind) {
+    case RESOURCE_MEMORY_KIB:
+        return local_memory_kib(resource->memory);
+    case RESOURCE_CPU_NS:
+        return (double)local_cpu_ns();
+    case RESOURCE_THREADS_CPU_NS:
+        return (double)local_threads_cpu_ns(resource->thread);
+    case RESOURCE_SATURATION:
+        return saturation_sample();
+    case RESOURCE_MACHINE_BUSY_S:
+        return local_busy_s();
+    case RESOURCE_MACHINE_CPUS:
+        return (double)sysconf(_SC_NPROCESSORS_ONLN);
+    }
+    return 0;
+}
+
+static double total_of(struct resource resource) {
+    return cluster.sum_over_ranks != NULL ? cluster.sum_over_ranks(&resource)
+                                          : resource_read(&resource);
+}
+
+double memory_kib(enum memory_metric what) {
+    return total_of((struct resource){.kind = RESOURCE_MEMORY_KIB, .memory = what});
+}
+
+uint64_t cpu_ns(void) {
+    return (uint64_t)total_of((struct resource){.kind = RESOURCE_CPU_NS});
+}
+
+uint64_t threads_cpu_ns(const char *name) {
+    struct resource resource = {.kind = RESOURCE_THREADS_CPU_NS};
+    snprintf(resource.thread, sizeof(resource.thread), "%s", name);
+    return (uint64_t)total_of(resource);
+}
+
+double machine_busy_s(void) {
+    return total_of((struct resource){.kind = RESOURCE_MACHINE_BUSY_S});
+}
+
+bool any_rank_is_saturated(void) {
+    return total_of((struct resource){.kind = RESOURCE_SATURATION}) > 0;
+}
+
+double machine_cpus(void) {
+    return total_of((struct resource){.kind = RESOURCE_MACHINE_CPUS});
 }

@@ -4,6 +4,7 @@
 #include "bench/cluster/slowed_clock.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { SEEDS = 2, KIB_PER_GIB = 1 << 20, JOIN_TIMEOUT_MS = 60000, LEAVE_TIMEOUT_MS = 10000 };
@@ -23,7 +24,7 @@ static double memory_needed_kib(double nodes) {
 /* Otherwise the kernel would kill this process minutes later. */
 static bool memory_ensure(void) {
     const uint32_t nodes = cluster.options.nodes;
-    const double free_kib = machine_free_kib();
+    const double free_kib = machine_free_kib() * cluster.ranks / cluster.ranks_on_machine;
     uint32_t fitting = nodes;
     while (free_kib > 0 && fitting > 0 && memory_needed_kib(fitting) > free_kib) {
         fitting--;
@@ -43,7 +44,7 @@ static void announce_duration(void) {
     const double thousands = (double)cluster.options.nodes / LARGE;
     const double cpu_s = 2 * thousands * thousands;
     const long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    if (!cluster.options.has_processes && cluster.options.nodes >= LARGE) {
+    if (!cluster.options.has_processes && cluster.ranks == 1 && cluster.options.nodes >= LARGE) {
         fprintf(stderr,
                 "henge bench cluster: bootstrapping %u nodes takes at least %.0f s on %ld "
                 "otherwise idle CPUs\n",
@@ -64,13 +65,15 @@ static bool settings_check(void) {
 }
 
 bool nodes_check(void) {
-    return settings_check() && descriptors_open() && memory_ensure();
+    return settings_check() && bind_resolve() && descriptors_open() && memory_ensure();
 }
 
 bool nodes_open(void) {
     const uint32_t slots = cluster.options.nodes + SPARE;
-    cluster.kind = cluster.options.has_processes ? &processes : &in_process;
-    if (!descriptors_open() || !memory_ensure()) {
+    if (cluster.kind == NULL) { /* rank 0 of several has its own */
+        cluster.kind = cluster.options.has_processes ? &processes : &in_process;
+    }
+    if (!bind_resolve() || !descriptors_open() || !memory_ensure()) {
         return false;
     }
     announce_duration();
@@ -207,7 +210,8 @@ void add_ring_versions(double *versions, uint32_t count, double sign) {
 
 struct totals totals_now(void) {
     struct henge_stats stats;
-    bool is_counted[RUNTIMES_MAX] = {false}; /* a runtime's nodes share its statistics */
+    /* A runtime's nodes share its statistics. */
+    bool is_counted[RANKS_MAX][RUNTIMES_MAX] = {{false}};
     pthread_mutex_lock(&ended_lock);
     struct totals totals = ended;
     pthread_mutex_unlock(&ended_lock);
@@ -216,7 +220,7 @@ struct totals totals_now(void) {
             continue;
         }
         totals_add(&totals, &stats);
-        bool *is_known = &is_counted[runtime_of(slot)];
+        bool *is_known = &is_counted[rank_of(slot)][runtime_of(slot)];
         if (!*is_known) {
             totals.wakes += stats.wakes;
             for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
@@ -230,6 +234,11 @@ struct totals totals_now(void) {
 
 void totals_memory(double kib[HENGE_MEMORY_TAG_COUNT]) {
     struct henge_stats stats;
+    if (cluster.ranks > 1) { /* one scan takes fewer calls than one for each runtime */
+        const struct totals totals = totals_now();
+        memcpy(kib, totals.memory_kib, sizeof(totals.memory_kib));
+        return;
+    }
     const uint32_t runtimes = cluster.options.has_processes ? 0 : cluster.options.runtimes;
     for (uint32_t runtime = 0; runtime < runtimes; runtime++) {
         uint32_t slot = runtime; /* any of its nodes will do */

@@ -2,16 +2,17 @@
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
+#include <errno.h>
 #include <getopt.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { DAY_S = 86400, FIRST_WORD = 256, SHARED_RUNTIME_MAX = 500, SEED_NEIGHBORS_MAX = 2500 };
 
-/* A fixed key is enough, because the cluster is private to this run. */
-static const char key[] = "6b6579206f6620612062656e63682c2074686174206973206e6f207365637265";
+/* The salt is fixed, so that every run has the same ring. */
 static const char salt[] = "000102030405060708090a0b0c0d0e0f";
 
 static const char *const phase_names[PHASES] = {"idle",    "single", "update", "crash", "join",
@@ -25,6 +26,10 @@ static const char help[] =
     "  --nodes N        number of nodes, 2..10000 (100)\n"
     "  --processes      run each node as a henged process, at most 1000; cannot be combined\n"
     "                   with --runtimes or --no-readers\n"
+    "  --bind NETWORK   listen on this host's IPv4 address on an interface or in a subnet,\n"
+    "                   such as eth0 or 10.0.0.0/24 (loopback). Under MPICH's mpirun, the\n"
+    "                   nodes are divided among the ranks, which may be on different hosts\n"
+    "  --port P         with --bind, node i listens on port P + i (20000)\n"
     "  --threads N      threads per runtime, 1..3 (3)\n"
     "  --runtimes R     runtimes to spread the nodes over, 1..64 (1; with 500 nodes or more\n"
     "                   and no --threads, one single-threaded runtime per CPU; more if\n"
@@ -183,6 +188,8 @@ static const struct word {
              {"loss", DECIMAL, &cluster.options.loss_percent, 0, 50},
              {"processes", ON, &cluster.options.has_processes, 0, 0},
              {"no-readers", OFF, &cluster.options.has_readers, 0, 0},
+             {"bind", TEXT, &cluster.options.bind, 0, 0},
+             {"port", NUMBER, &cluster.options.port, 1024, UINT16_MAX - NODES_MAX - SPARE},
              {"threads", THREADS, NULL, 0, 0},
              {"phases", PHASE_LIST, NULL, 0, 0},
              {"clock", CLOCK, NULL, 0, 0},
@@ -274,6 +281,20 @@ static bool take(const struct word *word, const char *text) {
     return false;
 }
 
+/* With --bind, other hosts can reach the nodes, so the cluster key must be a secret. */
+static bool take_random_key(void) {
+    uint8_t key[sizeof(cluster.options.config.key)];
+    char text[2 * sizeof(key) + 1];
+    if (getentropy(key, sizeof(key)) != 0) {
+        fail("cannot generate a cluster key", strerror(errno));
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(key); i++) {
+        snprintf(&text[2 * i], sizeof("ff"), "%02x", key[i]);
+    }
+    return take_setting("key", text);
+}
+
 static bool set_defaults(void) {
     cluster.options = (struct options){.nodes = 100,
                                        .idle_s = 30,
@@ -282,12 +303,12 @@ static bool set_defaults(void) {
                                        .changes = 3,
                                        .restart_s = 60,
                                        .churn_s = 60,
+                                       .port = 20000,
                                        .outside_dir = "henge-bench",
                                        .has_readers = true};
     memset(cluster.options.has_phase, true, sizeof(cluster.options.has_phase));
     henge_config_init(&cluster.options.config, HENGE_PRESET_LAN);
-    return take_setting("key", key) && take_setting("ring_salt", salt) &&
-           take_setting("label", "bench");
+    return take_random_key() && take_setting("ring_salt", salt) && take_setting("label", "bench");
 }
 
 /* As in the simulator, --set overrides the scenario. */
@@ -313,6 +334,27 @@ static bool load_scenario(void) {
         has_phases = true;
     }
     return plan_load(has_nodes, take_scenario_setting);
+}
+
+static bool check_network(void) {
+    const struct options *options = &cluster.options;
+    const char *reason = NULL;
+    if (options->bind != NULL && options->loss_percent > 0) {
+        fail("--bind", "cannot be combined with --loss, which uses a private network");
+        return false;
+    }
+    if (cluster.ranks == 1) {
+        return true;
+    }
+    if (options->has_processes || options->loss_percent > 0 || options->busy > 0) {
+        reason = "--processes, --loss and --busy need a single rank; a --scenario can drop packets";
+    } else if (options->nodes < 2 * cluster.ranks) {
+        reason = "each needs at least two nodes; raise --nodes";
+    }
+    if (reason != NULL) {
+        fail("several ranks", reason);
+    }
+    return reason == NULL;
 }
 
 /* Some options exclude each other. */
@@ -352,8 +394,8 @@ static bool choose_runtimes(void) {
     if (options->runtimes < (uint32_t)cpus) {
         options->runtimes = cpus < RUNTIMES_MAX ? (uint32_t)cpus : RUNTIMES_MAX;
     }
-    options->has_seed_runtime =
-        options->nodes > options->runtimes * SEED_NEIGHBORS_MAX && options->runtimes < RUNTIMES_MAX;
+    options->has_seed_runtime = nodes_per_rank() > options->runtimes * SEED_NEIGHBORS_MAX &&
+                                options->runtimes < RUNTIMES_MAX;
     options->runtimes += options->has_seed_runtime;
     return take_setting("threads", "1");
 }
@@ -442,7 +484,7 @@ static bool complete(void) {
     if (cluster.options.churn_per_s > 0 && !cluster.options.has_phase[PHASE_CHURN]) {
         phase_skip("churn", "--churn is given, but --phases does not include it");
     }
-    return clock_mode_check(has_phases);
+    return check_network() && clock_mode_check(has_phases);
 }
 
 int options_parse(int count, char **arguments) {

@@ -62,7 +62,7 @@ void phase_idle(void) {
     row("idle: suspicions of others held", alarms.suspected, "in all");
     row("idle: verdicts on others held", alarms.failed, "in all");
     row("idle: others' share of this machine",
-        (busy_s - usage.cpu_s) / usage.seconds / (double)sysconf(_SC_NPROCESSORS_ONLN) * 100, "%");
+        (busy_s - usage.cpu_s) / usage.seconds / machine_cpus() * 100, "%");
 }
 
 static double all_bytes_sent(void) {

@@ -29,7 +29,7 @@ bool routers_open(void) {
     for (uint32_t i = 0; i < ROUTERS; i++) {
         struct henge_config config = cluster.options.config;
         snprintf(config.name, sizeof(config.name), "router%u", i);
-        snprintf(config.bind, sizeof(config.bind), "127.0.2.1:0");
+        (void)extra_member_bind(config.bind);
         enum henge_status status = henge_config_set(&config, "join", seed, reason, sizeof(reason));
         if (status == HENGE_OK) {
             status = henge_open(&config, &options, JOIN_TIMEOUT_MS, &routers[i].node, reason,

@@ -87,19 +87,15 @@ static void measure(const char *path, const char *const *own, const char *reside
 
 void phase_single(void) {
     char path[PATH_MAX], address[HENGE_ADDRESS_TEXT_BYTES];
-    char join[32 + HENGE_ADDRESS_TEXT_BYTES], control[64];
+    char join[32 + HENGE_ADDRESS_TEXT_BYTES], bind[sizeof(join)], control[64];
     phase_begin("single");
     henge_address_format(&cluster.nodes[0].address, address);
     snprintf(join, sizeof(join), "--join=%s", address);
+    snprintf(bind, sizeof(bind), "--bind=%s", extra_member_bind(address));
     snprintf(control, sizeof(control), "--control=/tmp/henge-bench-%d.sock", getpid());
-    const char *const embedded[] = {"--name=single", "--bind=127.0.2.1:0", join, NULL};
-    const char *const daemon[] = {"--preset=lan",
-                                  "--name=single",
-                                  "--bind=127.0.2.1:0",
-                                  join,
-                                  control,
-                                  "--log-level=error",
-                                  NULL};
+    const char *const embedded[] = {"--name=single", bind, join, NULL};
+    const char *const daemon[] = {"--preset=lan", "--name=single",     bind, join,
+                                  control,        "--log-level=error", NULL};
     if (find("henge-bench-single", "bench_single", path)) {
         measure(path, embedded, "single node: resident", "single node: of it its own");
     }

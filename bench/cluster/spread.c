@@ -73,9 +73,10 @@ static double delay_ms(double share) {
     return spread.heard == 0 ? 0 : spread.delays_ms[at < spread.heard ? at : spread.heard - 1];
 }
 
-/* The subjects of a phase; never the seed. */
+/* The subjects of a phase; never the seed. They are on rank 0, so that no delay includes the
+ * time to reach another rank. */
 static uint32_t subject_of(uint32_t turn) {
-    return 1 + turn * STEP % (cluster.options.nodes - 1);
+    return 1 + turn * STEP % (nodes_per_rank() - 1);
 }
 
 /* Gives the node's metadata a value that it has not had before. */

@@ -5,7 +5,7 @@
 
 enum { ADDRESSES = 200 }; /* 127.0.1.1 .. 127.0.1.200: outgoing connections take no port there */
 
-struct cluster cluster;
+struct cluster cluster = {.ranks = 1, .ranks_on_machine = 1};
 
 bool complain(const char *what, uint32_t number, const char *reason) {
     fprintf(stderr, "henge bench cluster: %s %u: %s\n", what, number, reason);
@@ -26,8 +26,32 @@ const char *node_bind(uint32_t slot, char text[HENGE_ADDRESS_TEXT_BYTES]) {
     if (former->family != 0) {
         return henge_address_format(former, text);
     }
-    snprintf(text, HENGE_ADDRESS_TEXT_BYTES, "127.0.1.%u:0", 1 + slot % ADDRESSES);
+    if (cluster.host[0] != '\0') {
+        /* While a node is down, an outgoing connection could take its port if it were ephemeral. */
+        snprintf(text, HENGE_ADDRESS_TEXT_BYTES, "%s:%u", cluster.host,
+                 cluster.options.port + slot);
+    } else {
+        snprintf(text, HENGE_ADDRESS_TEXT_BYTES, "127.0.1.%u:0", 1 + slot % ADDRESSES);
+    }
     return text;
+}
+
+const char *extra_member_bind(char text[HENGE_ADDRESS_TEXT_BYTES]) {
+    snprintf(text, HENGE_ADDRESS_TEXT_BYTES, "%s:0",
+             cluster.host[0] != '\0' ? cluster.host : "127.0.2.1");
+    return text;
+}
+
+uint32_t rank_of(uint32_t slot) {
+    return slot < cluster.options.nodes ? slot * cluster.ranks / cluster.options.nodes : 0;
+}
+
+uint32_t rank_first_slot(uint32_t rank) {
+    return (rank * cluster.options.nodes + cluster.ranks - 1) / cluster.ranks;
+}
+
+uint32_t nodes_per_rank(void) {
+    return rank_first_slot(1);
 }
 
 uint32_t runtimes_shared(void) {

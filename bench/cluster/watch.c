@@ -1,7 +1,6 @@
 /* bench/cluster/watch.c - what the main thread does while it waits: it reads events, checks whether
  * all nodes agree, and samples the timeline. See cluster.h. */
 #include "bench/cluster/cluster.h"
-#include "bench/cluster/saturation.h"
 #include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
 #include <stdio.h>
@@ -39,6 +38,10 @@ void watch_open(void) {
     sampling.taken_ns = sampling.shown_ns = real_clock_ns();
     sampling.cpu_ns = cpu_ns();
     cluster.is_terminal = isatty(STDERR_FILENO) == 1;
+}
+
+uint64_t watch_begin_ns(void) {
+    return begin_ns;
 }
 
 double now_s(void) {
@@ -98,6 +101,11 @@ uint64_t events_lost(void) {
     return listener.lost;
 }
 
+void events_deliver(uint32_t observer, const struct henge_event *event) {
+    listener.lost += event->type == HENGE_RESYNC ? event->lost : 0;
+    listener.hear(listener.context, observer, event);
+}
+
 static bool hear_runtime(uint32_t runtime) {
     struct henge_event event;
     for (uint32_t slot = runtime; slot < cluster.slots; slot++) {
@@ -106,8 +114,7 @@ static bool hear_runtime(uint32_t runtime) {
             continue;
         }
         while (cluster.kind->event_next(slot, &event)) {
-            listener.lost += event.type == HENGE_RESYNC ? event.lost : 0;
-            listener.hear(listener.context, slot, &event);
+            events_deliver(slot, &event);
         }
         pthread_mutex_unlock(&self->lock);
     }
@@ -118,6 +125,17 @@ static void hear_all(void) {
     for (uint32_t runtime = 0; runtime < cluster.options.runtimes; runtime++) {
         (void)descriptors_call(hear_runtime, runtime);
     }
+    if (cluster.kind->fetch_events != NULL) {
+        cluster.kind->fetch_events();
+    }
+}
+
+void events_drain(void *context,
+                  void (*hear)(void *context, uint32_t observer, const struct henge_event *event)) {
+    listener.context = context;
+    listener.hear = hear;
+    hear_all();
+    listener.hear = NULL;
 }
 
 /* Agreement. */
@@ -239,7 +257,7 @@ static void take_sample(uint64_t now_ns) {
 /* Saturation does not distort times on the slowed clock, which waits for it to pass. */
 static void check_saturation(void) {
     const uint64_t now_ns = real_clock_ns(), elapsed_ns = now_ns - sampling.saturation_ns;
-    if (saturation_sample() && cluster.is_in_phase && !sampling.was_slowed &&
+    if (any_rank_is_saturated() && cluster.is_in_phase && !sampling.was_slowed &&
         elapsed_ns >= SATURATION_MIN_MS * NS_PER_MS) {
         cluster.phase_limited_s[cluster.phases_count - 1] += (double)elapsed_ns / NS_PER_S;
     }

@@ -31,6 +31,9 @@ static json_t *settings_json(const struct henge_config *config) {
 json_t *record_create(const struct henge_config *config, const char *clock) {
     json_t *run = rows_json(), *parameters = request_parameters();
     cpu_set_t allowed;
+    if (cluster.ranks > 1) {
+        json_put(parameters, "ranks", json_sprintf("%u", cluster.ranks));
+    }
     json_put_text(run, "version", henge_version_text());
     if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
         json_put_u64(run, "cpus_allowed", (uint64_t)CPU_COUNT(&allowed));

@@ -1,0 +1,153 @@
+/* bench/cluster/ranks/world.c - see world.h. */
+#include "bench/cluster/ranks/world.h"
+#include <stdlib.h>
+
+#ifdef HENGE_BENCH_MPI
+#include <dlfcn.h>
+#include <mpi.h>
+#include <string.h>
+
+/* In MPICH's ABI, handles such as MPI_COMM_WORLD are constants, so only functions are needed. */
+static struct {
+    __typeof__(MPI_Init_thread) *init_thread;
+    __typeof__(MPI_Comm_rank) *comm_rank;
+    __typeof__(MPI_Comm_size) *comm_size;
+    __typeof__(MPI_Isend) *isend;
+    __typeof__(MPI_Iprobe) *iprobe;
+    __typeof__(MPI_Get_count) *get_count;
+    __typeof__(MPI_Irecv) *irecv;
+    __typeof__(MPI_Test) *test;
+    __typeof__(MPI_Abort) *abort;
+    __typeof__(MPI_Finalize) *finalize;
+} mpi;
+
+static struct parcel *transfers;
+
+static bool load(const char *file) {
+    static const struct {
+        const char *name;
+        void *pointer;
+    } functions[] = {{"MPI_Init_thread", &mpi.init_thread},
+                     {"MPI_Comm_rank", &mpi.comm_rank},
+                     {"MPI_Comm_size", &mpi.comm_size},
+                     {"MPI_Isend", &mpi.isend},
+                     {"MPI_Iprobe", &mpi.iprobe},
+                     {"MPI_Get_count", &mpi.get_count},
+                     {"MPI_Irecv", &mpi.irecv},
+                     {"MPI_Test", &mpi.test},
+                     {"MPI_Abort", &mpi.abort},
+                     {"MPI_Finalize", &mpi.finalize}};
+    void *library = dlopen(file, RTLD_NOW | RTLD_GLOBAL);
+    for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
+        void *function = library != NULL ? dlsym(library, functions[i].name) : NULL;
+        if (function == NULL) {
+            return false;
+        }
+        memcpy(functions[i].pointer, &function, sizeof(function));
+    }
+    return true;
+}
+
+const char *world_open(uint32_t *rank_out, uint32_t *ranks_out) {
+    int threading, rank, ranks;
+    /* Debian renames the library. */
+    if (!load("libmpich.so.12") && !load("libmpi.so.12")) {
+        return "neither libmpich.so.12 nor libmpi.so.12 can be loaded; install MPICH on every host";
+    }
+    if (mpi.init_thread(NULL, NULL, MPI_THREAD_SERIALIZED, &threading) != MPI_SUCCESS ||
+        threading < MPI_THREAD_SERIALIZED) {
+        return "MPICH cannot be initialized with support for threads";
+    }
+    mpi.comm_rank(MPI_COMM_WORLD, &rank);
+    mpi.comm_size(MPI_COMM_WORLD, &ranks);
+    *rank_out = (uint32_t)rank;
+    *ranks_out = (uint32_t)ranks;
+    return NULL;
+}
+
+void world_close(void) {
+    mpi.finalize();
+}
+
+void world_abort(void) {
+    mpi.abort(MPI_COMM_WORLD, 1);
+    _Exit(1);
+}
+
+void world_send(struct parcel *parcel) {
+    mpi.isend(parcel->data, (int)parcel->bytes, MPI_BYTE, (int)parcel->rank, parcel->tag,
+              MPI_COMM_WORLD, &parcel->transfer);
+    parcel->next = transfers;
+    transfers = parcel;
+}
+
+static void start_receiving(void) {
+    MPI_Status status;
+    int has_arrived = 0, bytes;
+    /* A probe may read a message from the network and leave it to the next probe to report. */
+    for (int probe = 0; probe < 2 && !has_arrived; probe++) {
+        mpi.iprobe(MPI_ANY_SOURCE, MPI_ANY_TAG, MPI_COMM_WORLD, &has_arrived, &status);
+    }
+    if (!has_arrived) {
+        return;
+    }
+    struct parcel *parcel = parcel_create((uint32_t)status.MPI_SOURCE, status.MPI_TAG);
+    mpi.get_count(&status, MPI_BYTE, &bytes);
+    mpi.irecv(parcel_extend(parcel, (size_t)bytes), bytes, MPI_BYTE, status.MPI_SOURCE,
+              status.MPI_TAG, MPI_COMM_WORLD, &parcel->transfer);
+    parcel->is_incoming = true;
+    parcel->next = transfers;
+    transfers = parcel;
+}
+
+struct parcel *world_poll(void) {
+    start_receiving();
+    for (struct parcel **link = &transfers; *link != NULL;) {
+        struct parcel *parcel = *link;
+        MPI_Status status;
+        int is_complete;
+        mpi.test(&parcel->transfer, &is_complete, &status);
+        if (!is_complete) {
+            link = &parcel->next;
+            continue;
+        }
+        *link = parcel->next;
+        if (parcel->is_incoming) {
+            return parcel;
+        }
+        parcel_destroy(parcel);
+    }
+    return NULL;
+}
+
+bool world_is_busy(void) {
+    return transfers != NULL;
+}
+
+#else /* world_open fails, so the other functions are never called. */
+
+const char *world_open(uint32_t *rank_out, uint32_t *ranks_out) {
+    *rank_out = 0;
+    *ranks_out = 1;
+    return "it was built without MPI; install MPICH (Debian: libmpich-dev) and build henge again";
+}
+
+void world_close(void) {
+}
+
+void world_abort(void) {
+    abort();
+}
+
+void world_send(struct parcel *parcel) {
+    parcel_destroy(parcel);
+}
+
+struct parcel *world_poll(void) {
+    return NULL;
+}
+
+bool world_is_busy(void) {
+    return false;
+}
+#endif
