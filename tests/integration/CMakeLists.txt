@@ -122,6 +122,9 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(page_benchmark_scenarios TIER long
         SCRIPT page.py ARGUMENTS docs/benchmark-scenarios.md)
     henge_needs_installed_tree(page_benchmark_scenarios)
+    henge_integration_test(page_benchmarking TIER long TIMEOUT 900
+        SCRIPT page.py ARGUMENTS docs/benchmarking.md)
+    henge_needs_installed_tree(page_benchmarking)
     henge_integration_test(page_migration TIER ci SCRIPT page.py ARGUMENTS servers/kv/migration.md)
     henge_integration_test(man_pages TIER ci SCRIPT man_pages.sh)
     henge_needs_installed_tree(readme page_simulator page_migration man_pages)
@@ -150,6 +153,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_waits(20 chaos page_tutorial page_operations page_backup page_daemon page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
+henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py ARGUMENTS Quick)
+henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py ARGUMENTS Slow)
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
 if(TARGET bench_messages)
     henge_integration_test(bench_messages_lose_none TIER long SCRIPT bench_messages.sh)

@@ -31,6 +31,8 @@ refuse() {
 }
 refuse "at most --nodes 1601" --nodes 3000
 refuse "at most --nodes 132" --nodes 300 --processes
+refuse "nothing was run" --sweep nodes=3,3000
+refuse "simulated nodes need" --nodes 5000 --scenario crash --simulate
 mount -t tmpfs limits /sys/fs
 mkdir /sys/fs/cgroup
 echo $((240000 * 1024)) >/sys/fs/cgroup/memory.max

@@ -100,11 +100,12 @@ static bool sweep_parse(struct sweep *sweep) {
 static json_t *placeholder_create(const struct sweep *sweep, size_t index) {
     json_t *parameters = json_object(), *values;
     const char *name;
-    size_t stride = sweep->points;
+    size_t combinations = 1; /* of the axes so far */
     json_object_foreach(sweep->axes, name, values) {
-        stride /= json_array_size(values);
-        json_object_set(parameters, name,
-                        json_array_get(values, index / stride % json_array_size(values)));
+        combinations *= json_array_size(values);
+        json_object_set(
+            parameters, name,
+            json_array_get(values, index * combinations / sweep->points % json_array_size(values)));
     }
     return json_pack("{sos[]}", "parameters", parameters, "rows");
 }

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""bench_results.py [CLASS]: the sweeps, comparisons and result files of `henge bench cluster`.
+
+The class Quick runs in CI. Slow holds the cases that wait for whole phases.
+"""
+import csv
+import json
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+HENGE = os.path.abspath(os.environ["HENGE_BIN"] + "/henge")
+SIMULATED = "--scenario short-cut --simulate"
+DETECTION = "crash: all have it DEAD"
+
+
+def load(path: str) -> Any:
+    return json.loads(Path(path).read_text())
+
+
+def load_csv(path: str) -> list[dict[str, str]]:
+    with open(path, newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def save_runs(path: str, values: list[float], unit: str = "s", **fields: Any) -> None:
+    runs = [{"parameters": {"nodes": "5"}, "clock": "real", "machine": "test",
+             "rows": [{"name": DETECTION, "value": value, "unit": unit}], **fields}
+            for value in values]
+    Path(path).write_text(json.dumps({"bench": "cluster", "runs": runs}))
+
+
+class Case(unittest.TestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory(prefix="henge-results.")
+        self.addCleanup(directory.cleanup)
+        os.chdir(directory.name)
+
+    def bench(self, arguments: str, code: int = 0) -> str:
+        result = subprocess.run([HENGE, "bench", "cluster", *arguments.split()], text=True,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        self.assertEqual(result.returncode, code, result.stdout)
+        return result.stdout
+
+
+class Quick(Case):
+    def test_a_run_records_its_settings_but_not_its_key(self) -> None:
+        key = "5a" * 32
+        printed = self.bench("--nodes 3 --idle 1 --phases update,churn --updates 1 "
+                             f"--set key={key} --set gossip.fanout=5 "
+                             "--output r.json --csv r.csv --html r.html")
+        run, line = load("r.json"), load_csv("r.csv")[0]
+        self.assertEqual((run["settings"]["gossip.fanout"], line["gossip.fanout"]), ("5", "5"))
+        self.assertEqual((run["options"]["crashes"], line["crashes"]), ("3", "3"))
+        self.assertEqual(line["machine"], run["machine"])
+        self.assertRegex(line["version"], r"^\d+\.\d+\.\d+$")
+        self.assertEqual(len(run["distributions"]["Update propagation (ms)"]), 101)
+        self.assertIn("churn", run["skipped"])
+        self.assertIn("churn was skipped", printed)
+        for path in ("r.json", "r.csv", "r.html"):
+            self.assertNotIn(key, Path(path).read_text())
+        page = Path("r.html").read_text()
+        self.assertNotRegex(page, "src=|href=|<script")
+        charts = [ElementTree.fromstring(svg) for svg in re.findall("(?s)<svg.*?</svg>", page)]
+        self.assertEqual([chart.get("aria-label") for chart in charts],
+                         ["Update propagation (ms)", "Cluster benchmark on 3 real nodes"])
+
+    def test_a_sweep_runs_every_combination_as_the_simulator_would(self) -> None:
+        self.bench(f"{SIMULATED} --sweep nodes=6,9 --sweep FOR=1,2 --sweep gossip.fanout=3,5 "
+                   "--repeat 2 --output s.json --svg s.svg")
+        runs = load("s.json")["runs"]
+        self.assertEqual(
+            [(run["scenario"]["seed"], run["scenario"]["nodes"],
+              run["scenario"]["variables"]["FOR"], run["settings"]["gossip.fanout"])
+             for run in runs],
+            [(seed, nodes, length, fanout)
+             for seed in (1, 2) for nodes in (6, 9) for length in "12" for fanout in "35"])
+        last = runs[-1]["scenario"]
+        replayed = subprocess.check_output([HENGE, *last["replay"].split()[1:], "--json"])
+        self.assertEqual(json.loads(replayed)["trace_hash"], last["trace_hash"])
+        chart = ElementTree.parse("s.svg")
+        self.assertEqual(len(chart.findall("{*}polyline")), 4)
+        self.assertEqual(len(chart.findall("{*}circle")), 8)
+
+    def test_bad_input_runs_nothing_and_overwrites_nothing(self) -> None:
+        save_runs("kept.json", [1])
+        kept = load("kept.json")
+        Path("other.json").write_text('{"bench": "cluster", "runs": [3]}')
+        for arguments, code, message in (
+                ("--sweep nodes=3,1", 2, "nodes=1 is not possible"),
+                ("--sweep nodes=3,", 2, "NAME=A,B,C"),
+                ("--sweep nodes=3 --sweep nodes=4", 2, "twice"),
+                ("--sweep probe.perod_ms=500", 2, "probe.period_ms"),
+                ("--sweep probe.period_ms=1000,100", 1, "probe.timeout_max_ms"),
+                ("--set probe.period_ms=100", 1, "probe.timeout_max_ms"),
+                ("--sweep nodes=3,4 --repeat 1000", 2, "at most 1000 runs"),
+                ("--repeat 2 --csv missing/r.csv", 1, "cannot write"),
+                (f"{SIMULATED} --sweep TYPO=1", 2, "no such variable"),
+                (f"{SIMULATED} --loss 1", 2, "only to real nodes"),
+                ("--compare other.json", 2, "two result files"),
+                ("--read other.json", 1, "not written by"),
+                ("--read ./kept.json", 1, "also an input")):
+            with self.subTest(arguments):
+                printed = self.bench(f"{arguments} --output kept.json", code)
+                self.assertIn(message, printed)
+                self.assertNotIn("Run 1 of", printed)
+                self.assertEqual(load("kept.json"), kept)
+
+    def child_of_run(self, sweep: "subprocess.Popen[str]", number: int) -> int:
+        assert sweep.stderr is not None
+        self.assertTrue(any(line.startswith(f"Run {number} of") for line in sweep.stderr))
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            child = subprocess.run(["pgrep", "-P", str(sweep.pid)], capture_output=True,
+                                   check=False)
+            if child.stdout:
+                return int(child.stdout)
+            time.sleep(0.05)
+        self.fail("the run did not start")
+
+    def test_a_sweep_survives_a_killed_run_and_an_interruption(self) -> None:
+        command = "bench cluster --nodes 2 --phases idle --sweep idle=900,1,901 --output s.json"
+        with subprocess.Popen([HENGE, *command.split()], text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as sweep:
+            try:
+                os.kill(self.child_of_run(sweep, 1), signal.SIGKILL)
+                child = self.child_of_run(sweep, 3)
+                self.assertEqual([run["failed"] for run in load("s.json")["runs"]], [True, False])
+            finally:
+                sweep.terminate()
+            printed = sweep.communicate()[0]
+        self.assertEqual(sweep.returncode, 128 + signal.SIGTERM)
+        self.assertFalse(Path(f"/proc/{child}").exists())
+        self.assertIn("Only 2 of 3", printed)
+        self.assertIn("Run 1 (idle=900) failed", self.bench("--read s.json"))
+
+    def test_a_comparison_weighs_the_spread(self) -> None:
+        save_runs("a.json", [3, 1, 2])
+        for values, expected in (([4., 5, 7, 8], "6 s (4..8, n=4) +200.0%, beyond the spread"),
+                                 ([2.5, 3, 9], "+50.0%, within the spread"),
+                                 ([1.], "-50.0%, too few runs")):
+            save_runs("b.json", values)
+            self.assertIn(expected, " ".join(self.bench("--compare a.json b.json").split()))
+
+    def test_slowed_time_is_never_mixed_with_real_time(self) -> None:
+        save_runs("a.json", [1, 2, 3])
+        save_runs("b.json", [4, 5, 6], "slowed s", clock="slowed")
+        printed = self.bench("--compare a.json b.json --html c.html")
+        self.assertIn("not comparable", printed)
+        self.assertNotIn("%", printed)
+        self.assertIn("not real time", Path("c.html").read_text())
+        self.assertIn("5 slowed s (4..6, n=3)", self.bench("--read a.json b.json"))
+
+    def test_failed_runs_are_left_out_and_old_files_are_read(self) -> None:
+        save_runs("failed.json", [100], failed=True)
+        Path("old.json").write_text(json.dumps({"bench": "cluster", "machine": "test", "rows": [
+            {"name": DETECTION, "n": 5, "value": 2, "unit": "s"}]}))
+        self.assertIn("nodes=5  2 s (2..2, n=1)", self.bench("--read failed.json old.json"))
+
+    def test_text_is_escaped(self) -> None:
+        machine = '<i>"a", b'
+        save_runs("a.json", [1], machine=machine)
+        self.bench("--read a.json --html a.html --csv a.csv")
+        self.assertNotIn("<i>", Path("a.html").read_text())
+        self.assertEqual(load_csv("a.csv")[0]["machine"], machine)
+
+
+class Slow(Case):
+    def test_kill_and_churn_run_in_a_small_cluster(self) -> None:
+        self.bench("--nodes 4 --idle 1 --phases kill,churn --churn 4 --duration 2 --output r.json")
+        rows = {row["name"]: row["value"] for row in load("r.json")["rows"]}
+        self.assertGreater(rows["kill of a tenth: most rings"], 0)
+        self.assertGreater(rows["churn: joins and leaves"], 0)
+
+    def test_progress_is_logged_while_no_samples_are_taken(self) -> None:
+        printed = self.bench("--nodes 2 --processes --phases idle --idle 11")
+        self.assertGreater(printed.count(" s  idle"), 1)
+
+    def test_a_starved_run_says_so(self) -> None:
+        allowed = os.sched_getaffinity(0)
+        self.addCleanup(os.sched_setaffinity, 0, allowed)
+        os.sched_setaffinity(0, {min(allowed)})
+        printed = self.bench("--nodes 100 --busy 8 --idle 1 --phases restart --restart-s 1 "
+                             "--output r.json --csv r.csv --html r.html")
+        if load("r.json")["cpu_limited"] is None:
+            self.skipTest("the kernel keeps no scheduler statistics")
+        for text in (printed, Path("r.html").read_text()):
+            self.assertRegex(text, "limited by the CPUs during: .*restart")
+        lines = {line["name"]: line for line in load_csv("r.csv")}
+        self.assertEqual(lines["restart of all: all agree"]["cpu_limited"], "true")
+
+
+if __name__ == "__main__":
+    unittest.main()
