@@ -282,7 +282,7 @@ static void conclude(struct detector *detector, struct probe *probe) {
     expect_late(detector, probe);
     if (detector->settings.profile->has_self_quarantine && !probe->is_hinted) {
         unanswered_add(&detector->unanswered_peers, target->slot, target->version,
-                       detector->now_ns);
+                       detector->settings.period_ns, detector->now_ns);
     }
     probe->stage = PROBE_IDLE;
     if (is_periodic(detector, probe)) {

@@ -41,8 +41,12 @@ static struct unanswered *free_entry(struct unanswered_peers *unanswered_peers) 
     return least;
 }
 
+static bool has_lapsed(const struct unanswered *peer, uint64_t period_ns, uint64_t now_ns) {
+    return now_ns - peer->last_ns > UNANSWERED_PERIODS * period_ns;
+}
+
 void unanswered_add(struct unanswered_peers *unanswered_peers, uint32_t slot, uint32_t version,
-                    uint64_t now_ns) {
+                    uint64_t period_ns, uint64_t now_ns) {
     struct unanswered *peer = find(unanswered_peers, slot);
     if (peer == NULL) {
         peer = free_entry(unanswered_peers);
@@ -51,6 +55,8 @@ void unanswered_add(struct unanswered_peers *unanswered_peers, uint32_t slot, ui
         }
         *peer = (struct unanswered){.slot = (uint16_t)slot};
     }
+    peer->probes = has_lapsed(peer, period_ns, now_ns) ? 0 : peer->probes;
+    peer->last_ns = now_ns;
     if (peer->probes++ == 0) {
         peer->since_ns = now_ns;
         peer->version = version;
@@ -90,7 +96,8 @@ bool unanswered_is_unreachable(const struct unanswered_peers *unanswered_peers, 
                                uint32_t version, uint64_t period_ns, uint64_t now_ns) {
     const struct unanswered *peer = find(unanswered_peers, slot);
     return peer != NULL && peer->probes >= probes_needed(peer) && version > peer->version &&
-           now_ns - peer->since_ns >= UNANSWERED_PERIODS * period_ns;
+           now_ns - peer->since_ns >= UNANSWERED_PERIODS * period_ns &&
+           !has_lapsed(peer, period_ns, now_ns);
 }
 
 bool own_reach_pinged(struct own_reach *reach) {

@@ -9,6 +9,10 @@
  * then shortens the suspicion, if the other reporters agree (suspicion.h). After the first
  * UNANSWERED_DEATHS deaths, each further one takes twice as many probes.
  *
+ * Such a member is suspected about once per period, so its verifiers' probes fail as often. After
+ * UNANSWERED_PERIODS without a failure, the count therefore restarts. In a large cluster, it could
+ * otherwise add up separate outages, between which this node never probed the member.
+ *
  * The member itself detects it when no ping has arrived for UNREACHED_PERIODS, despite
  * UNREACHED_SUSPICIONS suspicions from at least two reporters. A healthy member is pinged about
  * once per period, and by several members as soon as it is suspected. A single reporter may be
@@ -41,7 +45,7 @@ enum {
 
 /* A peer that has answered no probe since its first failure, or since it was declared dead. */
 struct unanswered {
-    uint64_t since_ns;
+    uint64_t since_ns, last_ns; /* the first and the latest failure */
     uint32_t probes;
     /* The peer's version at the first failure. If it has risen since, the peer can send. */
     uint32_t version;
@@ -58,7 +62,7 @@ struct unanswered_peers {
 void unanswered_peers_deinit(struct unanswered_peers *unanswered_peers);
 /* Counts another unanswered probe. */
 void unanswered_add(struct unanswered_peers *unanswered_peers, uint32_t slot, uint32_t version,
-                    uint64_t now_ns);
+                    uint64_t period_ns, uint64_t now_ns);
 /* The peer was declared dead, which resets its failure count. */
 void unanswered_died(struct unanswered_peers *unanswered_peers, uint32_t slot);
 /* Forgets a peer's failures, because it has replied or its slot has been reused. */

@@ -92,14 +92,15 @@ Test(unanswered, a_peer_that_refutes_but_never_answers_is_unreachable) {
     memory_init(&memory, NULL);
     peers = (struct unanswered_peers){.memory = &memory};
     for (uint32_t i = 0; i < UNANSWERED_PROBES; i++) {
-        cr_assert_not(unanswered_is_unreachable(&peers, 7, 9, PERIOD, 100 * PERIOD));
-        unanswered_add(&peers, 7, 3, 10 * PERIOD);
+        cr_assert_not(unanswered_is_unreachable(&peers, 7, 9, PERIOD, 15 * PERIOD));
+        unanswered_add(&peers, 7, 3, PERIOD, 10 * PERIOD);
     }
     const uint64_t later_ns = (10 + UNANSWERED_PERIODS) * PERIOD;
     cr_assert(unanswered_is_unreachable(&peers, 7, 4, PERIOD, later_ns));
     cr_assert_not(unanswered_is_unreachable(&peers, 7, 3, PERIOD, later_ns), "it never spoke");
     cr_assert_not(unanswered_is_unreachable(&peers, 7, 4, PERIOD, later_ns - 1));
     cr_assert_not(unanswered_is_unreachable(&peers, 8, 4, PERIOD, later_ns));
+    cr_assert_not(unanswered_is_unreachable(&peers, 7, 4, PERIOD, later_ns + 1), "too old");
     unanswered_drop(&peers, 7);
     cr_assert_not(unanswered_is_unreachable(&peers, 7, 4, PERIOD, later_ns), "it answered");
     unanswered_peers_deinit(&peers);
@@ -114,8 +115,8 @@ Test(unanswered, each_death_after_the_fourth_takes_twice_as_many_probes) {
     uint32_t needed = UNANSWERED_PROBES;
     for (uint32_t death = 0; death < 20; death++) {
         uint32_t probes = 0;
-        while (!unanswered_is_unreachable(&peers, 7, 2, PERIOD, 100 * PERIOD)) {
-            unanswered_add(&peers, 7, 1, 0);
+        while (!unanswered_is_unreachable(&peers, 7, 2, PERIOD, UNANSWERED_PERIODS * PERIOD)) {
+            unanswered_add(&peers, 7, 1, PERIOD, 0);
             probes++;
         }
         cr_assert_eq(probes, needed, "death %u", death);
@@ -131,17 +132,17 @@ Test(unanswered, the_peer_that_failed_least_makes_room_in_a_full_table) {
     memory_init(&memory, NULL);
     peers = (struct unanswered_peers){.memory = &memory};
     for (uint32_t i = 0; i < UNANSWERED_PROBES; i++) {
-        unanswered_add(&peers, 7, 1, 0);
+        unanswered_add(&peers, 7, 1, PERIOD, 0);
     }
     for (uint32_t slot = 100; slot < 100 + 3 * UNANSWERED_MAX; slot++) {
-        unanswered_add(&peers, slot, 1, 0);
+        unanswered_add(&peers, slot, 1, PERIOD, 0);
     }
     cr_assert_eq(peers.count, UNANSWERED_MAX);
-    cr_assert(unanswered_is_unreachable(&peers, 7, 2, PERIOD, 100 * PERIOD));
+    cr_assert(unanswered_is_unreachable(&peers, 7, 2, PERIOD, UNANSWERED_PERIODS * PERIOD));
     unanswered_peers_deinit(&peers);
     peers = (struct unanswered_peers){.memory = &memory};
     memory_fail_after(&memory, 0);
-    unanswered_add(&peers, 7, 1, 0);
+    unanswered_add(&peers, 7, 1, PERIOD, 0);
     cr_assert_eq(peers.count, 0);
     unanswered_peers_deinit(&peers);
 }
