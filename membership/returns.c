@@ -26,7 +26,8 @@ static bool was_kept(const struct membership *membership, const struct member *m
                      uint64_t dead_ns) {
     const struct node_state *state = &membership->state;
     return member->record->ring_state == HENGE_RING_ACTIVE &&
-           dead_ns < suspicion_max_ns(state, table_size(&state->table)) &&
+           dead_ns < state->settings.removal_delay_ns +
+                         suspicion_max_ns(state, table_size(&state->table)) &&
            membership->comparison.ring_ns != 0 &&
            dead_ns < state->now_ns - membership->comparison.ring_ns;
 }

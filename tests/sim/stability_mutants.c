@@ -37,6 +37,11 @@ static bool gives_one_ring(const struct impact_result *impact) {
     return impact->scopes[SCOPE_SAME_SIDE].rings == 1 && impact->wrong_rings == 0;
 }
 
+static bool moves_zone_or_nothing(const struct impact_result *impact) {
+    const struct impact_scope *majority = &impact->scopes[SCOPE_MAJORITY];
+    return majority->rings == 0 || majority->keys_moved > 0.66; /* a third, out and back */
+}
+
 static bool settles_soon(const struct impact_result *impact) {
     return impact->settled_ns <= 8 * NS_PER_S;
 }
@@ -85,6 +90,13 @@ static const struct rule {
      absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
     /* Faults in combination. */
+    {MUTANT_NONE, "short partitions do not add up", nobody_dies,
+     "nodes 30\n zones 3\n duration 60\n at 10 mark\n"
+     "at 10 every 10 until 51 cut zone 2 from not zone 2 for 1.5\n"},
+    {MUTANT_NONE, "a return as the removal delay ends moves all of a zone or none",
+     moves_zone_or_nothing,
+     "nodes 30\n zones 3\n set ring.removal_delay_ms 30000\n duration 60\n at 10 mark\n"
+     "at 10 cut zone 2 from not zone 2 for 33.7\n"},
     {MUTANT_NONE, "a paused member finds out from one that was paused before", absences_are_found,
      "nodes 3\n duration 70\n at 10 mark\n at 10 pause 1 for 6\n at 20 pause 2 for 10\n"
      "at 28 crash 0\n"},
