@@ -95,9 +95,8 @@ struct application_conditions {
 
 /* replacements.h */
 struct replacements {
-    uint32_t successors; /* new owners for which no dead one has been written off yet */
+    uint32_t successors; /* new owners that have not been paired with a dead one yet */
     uint64_t spare_ms;   /* when an owner last joined while none was missing; 0: it is used up */
-    uint64_t hold_ns;    /* until when more deaths may follow the last one */
 };
 
 struct conditions {
@@ -121,6 +120,7 @@ struct down_members {
     uint64_t updates_seen;           /* of the membership, when departures were last looked for */
     uint32_t awaited;                /* entries in their grace period, which `count` excludes */
     uint32_t owners, awaited_owners; /* entries with is_owner, and the awaited ones among them */
+    uint32_t paired;                 /* entries with has_successor */
     uint32_t expired;                /* entries with is_expired */
     uint64_t inherited_ms; /* the latest since_ms of a death that this process did not witness */
     uint64_t grace_end_ns;

@@ -95,6 +95,8 @@ static void set_owner(struct down_members *down, struct down_member *member, boo
     down->owners += delta;
     down->awaited_owners += member->is_awaited ? delta : 0;
     member->is_owner = is_owner;
+    down->paired -= member->has_successor;
+    member->has_successor = false;
 }
 
 static void note_change(struct henge_node *node) {
@@ -202,6 +204,7 @@ void down_members_note(struct henge_node *node, const struct member_change *chan
         member = add(node, record->name_hash, record->name, record_zone(record));
         if (member != NULL) {
             member->since_ms = runtime_wall_ms(node->runtime);
+            member->noted_ns = node->gossip->now_ns;
             member->cause = (uint8_t)gossip_node_failure_cause(change);
             set_owner(&node->down, member, member_is_owner(record));
             node->down.inherited_ms = change->is_new ? member->since_ms : node->down.inherited_ms;
@@ -264,12 +267,27 @@ void down_members_end_grace(struct henge_node *node, uint64_t now_ns) {
     note_change(node);
 }
 
-uint32_t down_members_write_off(struct henge_node *node, uint32_t count, uint64_t until_ms) {
+uint32_t down_members_pair(struct henge_node *node, uint32_t count, uint64_t until_ns) {
     struct down_members *down = &node->down;
     uint32_t done = 0;
     for (uint32_t i = down->first; i < down->used && done < count; i++) {
         struct down_member *member = down->entries[i];
-        if (member != NULL && member->is_owner && member->since_ms <= until_ms) {
+        if (member != NULL && member->is_owner && !member->has_successor &&
+            member->noted_ns <= until_ns) {
+            member->has_successor = true;
+            done++;
+        }
+    }
+    down->paired += done;
+    return done;
+}
+
+uint32_t down_members_write_off(struct henge_node *node, uint64_t until_ms) {
+    struct down_members *down = &node->down;
+    uint32_t done = 0;
+    for (uint32_t i = down->first; i < down->used && down->paired > 0; i++) {
+        struct down_member *member = down->entries[i];
+        if (member != NULL && member->has_successor && member->since_ms <= until_ms) {
             set_owner(down, member, false);
             note_change(node);
             done++;

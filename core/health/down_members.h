@@ -16,12 +16,14 @@
 struct down_member {
     struct dead_member_id id;
     uint64_t since_ms;
+    uint64_t noted_ns; /* when this process learned of the death; 0 if the entry was restored */
     struct henge_address address;
     uint8_t cause; /* enum henge_event_cause */
     bool is_awaited;
-    bool is_owner;   /* by member_is_owner, until it is replaced (replacements.h) */
-    bool is_expired; /* it no longer raises a warning */
-    char texts[];    /* name and zone, each with its NUL */
+    bool is_owner;      /* by member_is_owner, until it is replaced (replacements.h) */
+    bool has_successor; /* with is_owner: it is replaced once its removal delay has passed */
+    bool is_expired;    /* it no longer raises a warning */
+    char texts[];       /* name and zone, each with its NUL */
 };
 
 /* Returns whether the member is an owner in a gossip ring. That includes one that is temporarily
@@ -49,9 +51,12 @@ enum henge_status down_members_restore(struct henge_node *node,
 bool down_members_has(const struct down_members *down, uint64_t name_hash);
 /* Returns whether the node's kind of ring counts the member as an owner. */
 bool down_member_owns_keys(const struct henge_node *node, const struct down_member *member);
-/* Clears is_owner for up to `count` members that died by `until_ms`, oldest first, and returns
- * their number. */
-uint32_t down_members_write_off(struct henge_node *node, uint32_t count, uint64_t until_ms);
+/* Sets has_successor for up to `count` more owners that were noted by `until_ns`, oldest first, and
+ * returns their number. */
+uint32_t down_members_pair(struct henge_node *node, uint32_t count, uint64_t until_ns);
+/* Clears is_owner for the members with a successor that died by `until_ms`, and returns their
+ * number. */
+uint32_t down_members_write_off(struct henge_node *node, uint64_t until_ms);
 /* Sets is_expired for exactly the members that own no keys and died before `before_ms`. */
 void down_members_expire(struct henge_node *node, uint64_t before_ms);
 

@@ -10,11 +10,15 @@ enum {
     HOLD_PERIODS = 5          /* by then, the rest of a partition is at least suspected */
 };
 
+static uint32_t vacancies(const struct henge_node *node) {
+    return node->down.owners - node->down.paired;
+}
+
 /* A successor is not needed if the member has returned or was evicted. */
 static void drop_surplus(struct henge_node *node) {
     struct replacements *replacements = &node->conditions.replacements;
-    if (replacements->successors > node->down.owners || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
-        replacements->successors = node->down.owners;
+    if (replacements->successors > vacancies(node) || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
+        replacements->successors = vacancies(node);
     }
 }
 
@@ -26,7 +30,7 @@ static void note_arrival(struct henge_node *node, const struct record *record) {
     if (is_known && !MUTANT(REPLACED_BY_RESTART)) {
         return;
     }
-    if (replacements->successors < node->down.owners && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
+    if (replacements->successors < vacancies(node) && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
         replacements->successors++;
     } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
         replacements->spare_ms = runtime_wall_ms(node->runtime);
@@ -35,9 +39,6 @@ static void note_arrival(struct henge_node *node, const struct record *record) {
 
 static void note_death(struct henge_node *node, const struct record *record) {
     struct replacements *replacements = &node->conditions.replacements;
-    const struct gossip_node *gossip = node->gossip;
-    replacements->hold_ns =
-        gossip->now_ns + HOLD_PERIODS * gossip->settings.membership.probe_period_ns;
     if (replacements->spare_ms >= record->generation + SENIORITY_MIN_MS &&
         runtime_wall_ms(node->runtime) <= replacements->spare_ms + OVERLAP_MAX_MS) {
         replacements->successors++;
@@ -62,18 +63,32 @@ void replacements_note(struct henge_node *node, const struct member_change *chan
     }
 }
 
-void replacements_step(struct henge_node *node, uint64_t now_ns) {
+static void pair_successors(struct henge_node *node, uint64_t now_ns) {
     struct replacements *replacements = &node->conditions.replacements;
-    drop_surplus(node);
-    if (replacements->successors == 0 || node->gossip->installed != NULL) {
+    if (node->down.awaited > 0 || gossip_node_is_isolated(node->gossip)) {
         return;
     }
+    /* The first death of a partition looks like a crash. So wait until the other members that it
+     * hit are suspected, and count those as missing. */
+    const uint64_t hold_ns = MUTANT(REPLACED_IMMEDIATELY)
+                                 ? 0
+                                 : HOLD_PERIODS * node->gossip->settings.membership.probe_period_ns;
     const struct head_count count = majority_head_count(node);
-    /* The first death of a partition looks like a crash, so wait until every fate is known. */
-    const bool is_undecided = now_ns < replacements->hold_ns || count.suspect > 0 ||
-                              node->down.awaited > 0 || gossip_node_is_isolated(node->gossip);
-    if ((is_undecided && !MUTANT(REPLACED_IMMEDIATELY)) ||
-        (count.alive <= count.down && !MUTANT(REPLACED_IN_MINORITY))) {
+    if (count.alive > count.suspect + vacancies(node) || MUTANT(REPLACED_IN_MINORITY)) {
+        replacements->successors -= down_members_pair(node, replacements->successors,
+                                                      now_ns > hold_ns ? now_ns - hold_ns : 0);
+    }
+}
+
+void replacements_step(struct henge_node *node, uint64_t now_ns) {
+    drop_surplus(node);
+    if (node->gossip->installed != NULL) {
+        return;
+    }
+    if (node->conditions.replacements.successors > 0) {
+        pair_successors(node, now_ns);
+    }
+    if (node->down.paired == 0) {
         return;
     }
     /* A dead member keeps its keys during the removal delay. */
@@ -81,8 +96,6 @@ void replacements_step(struct henge_node *node, uint64_t now_ns) {
                                   ? 0
                                   : node->gossip->settings.ring_removal_delay_ns / NS_PER_MS;
     const uint64_t now_ms = runtime_wall_ms(node->runtime);
-    const uint32_t done = down_members_write_off(node, replacements->successors,
-                                                 now_ms > delay_ms ? now_ms - delay_ms : 0);
-    replacements->successors -= done;
+    const uint32_t done = down_members_write_off(node, now_ms > delay_ms ? now_ms - delay_ms : 0);
     node->conditions.inputs.has_unscanned_changes |= done > 0;
 }

@@ -2,9 +2,10 @@
  * so that they no longer count against the majority (majority.h).
  *
  * Time cannot tell a crash from a partition, so it takes a successor: an owner that joins under a
- * new name while another is dead, or shortly before it dies. Each successor writes off one dead
- * owner, and only while this node has a majority with all of them still counted. Writing off
- * therefore keeps a majority, but never creates one. An owner that returns counts again.
+ * new name while another is dead, or shortly before it dies. Each successor is paired with one
+ * dead owner, and only while this node has a majority with all unpaired ones still counted. Pairing
+ * therefore keeps a majority, but never creates one. The owner is written off when it leaves the
+ * ring, and counts again if it returns.
  *
  * Each node decides for itself, and no member is evicted. Gossip thread only. */
 #ifndef CORE_HEALTH_REPLACEMENTS_H

@@ -49,7 +49,7 @@ static void run(int ms) {
 }
 
 /* Starts so many new hosts, which join through the first one that is running. */
-static void add(int number, uint32_t weight) {
+static void start(int number, uint32_t weight) {
     for (; number > 0; number--, count++) {
         hosts[count].config.weight = weight;
         cr_assert_eq(host_start(count), HENGE_OK);
@@ -59,6 +59,10 @@ static void add(int number, uint32_t weight) {
         }
         cr_assert(seed == count || host_join(count, seed, HOSTS_WAIT_MS) == HENGE_OK);
     }
+}
+
+static void add(int number, uint32_t weight) {
+    start(number, weight);
     run(SETTLED_MS);
 }
 
@@ -248,6 +252,32 @@ Test(majority, an_owner_counts_during_the_removal_delay) {
     cr_assert_eq(dead_owners(0), 1);
     run(LONG_MS);
     cr_assert(dead_owners(0) == 0 && dead_owners(3) == 0);
+}
+
+/* The router sees every replacement. */
+static void replace_five(int interval_ms) {
+    add(1, ROUTER);
+    add(3, SERVER);
+    for (int old = 1; old <= 5; old++) {
+        host_stop(old);
+        run(interval_ms / 2);
+        start(1, SERVER);
+        run(interval_ms / 2);
+    }
+    run(LONG_MS + SETTLED_MS);
+    cr_assert_not(has(0, "no_majority"));
+}
+
+Test(majority, replacements_may_overlap_the_removal_delay) {
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.ring_removal_delay_ms = LONG_MS;
+    }
+    replace_five(20000);
+    cr_assert_eq(dead_owners(0), 0);
+}
+
+Test(majority, replacements_may_follow_each_other_closely) {
+    replace_five(7000);
 }
 
 Test(majority, a_full_list_forgets_routers_first) {
