@@ -83,6 +83,11 @@ class Member(Daemon):
     def subjects(self, *kinds: str) -> set[str]:
         return {event["name"] for event in self.events(*kinds)}
 
+    def cpu_wait_s(self) -> float:
+        """How long its threads have been ready to run without getting a CPU."""
+        files = Path(f"/proc/{self.child.pid}/task").glob("*/schedstat")
+        return sum(int(file.read_text().split()[1]) for file in files) / 1e9
+
     def owners(self) -> set[str]:
         self.check()
         try:
@@ -230,8 +235,10 @@ def main() -> None:
     ignore_inherited_settings()
     create_bridge()
     members = form(plan, sys.argv[1:])
+    began, waited_s = time.monotonic(), members[0].cpu_wait_s()
     healed_ms = inject(plan, members)
-    print(json.dumps(report(plan, members, healed_ms)))
+    waiting = (members[0].cpu_wait_s() - waited_s) / (time.monotonic() - began)
+    print(json.dumps(report(plan, members, healed_ms) | {"cpu_wait_percent": 100 * waiting}))
 
 
 if __name__ == "__main__":

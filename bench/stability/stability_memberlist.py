@@ -8,18 +8,19 @@ from harness import ROOT
 from stability_cases import WRONG_RINGS, Case, Figure
 
 GO_PATH = Path("/usr/share/gocode")
+CPU_WAIT = Figure("CPU wait, %", "cpu_wait_percent")
 CUT = [Figure("flagged", "impact.reachable.flagged"),
        Figure("deaths", "impact.reachable.dead"),
        Figure("healthy flagged", "impact.majority.flagged"),
        Figure("healthy dead", "impact.majority.dead"),
        Figure("final ring, ms", "impact.settled_ms"),
-       WRONG_RINGS]
+       WRONG_RINGS, CPU_WAIT]
 RETURN = [Figure("rack dead, ms", "partition_detected_ms"),
           Figure("healthy flagged", "impact.majority.flagged"),
           Figure("healthy dead", "impact.majority.dead"),
           Figure("all alive, ms", "rejoined_ms"),
           Figure("final ring, ms", "impact.settled_ms"),
-          WRONG_RINGS]
+          WRONG_RINGS, CPU_WAIT]
 COMPARED_ROWS = {
     "cut": [Case("zone cut, 2 s", "short-cut", {"FOR": "2"}, CUT),
             # Shows the price of detecting failures sooner.
