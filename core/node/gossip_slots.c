@@ -7,6 +7,8 @@
 #include "membership/state/record_marks.h"
 #include "membership/state/table.h"
 
+enum { RECORDS_AHEAD = 16 };
+
 static enum slot_state state_of(const struct member *member) {
     if (member->status != HENGE_ALIVE) {
         return SLOT_DOWN;
@@ -63,6 +65,7 @@ bool gossip_slots_assign(struct gossip_node *node) {
             continue;
         }
         const struct member *member = table_member(table, slot);
+        table_prefetch_ahead(table, slot);
         if (member->record != NULL && !assign(node, slot, member)) {
             return false;
         }
@@ -77,6 +80,10 @@ void gossip_slots_mark_up(struct gossip_node *node, const struct henge_view *vie
     const struct table *table = membership_table(node->membership);
     for (uint32_t index = 0; index < view->count; index++) {
         const struct member *member = table_member(table, view_member_at(view, index)->slot);
+        if (index + RECORDS_AHEAD < view->count) { /* state_of reads the marks in this field */
+            __builtin_prefetch(
+                &view_member_at(view, index + RECORDS_AHEAD)->record->payload_version);
+        }
         live_status_up_set(node->live_status, view->view_slots->shown_slots[index],
                            state_of(member));
     }
