@@ -153,6 +153,7 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_waits(20 chaos page_tutorial page_operations page_backup page_daemon page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
+henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py ARGUMENTS Quick)
 henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py ARGUMENTS Slow)
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
