@@ -74,9 +74,9 @@ endif()
 henge_bench(messenger/fanout LINK henge_static)
 # Its phases use only the public API, and it talks to daemons as the henge command does.
 add_executable(bench_cluster
-    cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
+    cluster/busy.c cluster/command/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/descriptors.c cluster/nodes.c cluster/state.c
-    cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
+    cluster/command/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/routers.c cluster/rows.c cluster/saturation.c cluster/watch.c
     cluster/results/chart.c cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c

@@ -1,8 +1,7 @@
 /* bench/cluster/cluster.h - the parts of bench_cluster: a cluster of full nodes, and phases that do
  * something to it and measure what follows.
  *
- *     cluster.c     main; its head says how to read the figures
- *     options.c     the command line
+ *     command/      main, whose opening comment explains the results, and the command line
  *     nodes.c       starts and stops nodes; sums over nodes
  *     crew.c        a thread pool for the calls that block
  *     descriptors.c fits the file descriptors under the limit
@@ -40,7 +39,7 @@
 #include <stdint.h>
 
 enum {
-    PHASES = 10,  /* after the bootstrap, in the order of cluster.c */
+    PHASES = 10,  /* after the bootstrap, in the order of command/cluster.c */
     DRAIN_S = 15, /* until the gossip about a change has drained; at most --idle */
     PHASE_SINGLE = 1,
     PHASE_CHURN = 7,

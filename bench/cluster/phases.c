@@ -1,5 +1,5 @@
 /* bench/cluster/phases.c - the idle cluster, false hints, mass failures and churn;
- * see cluster.h. The opening comment of cluster.c explains the results. */
+ * see cluster.h. The opening comment of command/cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <stdatomic.h>

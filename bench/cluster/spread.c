@@ -1,5 +1,5 @@
 /* bench/cluster/spread.c - when does each node learn of a change to one member? See cluster.h; the
- * opening comment of cluster.c explains the results.
+ * opening comment of command/cluster.c explains the results.
  *
  * Delays come from the wall-clock timestamps of the nodes' events, in whole milliseconds. */
 #include "bench/cluster/cluster.h"

@@ -1,4 +1,4 @@
-/* bench/cluster/cluster.c - what do N full nodes cost, and how fast do they learn of a change?
+/* bench/cluster/command/cluster.c - what N full nodes cost, and how fast they learn of a change.
  *
  * N nodes run in this process, each with a UDP and a TCP port on 127.0.1.x, an identity and a view
  * that is read. Packets are real and encrypted. The phases use only the API in include/henge.

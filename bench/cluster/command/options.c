@@ -1,4 +1,4 @@
-/* bench/cluster/options.c - the command line of bench_cluster; see cluster.h. */
+/* bench/cluster/command/options.c - the command line of bench_cluster; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
