@@ -4,7 +4,8 @@ henge_room(replica
         execute.c intake.c replica.c scan.c shard.c submit.c verify.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
         background/reclaim.c background/rescan.c background/restore.c background/scrub.c
-        background/settle.c background/shortfall.c background/source.c background/sweep.c
+        background/settle.c background/shortfall.c background/source.c background/stripes.c
+        background/sweep.c
         check/clients.c check/disk.c check/driver.c check/expect.c check/expiring.c check/groups.c
         check/history.c check/newest.c check/rules.c check/simulate.c check/world.c
         dispatch/dispatch.c dispatch/forward.c dispatch/parcel_handler.c
@@ -13,7 +14,8 @@ henge_room(replica
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stamp.c member/stop.c
         memory/blocks.c
-        network/answers.c network/parcels.c network/peers.c network/relay.c network/routes.c
+        network/answers.c network/barriers.c network/parcels.c network/peers.c network/relay.c
+        network/routes.c
         records/damage.c records/listing.c
         recovery/catch_up.c recovery/checkpoint.c recovery/collect.c recovery/list_file.c
         recovery/kept_tallies.c recovery/missed.c recovery/notices.c recovery/outage.c

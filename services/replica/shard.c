@@ -1,4 +1,5 @@
 /* services/replica/shard.c - a shard's creation and its poll. */
+#include "services/replica/network/barriers.h"
 #include "services/replica/background/background.h"
 #include "services/replica/background/reclaim.h"
 #include "services/replica/dispatch/forward.h"
@@ -365,7 +366,7 @@ static void advance(struct henge_shard *shard) {
         has_worked |= storage_complete(shard);
         has_worked |= rounds_complete(shard);
     }
-    rounds_send_barriers(shard);
+    barriers_send(shard);
     latency_flush(shard);
 }
 
@@ -393,9 +394,8 @@ static bool has_work(const struct henge_shard *shard) {
     const struct henge_replica *replica = shard->replica;
     return shard->peers.has_unflushed || shard->has_job_changes || storage_has_completions(shard) ||
            !list_is_empty(&shard->ended_rounds) || !list_is_empty(&shard->queues.scheduled) ||
-           !list_is_empty(&shard->barrier_links) || !list_is_empty(&shard->queues.due) ||
-           !list_is_empty(&shard->peers.unblocked) || queues_may_unblock(shard) ||
-           !mailbox_is_empty(&shard->handoff.parcels) ||
+           !list_is_empty(&shard->queues.due) || !list_is_empty(&shard->peers.unblocked) ||
+           queues_may_unblock(shard) || !mailbox_is_empty(&shard->handoff.parcels) ||
            !mailbox_is_empty(&shard->handoff.submissions) ||
            counter_get(replica->env->gossip.view_number) != shard->view->number ||
            replica_status(replica) != HENGE_OK;
@@ -404,6 +404,7 @@ static bool has_work(const struct henge_shard *shard) {
 static void plan_next_poll(struct henge_shard *shard) {
     const uint32_t stall_ms = shard->replica->env->config->topology_stall_ms;
     shard_wake_at(shard, tasks_end_poll(shard));
+    shard_wake_at(shard, barriers_due_ns(shard));
     shard_wake_at(shard, shard->peers.unsent_expiry_ns);
     if (shard->queues.count > 0 || commit_is_due(shard)) {
         shard_wake_at(shard, (shard->queues.tick + 1) * TICK_NS);

@@ -356,7 +356,8 @@ static struct henge_runtime *start_runtime(struct replica_member *member,
 
 static struct simnet_link link_between(void *context, uint32_t from, uint32_t to) {
     (void)context, (void)from, (void)to;
-    return (struct simnet_link){.bytes_per_s = replicas.link_bytes_per_s};
+    return (struct simnet_link){.bytes_per_s = replicas.link_bytes_per_s,
+                                .stream_delay_ns = replicas.stream_delay_ms * NS_PER_MS};
 }
 
 static void start_on_network(uint32_t index, struct henge_config *config, const char *name) {

@@ -67,6 +67,7 @@ struct replicas {
     /* If not 0 when the first member is added, the members are connected by a simulated network
      * with this bandwidth. Otherwise they share `runtime`, and messages take no time. */
     uint64_t link_bytes_per_s;
+    uint64_t stream_delay_ms; /* one way, on that network */
     struct henge_runtime *runtime;
     uint64_t now_ms, wall_ahead_ms;
     struct replica_member members[REPLICAS_MEMBERS];

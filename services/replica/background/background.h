@@ -54,6 +54,10 @@ struct copy_options {
     bool is_restore;       /* it also takes what is left of the source's damaged ranges */
     bool is_scrub;         /* no copy is known to be missing, so it has the lowest priority */
     _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
+    /* Unless NULL, it is called between pages, where the copy may be split. It gets an estimate of
+     * the pages that remain, and the shortest time that the source has taken to answer. */
+    void (*advanced)(struct henge_shard *shard, void *owner, uint64_t pages_left,
+                     uint64_t round_trip_ns);
     void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
     void *owner;
 };
@@ -65,6 +69,9 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
  * poll. When the copy is complete, the records that it has merged are durable, but those that it
  * has only compared may not be. */
 void copy_run(struct henge_shard *shard, struct copy *copy);
+/* Divides the rest of the range into 2 to pages_left parts, and moves the last to a new copy, which
+ * is not running yet. Only `advanced` may call it. Returns NULL if out of memory. */
+struct copy *copy_split(struct henge_shard *shard, struct copy *copy, uint64_t parts, void *owner);
 bool copy_had_intact_source(const struct copy *copy);
 bool copy_had_verified_source(const struct copy *copy);
 /* Merges that it has queued are still applied. NULL is ignored. */

@@ -17,8 +17,9 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "services/replica/background/background.h"
+#include "services/replica/rules/pull_size.h"
 
-enum { SEGMENT_RECORDS = 16, STEP_BUCKETS = 4096, PULL_KEYS_BYTES_MIN = 256 };
+enum { SEGMENT_RECORDS = 16, DENSE_RECORDS = 4, STEP_BUCKETS = 4096 };
 enum { FIRST_PAGE_BYTES = 16 << 10 };
 enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
 /* Pages shrink when answers take longer than this, so that requests do not queue behind them. */
@@ -30,6 +31,9 @@ struct copy {
     struct copy_options options;
     uint64_t rings_epoch;
     uint32_t timeout_ms;
+    uint64_t round_trip_ns; /* the shortest so far */
+    struct pull_size pull_size;
+    bool skips_probe; /* the last page lacked so many records that the next will differ too */
 
     /* Progress, which survives a failure. */
     uint32_t source_shards, source_shard;
@@ -49,7 +53,7 @@ struct copy {
     struct byte_buffer local;   /* a listing */
     bool is_ordered;            /* that listing is a slice */
     struct byte_buffer lacking; /* records without values, of which `pulled` bytes are done */
-    size_t pulled, pull_keys_bytes;
+    size_t pulled, requested_bytes;
     uint64_t sent_ns;
     struct pull_window window;
     struct henge_storage_call *scan;
@@ -93,6 +97,15 @@ static void schedule(struct henge_shard *shard, struct copy *copy, uint64_t esti
     task_schedule_paced(shard, &copy->task, class_of(shard, copy), 0, receiving(shard), estimate);
 }
 
+/* A run that has skipped a value must repeat its whole range, so it cannot give a part away. */
+static void report_advance(struct henge_shard *shard, struct copy *copy) {
+    const uint64_t width = copy->page.last - copy->page.first;
+    if (copy->options.advanced != NULL && width > 0 && !copy->has_skipped) {
+        const uint64_t pages_left = (copy->options.last - copy->cursor.hash) / width;
+        copy->options.advanced(shard, copy->options.owner, pages_left, copy->round_trip_ns);
+    }
+}
+
 static void next_page(struct henge_shard *shard, struct copy *copy) {
     const uint64_t last = copy->page.last;
     /* Only a comparison shows which keys are tombstones, which is all that a full disk takes. */
@@ -107,6 +120,7 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
         copy->cursor.hash = copy->page.first; /* the range or the group continues, or starts over */
     } else if (last != copy->options.last) {
         copy->cursor.hash = last + 1;
+        report_advance(shard, copy);
     } else if (copy->source_shard < lane_span(shard_lane(shard), copy->source_shards).last) {
         copy->source_shard++;
         copy->cursor.hash = copy->options.first;
@@ -122,11 +136,6 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
 
 static uint32_t page_bytes(const struct henge_shard *shard) {
     return page_bytes_paced(shard, shard->page_bytes);
-}
-
-static bool put_page(struct henge_shard *shard, struct copy *copy, struct byte_buffer *body) {
-    copy->page.bytes_max = page_bytes(shard);
-    return wire_put_page(&shard->blocks, body, &copy->page);
 }
 
 /* A source that lags behind this shard's epoch may no longer be an owner, and have versions whose
@@ -162,6 +171,9 @@ static bool account(struct henge_shard *shard, struct copy *copy, const struct a
     copy->has_damaged_source |= is_incomplete;
     copy->has_unverified_source |= answer->is_unverified && answer->status == ANSWER_DONE;
     copy->call = NULL;
+    if (answer->status == ANSWER_DONE || answer->status == ANSWER_DIFFERENT) {
+        copy->round_trip_ns = min_of(copy->round_trip_ns, elapsed_ns);
+    }
     pacer_settle(shard, receiving(shard), &copy->task, bytes);
     counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
@@ -191,9 +203,14 @@ static bool has_space(struct henge_shard *shard, struct copy *copy,
     return record->is_deleted || !copy->has_skipped;
 }
 
+static uint32_t pull_bytes(const struct henge_shard *shard, const struct copy *copy) {
+    const uint64_t bytes = pull_answer_bytes(copy->pull_size, copy->lacking.size - copy->pulled);
+    return (uint32_t)min_of(bytes, page_bytes(shard));
+}
+
 static void pull_or_advance(struct henge_shard *shard, struct copy *copy) {
     if (copy->pulled < copy->lacking.size && !(copy->is_listed && copy->has_skipped)) {
-        schedule(shard, copy, page_bytes(shard), pull);
+        schedule(shard, copy, pull_bytes(shard, copy), pull);
     } else {
         next_page(shard, copy);
     }
@@ -249,7 +266,7 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
         !has_lost_range(shard, copy)) {
         batch = commit_open_as(shard, BATCH_MERGE, copy->task.class);
         copy->pulled += answer->next;
-        copy->pull_keys_bytes = max_of(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
+        copy->pull_size = pull_size_of(copy->requested_bytes, answer->next, answer->body_bytes);
     }
     while (batch != NULL && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
@@ -270,22 +287,24 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
     }
 }
 
-/* Requests a few more keys than the last answer had space for. */
 static void pull(struct henge_shard *shard, struct task *task) {
     struct copy *copy = (struct copy *)task;
     const uint8_t *keys = copy->lacking.bytes + copy->pulled;
     struct bytes_reader reader = bytes_reader_of(keys, copy->lacking.size - copy->pulled);
     struct henge_record key;
     struct byte_buffer body = {0};
+    const uint64_t wanted = pull_keys_bytes(copy->pull_size, page_bytes(shard));
     size_t size = 0;
-    while (size < copy->pull_keys_bytes && wire_get_record(&reader, &key)) {
+    while (size < wanted && wire_get_record(&reader, &key)) {
         size = (size_t)(reader.at - keys);
     }
+    copy->requested_bytes = size;
+    copy->page.bytes_max = pull_bytes(shard, copy);
     copy->window.first = copy->page.first;
     copy->window.last = copy->page.last;
     list_insert_last(&shard->pulls, &copy->window.link);
-    const bool is_built =
-        put_page(shard, copy, &body) && byte_buffer_append(&shard->blocks, &body, keys, size);
+    const bool is_built = wire_put_page(&shard->blocks, &body, &copy->page) &&
+                          byte_buffer_append(&shard->blocks, &body, keys, size);
     ask(shard, copy, REQUEST_COPY, &body, is_built, pulled);
 }
 
@@ -338,14 +357,17 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
     copy->page.last = answer->next;
     is_ok = is_ok && take_rest(shard, copy, &reader);
     copy->has_compared |= is_ok;
+    uint32_t lacking = 0;
     while (is_ok && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
         if (is_in_page(copy, record.hash) && !has_version(&local, copy->is_ordered, &record) &&
             has_space(shard, copy, &record) &&
             !(record.is_deleted && MUTANT(TOMBSTONES_NOT_COPIED))) {
             is_ok = wire_put_record(&shard->blocks, &copy->lacking, &record);
+            lacking++;
         }
     }
+    copy->skips_probe = lacking >= DENSE_RECORDS;
     if (is_ok) {
         pull_or_advance(shard, copy);
     } else {
@@ -380,8 +402,9 @@ static bool put_segments(struct henge_shard *shard, const struct copy *copy,
 static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe) {
     struct byte_buffer body = {0};
     copy->page.is_probe = is_probe;
+    copy->page.bytes_max = page_bytes(shard);
     const bool is_built =
-        put_page(shard, copy, &body) &&
+        wire_put_page(&shard->blocks, &body, &copy->page) &&
         (!copy->splits_groups || (wire_put_key(&shard->blocks, &body, key_in(&copy->cursor.key)) &&
                                   wire_put_key(&shard->blocks, &body, key_in(&copy->until)))) &&
         put_segments(shard, copy, &body);
@@ -403,7 +426,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     copy->is_ordered = call->listing->scan.is_slice;
     byte_buffer_move(&shard->blocks, &copy->until, &call->listing->rest);
     byte_buffer_move(&shard->blocks, &copy->local, &call->output);
-    compare(shard, copy, call->listing->examined > SEGMENT_RECORDS);
+    compare(shard, copy, call->listing->examined > SEGMENT_RECORDS && !copy->skips_probe);
 }
 
 /* --- Beginning a page --- */
@@ -505,7 +528,7 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
         *copy = (struct copy){.options = *options,
                               .rings_epoch = shard->view->topology->record.rings_epoch,
                               .timeout_ms = TIMEOUT_MS_MIN,
-                              .pull_keys_bytes = PAGE_BYTES_MIN};
+                              .round_trip_ns = TIME_NEVER};
         task_init(&copy->task, page_begin);
         list_init(&copy->window.link);
     }
@@ -519,6 +542,27 @@ void copy_run(struct henge_shard *shard, struct copy *copy) {
         task_schedule_paced(shard, &copy->task, copy->task.class, shard->now_ns + SKIPPED_PAUSE_NS,
                             receiving(shard), 0);
     }
+}
+
+/* The source's earlier shards are done for the whole range, and each copy does the later ones for
+ * its own part. */
+struct copy *copy_split(struct henge_shard *shard, struct copy *copy, uint64_t parts, void *owner) {
+    struct copy_options options = copy->options;
+    options.first = options.last - (options.last - copy->cursor.hash) / parts + 1;
+    options.owner = owner;
+    ASSERT(copy->cursor.hash < options.first && options.first <= options.last);
+    struct copy *part = copy_create(shard, &options);
+    if (part != NULL) {
+        part->rings_epoch = copy->rings_epoch;
+        part->timeout_ms = copy->timeout_ms;
+        part->pull_size = copy->pull_size;
+        part->skips_probe = copy->skips_probe;
+        part->source_shards = copy->source_shards;
+        part->source_shard = copy->source_shard;
+        part->cursor.hash = options.first;
+        copy->options.last = options.first - 1;
+    }
+    return part;
 }
 
 bool copy_had_intact_source(const struct copy *copy) {

@@ -8,7 +8,7 @@
  * A fetched record keeps its old version, so a drop that ran late would remove it. A job therefore
  * waits for the earlier ones that overlap it, and its first flush waits for what they have queued.
  * The last flush also makes durable the records that the copies found already present. */
-#include "services/replica/background/background.h"
+#include "services/replica/background/stripes.h"
 
 /* A source rejects requests until it has adopted the change's epoch and reached the receiver. The
  * first one is the nearest, and the one that the step was planned for, so it gets this long. */
@@ -28,7 +28,7 @@ struct job {
     uint32_t source;      /* the one that is being copied */
     uint32_t complete;    /* a bit for each source */
     uint64_t failover_ns; /* until then, the first source is retried */
-    struct copy *copies[HENGE_ROUTE_OWNERS_MAX];
+    struct stripes *copies[HENGE_ROUTE_OWNERS_MAX];
 };
 
 /* --- Ending --- */
@@ -42,7 +42,7 @@ static void job_reset(struct henge_shard *shard, struct job *job) {
     digest_destroy(shard, job->digest);
     job->digest = NULL;
     for (uint32_t i = 0; i < HENGE_ROUTE_OWNERS_MAX; i++) {
-        copy_destroy(shard, job->copies[i]);
+        stripes_destroy(shard, job->copies[i]);
         job->copies[i] = NULL;
     }
     job->source = job->complete = 0;
@@ -103,7 +103,7 @@ static bool has_enough_sources(struct henge_shard *shard, const struct job *job)
     const struct henge_topology_event *event = &job->order->event;
     struct votes votes = {.needed = event->sources_needed, .cast = job->complete};
     for (uint32_t i = 0; i < event->sources_count && event->missed_since == 0; i++) {
-        if ((job->complete >> i & 1) != 0 && !copy_had_verified_source(job->copies[i]) &&
+        if ((job->complete >> i & 1) != 0 && !stripes_had_verified_source(job->copies[i]) &&
             !MUTANT(UNVERIFIED_SOURCE_COUNTS)) {
             votes.unverified |= 1U << i;
         }
@@ -133,9 +133,9 @@ static void fetch_continue(struct henge_shard *shard, struct task *task) {
                                          .received_bytes = &job->order->received_bytes,
                                          .ended = copy_ended,
                                          .owner = job};
-    struct copy **copy = &job->copies[job->source];
-    if (*copy != NULL || (*copy = copy_create(shard, &options)) != NULL) {
-        copy_run(shard, *copy);
+    struct stripes **copy = &job->copies[job->source];
+    if (*copy != NULL || (*copy = stripes_create(shard, &options)) != NULL) {
+        stripes_run(shard, *copy);
     } else {
         task_schedule(shard, &job->task, shard->now_ns + BACKGROUND_RETRY_NS);
     }

@@ -117,9 +117,8 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
     list_init(&link->blocked[WORK_SMALL]);
     list_init(&link->blocked[WORK_LARGE]);
     list_init(&link->unblocked);
-    list_init(&link->unasked);
-    list_init(&link->asked);
-    list_init(&link->due);
+    list_init(&link->barriers.waiters);
+    list_init(&link->barriers.link);
     list_init(&link->lists.unsent);
     peers->links[peers->links_count++] = link;
     return link;

@@ -41,14 +41,11 @@ struct peer_link {
     uint64_t served_ns;      /* when it last sent a request as a primary */
     uint64_t reached_epoch;  /* of the last join or return in which it accepted a connection */
     uint64_t verified_epoch; /* of its last answer; 0 if that was unverified */
-    /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
-    struct list_link unasked, asked;
-    struct list_link due; /* in shard->barrier_links */
-    bool is_asking;
-    bool is_full; /* the last call_send has failed for lack of capacity */
+    bool is_full;            /* the last call_send has failed for lack of capacity */
     /* round.c: the ballots that wait for capacity, by enum work_class. */
     struct list_link blocked[WORK_LARGE + 1];
     struct list_link unblocked; /* in peers.unblocked */
+    struct link_barriers barriers;
     struct detour detour;
     struct link_times times;
     struct lease lease;

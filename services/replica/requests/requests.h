@@ -83,8 +83,6 @@ bool rounds_unblock(struct henge_shard *shard);
 void rounds_fail(struct henge_shard *shard, struct hash_range range);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
 bool rounds_complete(struct henge_shard *shard);
-/* Sends one barrier to each shard that reads are waiting for. */
-void rounds_send_barriers(struct henge_shard *shard);
 /* Returns true if a write that started before `epoch` is in flight under a token that has been
  * replaced. */
 bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch);

@@ -10,11 +10,11 @@
  * A barrier is a round that involves no storage, like Raft's ReadIndex (Ongaro's dissertation,
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
+#include "services/replica/network/barriers.h"
 #include "services/replica/network/relay.h"
 #include "services/replica/recovery/kept_tallies.h"
 #include "services/replica/requests/findings.h"
 
-enum { BARRIER_MS = 2000 };
 /* An owner with an unanswered write of this age gets only the requests that a quorum needs, so that
  * it builds no backlog of writes which have already committed. settle.c repairs the others. */
 #define BEHIND_NS NS_PER_S
@@ -22,7 +22,7 @@ enum { BARRIER_MS = 2000 };
 #define STALLED_NS (500 * NS_PER_MS)
 
 struct ballot {
-    struct list_link link; /* if it is a barrier or is blocked: in a list of its peer_link */
+    struct list_link link; /* while it waits for a barrier, or is blocked on its peer_link */
     struct round *round;
     struct call *call;
     uint32_t slot;
@@ -172,44 +172,16 @@ static void barrier_join(struct henge_shard *shard, struct ballot *ballot,
         count_status(shard, ballot, ANSWER_NONE);
         return;
     }
-    /* A barrier that was sent before the read arrived says nothing about it. */
-    const bool joins_late = target->is_asking && MUTANT(BARRIER_JOINED_LATE);
-    list_insert_last(joins_late ? &target->asked : &target->unasked, &ballot->link);
-    if (!target->is_asking && list_is_empty(&target->due)) {
-        list_insert_last(&shard->barrier_links, &target->due);
-    }
+    barrier_await(shard, target, &ballot->link);
 }
 
-static void barrier_ended(struct henge_shard *shard, void *owner, const struct answer *answer) {
-    struct peer_link *target = owner;
-    const uint64_t epoch = answer->status == ANSWER_DONE ? answer->next : 0;
-    LIST_FOR_EACH(link, &target->asked) {
-        struct ballot *ballot = LIST_ITEM(link, struct ballot, link);
-        const struct henge_quorum *quorum = &ballot->round->quorum;
-        /* The key has the round's token in all of these epochs. */
-        const bool is_confirmed = epoch >= quorum->since_epoch &&
-                                  (epoch <= quorum->epoch || MUTANT(BARRIER_IGNORES_EPOCH));
-        list_remove(link);
-        count_status(shard, ballot, is_confirmed ? ANSWER_DONE : ANSWER_REJECTED);
-    }
-    target->is_asking = false;
-    if (!list_is_empty(&target->unasked)) {
-        list_insert_last(&shard->barrier_links, &target->due);
-    }
-}
-
-void rounds_send_barriers(struct henge_shard *shard) {
-    const struct request request = {.kind = REQUEST_BARRIER, .timeout_ms = BARRIER_MS};
-    LIST_FOR_EACH(link, &shard->barrier_links) {
-        struct peer_link *target = LIST_ITEM(link, struct peer_link, due);
-        list_remove(link);
-        list_take_all(&target->unasked, &target->asked);
-        target->is_asking = !list_is_empty(&target->asked);
-        if (target->is_asking &&
-            relay_send(shard, target, &request, barrier_ended, target) == NULL) {
-            barrier_ended(shard, target, &(struct answer){.status = ANSWER_NONE});
-        }
-    }
+static void count_barrier(struct henge_shard *shard, struct list_link *waiter, uint64_t epoch) {
+    struct ballot *ballot = LIST_ITEM(waiter, struct ballot, link);
+    const struct henge_quorum *quorum = &ballot->round->quorum;
+    /* The key has the round's token in all of these epochs. */
+    const bool is_confirmed =
+        epoch >= quorum->since_epoch && (epoch <= quorum->epoch || MUTANT(BARRIER_IGNORES_EPOCH));
+    count_status(shard, ballot, is_confirmed ? ANSWER_DONE : ANSWER_REJECTED);
 }
 
 /* --- Starting --- */
@@ -579,7 +551,7 @@ bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch) {
 void rounds_init(struct henge_shard *shard) {
     list_init(&shard->rounds);
     list_init(&shard->ended_rounds);
-    list_init(&shard->barrier_links);
+    barriers_init(shard, count_barrier);
 }
 
 void rounds_free(struct henge_shard *shard) {
@@ -589,4 +561,5 @@ void rounds_free(struct henge_shard *shard) {
             round_abandon(shard, LIST_ITEM(link, struct round, link));
         }
     }
+    barriers_free(shard);
 }

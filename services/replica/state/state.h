@@ -120,6 +120,7 @@
 #include "services/replica/rules/throttle.h"
 #include "services/replica/rules/unsettled.h"
 #include "services/replica/rules/votes.h"
+#include "services/replica/state/barrier_state.h"
 #include "services/replica/state/clock_state.h"
 #include "services/replica/state/garbage_state.h"
 #include "services/replica/state/mail_state.h"
@@ -300,7 +301,7 @@ struct henge_shard {
     struct checks checks;
     struct list_link reads;                /* serve.c */
     struct list_link rounds, ended_rounds; /* round.c; oldest first */
-    struct list_link barrier_links;        /* those with a barrier to send */
+    struct barriers barriers;
     struct lag lag;
     struct handover handover;
     struct leases leases;
@@ -315,6 +316,7 @@ struct henge_shard {
     struct list_link servings; /* source.c */
     uint64_t servings_bytes;   /* of their requests */
     struct list_link pulls;    /* struct pull_window */
+    uint32_t stripes_running;  /* stripes.c */
     uint32_t page_bytes;       /* copy.c adapts it to the network */
     counter pages_done;        /* shows that copies and purges make progress */
     struct list_link jobs;

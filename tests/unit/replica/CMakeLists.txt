@@ -7,7 +7,7 @@ henge_unit_test(test_replica TIER quick SANITIZED long
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c
         test_existing.c test_flow.c test_isolation.c test_large_bursts.c test_submit.c traffic.c
         test_clocks.c test_expiry.c test_last_copy.c test_recovery.c test_rollbacks.c test_settling.c
-        test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_walker.c
+        test_handoff.c test_load.c test_rebuild.c test_recovery_rules.c test_round_trips.c test_walker.c
         test_garbage.c test_scans.c test_volumes.c ${PROJECT_SOURCE_DIR}/bench/common/ordered.c
     LINK replica)
 # test_streaming.c makes some keys collide.
@@ -21,7 +21,7 @@ target_link_options(test_replica PRIVATE LINKER:--wrap=henge_member_version,--wr
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(replica_mutants test_flow.c test_rebuild.c test_recovery_rules.c traffic.c
         test_garbage.c test_clocks.c test_rollbacks.c rules/test_clock_judge.c rules/test_continuity.c
-        test_behind.c test_damage.c test_receipts.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
+        test_behind.c test_damage.c test_receipts.c test_round_trips.c ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/replicas.c)
     foreach(source health/copies.c health/status.c maintenance/stop_set.c)
         target_sources(replica_mutants PRIVATE ${PROJECT_SOURCE_DIR}/services/topology/${source})
@@ -119,6 +119,8 @@ if(HENGE_SANITIZE STREQUAL "")
     replica_finds(CLOCK_RULING_FROM_MEMORY clock_judge/a_remembered_dissent)
     replica_finds(CLOCK_SHOWN_UNJUDGED clocks/an_update_sees_no_time)
     replica_finds(CLOCK_PASSED_BY_LATEST clocks/a_disputed_time_has_not_passed)
+
+    replica_finds(FAILED_STRIPE_DROPPED round_trips/failed_stripes)
 
     replica_finds(ONLY_COPY_DISCARDED damage/the_only_copy)
     replica_finds(KEPT_RANGE_DISCARDED_AT_START damage/the_only_copy)
