@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Tier: long.
 """bench_store.py BUILD: the open-loop generator counts each outcome exactly, against a scripted
-server, and bench/store/stress and restarts run to their end on kv."""
+server, and bench/store/stress, restarts and round-trips run to their end on kv."""
 import collections
 import json
 import socketserver
@@ -80,3 +80,11 @@ rows = {(row["scenario"], row["case"]): {cell["title"]: cell["value"] for cell i
         for row in json.loads(done.stdout)["rows"]}
 assert len(rows) == 7, rows
 assert rows["return", "kill -9"]["up s"] > 0 and "slowest" in rows["missed", "one write"], rows
+
+done = subprocess.run(
+    [ROOT / "bench/store/round-trips", "all", "--json", "--build", BUILD, "--directory", BUILD,
+     *"--engines kv --keys 2000 --round-trip-ms 10 --seconds 2".split()],
+    stdout=subprocess.PIPE, check=True)
+trips = json.loads(done.stdout)["rows"]
+assert [row["scenario"] for row in trips] == ["reads", "pipeline", "copies", "copies"], trips
+assert all(cell["value"] > 0 for row in trips[1:] for cell in row["cells"]), trips
