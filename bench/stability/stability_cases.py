@@ -78,9 +78,9 @@ ROWS = {
         Case("rack cut, 2 s", "short-cut", {"FOR": "2", "WHO": "last 4%"}, UNNOTICED),
         Case("half cut, 2 s", "short-cut", {"FOR": "2", "WHO": "last 50%"}, UNNOTICED)],
     "return": [
-        # A member that was alone may stay JOINING for 60 periods.
-        Case("rack returns", "rack-returns", {"AFTER": "75"}, CONFINED),
-        Case("rack returns, crash", "rack-returns", {"AFTER": "75", "CRASH": "1"}, DETECTED),
+        # A member that was alone stays JOINING for 60 periods after its probes have recovered.
+        Case("rack returns", "rack-returns", {"AFTER": "120"}, CONFINED),
+        Case("rack returns, crash", "rack-returns", {"AFTER": "120", "CRASH": "1"}, DETECTED),
         Case("zone returns", "zone-returns", {"FOR": "40"}, CONFINED),
         Case("zone returns, crash", "zone-returns", {"FOR": "40", "CRASH": "1"}, DETECTED)],
     "meet": [
