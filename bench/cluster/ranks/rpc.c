@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { PAUSE_MIN_US = 50, PAUSE_MAX_US = 2000, SILENCE_MAX_S = 60 };
+enum { PAUSE_MIN_US = 50, PAUSE_MAX_US = 2000, SILENCE_MAX_S = 30 };
 
 static struct {
     pthread_mutex_t lock; /* protects all that follows */
@@ -139,8 +139,8 @@ static bool pause_polling(uint64_t active_ns) {
     return !is_done;
 }
 
-/* mpirun ends the job when a rank exits, but does not notice a host that hangs or is partitioned.
- * The pings of clocks.c serve as heartbeats. */
+/* mpirun usually ends the job when a rank exits, but can miss that, and never notices a host that
+ * hangs or is partitioned. The pings of clocks.c serve as heartbeats. */
 static void abort_if_silent(const uint64_t *heard_ns) {
     const uint64_t now_ns = clock_monotonic_ns();
     const uint32_t first = cluster.rank == 0 ? 1 : 0, end = cluster.rank == 0 ? cluster.ranks : 1;

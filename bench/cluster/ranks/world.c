@@ -5,7 +5,14 @@
 #ifdef HENGE_BENCH_MPI
 #include <dlfcn.h>
 #include <mpi.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { FINALIZE_PAUSE_US = 300000, FINALIZE_TIMEOUT_S = 10 };
 
 /* In MPICH's ABI, handles such as MPI_COMM_WORLD are constants, so only functions are needed. */
 static struct {
@@ -22,6 +29,7 @@ static struct {
 } mpi;
 
 static struct parcel *transfers;
+static sem_t finalized;
 
 static bool load(const char *file) {
     static const struct {
@@ -65,8 +73,38 @@ const char *world_open(uint32_t *rank_out, uint32_t *ranks_out) {
     return NULL;
 }
 
-void world_close(void) {
+static void *exit_unless_finalized(void *exit_code) {
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += FINALIZE_TIMEOUT_S;
+    if (sem_clockwait(&finalized, CLOCK_MONOTONIC, &until) != 0) {
+        fputs("henge bench cluster: the run is over, but MPI_Finalize hangs; exiting without it\n",
+              stderr);
+        _Exit(*(const int *)exit_code);
+    }
+    return NULL;
+}
+
+/* Over TCP, MPI_Finalize in MPICH 4.0 can wait forever for a peer that got there first and no
+ * longer answers. That needs one rank to poll while another finalizes. No message can announce that
+ * a rank has stopped polling, so all of them pause. A timeout covers a longer stall. */
+static void finalize(int exit_code, void *unused) {
+    pthread_t watchdog;
+    (void)unused;
+    fflush(stdout);
+    usleep(FINALIZE_PAUSE_US);
+    sem_init(&finalized, 0, 0);
+    const bool has_watchdog =
+        pthread_create(&watchdog, NULL, exit_unless_finalized, &exit_code) == 0;
     mpi.finalize();
+    if (has_watchdog) {
+        sem_post(&finalized);
+        pthread_join(watchdog, NULL);
+    }
+}
+
+void world_close(void) {
+    (void)on_exit(finalize, NULL);
 }
 
 void world_abort(void) {

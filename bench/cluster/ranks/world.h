@@ -10,7 +10,7 @@
 
 /* Returns NULL, or the reason why MPI is not available. */
 const char *world_open(uint32_t *rank_out, uint32_t *ranks_out);
-/* Every rank must call it, once world_is_busy is false. */
+/* Every rank must call it, once world_is_busy is false. MPI shuts down when the process exits. */
 void world_close(void);
 /* Asks the launcher to kill all ranks. */
 _Noreturn void world_abort(void);
