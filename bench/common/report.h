@@ -59,7 +59,7 @@ json_t *report_to_json(const char *bench, const struct report_row *rows, size_t 
 void report_write_json(FILE *out, json_t *report);
 /* Returns a number with that many significant digits, or a JSON null if it is not finite. */
 json_t *report_round(double value, int digits);
-/* Returns a sorted copy of an array of numbers, for free(). NULL if it is empty or memory is out. */
+/* Returns a sorted copy of an array of numbers, for free(). NULL if empty or out of memory. */
 double *report_sorted(const json_t *numbers);
 
 #endif

@@ -69,11 +69,12 @@ static void differences_note(json_t *notes, const json_t *const pair[2]) {
         json_object_update(names, json_object_get(pair[1], "settings"));
     }
     json_object_del(names, "file");
+    json_object_del(names, "seed"); /* varies between repetitions */
     json_object_foreach(names, name, unused) {
         const char *first = run_parameter(pair[0], name), *second = run_parameter(pair[1], name);
         if (strcmp(first, second) != 0) {
             json_array_append_new(
-                notes, json_sprintf("The files differ in %s: %s, then %s.", name, first, second));
+                notes, json_sprintf("The files differ in %s: '%s' and '%s'.", name, first, second));
         }
     }
     json_decref(names);

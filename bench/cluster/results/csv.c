@@ -45,6 +45,8 @@ static json_t *columns_of(json_t *run) {
                                json_object_get(json_object_get(run, "scenario"), "variables"));
     json_object_update(columns, json_object_get(run, "options"));
     json_object_update(columns, json_object_get(run, "settings"));
+    json_put(columns, "seed",
+             json_incref(json_object_get(json_object_get(run, "scenario"), "seed")));
     for (size_t i = 0; i < ROW_FIELDS; i++) {
         json_object_del(columns, row_fields[i]);
     }

@@ -146,10 +146,12 @@ static void mark_draw(const struct plot *plot, const struct mark *mark) {
             summary->median, summary->least, summary->most, summary->count);
 }
 
-/* Each series is shifted by a few pixels, so that equal values do not hide each other. */
+/* Each series is shifted by a few pixels, so that equal values do not hide each other. With
+ * only one x value, the series stand side by side. */
 static void series_draw(struct plot plot, const struct scaling *scaling, size_t series) {
     const double count = (double)json_object_size(scaling->series);
-    plot.left += ((double)series - (count - 1) / 2) * fmin(5, 20 / count);
+    plot.left += ((double)series - (count - 1) / 2) *
+                 (plot.x_high > plot.x_low ? fmin(5, 20 / count) : plot.width / (2 * count));
     plot_curve_begin(&plot, series);
     for (size_t i = 0; scaling->is_numeric && i < scaling->count; i++) {
         const struct mark *mark = &scaling->marks[i];

@@ -89,6 +89,10 @@ static json_t *timeline_json(void) {
 bool record_finish(void) {
     json_t *run = record_create(&cluster.options.config, clock_mode_name(cluster.options.clock));
     json_object_set(run, "options", results_request.options);
+    if (scenario_json() != NULL) { /* without --seed, the scenario has chosen it */
+        json_put(results_request.options, "seed",
+                 json_sprintf("%llu", (unsigned long long)json_number(scenario_json(), "seed", 0)));
+    }
     phases_add(run);
     json_put(run, "timeline", timeline_json());
     json_put(run, "scenario", json_incref(scenario_json()));

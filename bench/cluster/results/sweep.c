@@ -96,7 +96,7 @@ static bool sweep_parse(struct sweep *sweep) {
     return true;
 }
 
-/* The record of a run that reported nothing: only its swept values. The last axis varies fastest. */
+/* A run without results, which has only its swept values. The last axis varies fastest. */
 static json_t *placeholder_create(const struct sweep *sweep, size_t index) {
     json_t *parameters = json_object(), *values;
     const char *name;

@@ -3,7 +3,7 @@
 #include <math.h>
 #include <string.h>
 
-enum { CELL_BYTES = 192, CELL_WIDTH = 34, SPREAD_RUNS_MIN = 3 };
+enum { CELL_BYTES = 192, CELL_WIDTH = 40, SPREAD_RUNS_MIN = 3 };
 
 static const char legend[] = "Values are medians, followed by the range and the number of runs.\n"
                              "--metric all shows every result.\n";

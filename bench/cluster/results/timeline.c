@@ -1,6 +1,6 @@
-/* bench/cluster/results/timeline.c - one run as a stack of panels that share a time axis. A scenario
- * shows what an engine sees, and marks its actions. Any other run shows resource usage, and marks
- * its phases. See formats.h. */
+/* bench/cluster/results/timeline.c - one run as a stack of panels that share a time axis. A
+ * scenario shows what an engine sees, and marks its actions. Any other run shows resource usage,
+ * and marks its phases. See formats.h. */
 #include "bench/cluster/results/chart.h"
 #include "bench/cluster/results/formats.h"
 #include <math.h>
