@@ -81,7 +81,7 @@ add_executable(bench_cluster
     cluster/results/chart.c cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c
-    cluster/results/simulate.c cluster/results/sweep.c cluster/results/table.c
+    cluster/results/sweep.c cluster/results/table.c
     cluster/results/timeline.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons runtime Threads::Threads)
@@ -91,7 +91,7 @@ target_sources(bench_cluster PRIVATE
     cluster/scenario/injector_datagrams.c cluster/scenario/injector_streams.c
     cluster/scenario/observer.c cluster/scenario/outside.c cluster/scenario/plan.c
     cluster/scenario/recorder.c cluster/scenario/report.c cluster/scenario/runner.c
-    cluster/scenario/site.c)
+    cluster/scenario/simulate.c cluster/scenario/site.c)
 target_link_libraries(bench_cluster PRIVATE sim_runs)
 set(hooked transport_create proactor_stream_socket role_loop_begin node_halves_create gossip_node_step)
 list(TRANSFORM hooked PREPEND LINKER:--wrap=)

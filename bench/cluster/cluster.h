@@ -158,6 +158,7 @@ extern struct cluster {
     double phase_limited_s[1 + PHASES]; /* for how long the CPUs were saturated */
     uint32_t phases_count;
     bool is_in_phase;
+    json_t *skipped;                        /* phase -> reason; NULL: none */
     uint64_t started_ms;                    /* wall clock */
     uint32_t rank, ranks, ranks_on_machine; /* 0, 1 and 1 without MPI */
     char host[sizeof("255.255.255.255")];   /* the IP address that --bind selects, or empty */
@@ -184,6 +185,8 @@ const char *node_bind(uint32_t slot, char text[HENGE_ADDRESS_TEXT_BYTES]);
 bool complain(const char *what, uint32_t number, const char *reason);
 /* The same, and the run has failed. */
 void fail(const char *what, const char *reason);
+/* Reports, on stderr and in the results, that a selected phase does not run. */
+void phase_skip(const char *name, const char *reason);
 
 /* bind.c: sets cluster.host. False, with the reason on stderr. */
 bool bind_resolve(void);
@@ -286,7 +289,8 @@ enum agreement { MEMBERS, RINGS };
 bool wait_agreed(const char *what, enum agreement on);
 bool nodes_agree(enum agreement on); /* without waiting; the crew must be done */
 
-/* rows.c. Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
+/* rows.c */
+/* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
  * time is marked as slowed, except by row_real, which is for CPU time and wall time. */
 void row_real(const char *name, double value, const char *unit);
 void row(const char *name, double value, const char *unit);
@@ -294,8 +298,6 @@ void row_goal(const char *name, double value, const char *unit, double goal);
 void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal);
 /* Adds the delays with which the nodes saw one change. */
 void distribution_add(const char *name, const double *sorted_ms, size_t count);
-/* Reports, on stderr and in the results, that a selected phase does not run. */
-void phase_skip(const char *name, const char *reason);
 void rows_print(void);
 json_t *rows_json(void);
 

@@ -11,8 +11,7 @@ static struct {
     char names[ROWS_MAX][ROW_NAME_BYTES];
     int phases[ROWS_MAX];
     size_t count;
-    json_t *delays;  /* name -> array of samples */
-    json_t *skipped; /* phase -> reason */
+    json_t *delays; /* name -> array of samples */
 } table;
 
 static void row_add(const char *name, double *samples, size_t count, const char *unit,
@@ -85,14 +84,6 @@ static json_t *distributions_json(void) {
     return distributions;
 }
 
-void phase_skip(const char *name, const char *reason) {
-    fprintf(stderr, "henge bench cluster: skipping the phase %s: %s\n", name, reason);
-    if (table.skipped == NULL) {
-        table.skipped = json_object();
-    }
-    json_put_text(table.skipped, name, reason);
-}
-
 json_t *rows_json(void) {
     json_t *report = report_to_json("cluster", table.rows, table.count), *entry;
     size_t i;
@@ -102,7 +93,8 @@ json_t *rows_json(void) {
         }
     }
     json_put(report, "distributions", distributions_json());
-    json_put(report, "skipped", table.skipped != NULL ? json_incref(table.skipped) : json_object());
+    json_put(report, "skipped",
+             cluster.skipped != NULL ? json_incref(cluster.skipped) : json_object());
     return report;
 }
 

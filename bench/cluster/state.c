@@ -17,6 +17,14 @@ void fail(const char *what, const char *reason) {
     cluster.has_failed = true;
 }
 
+void phase_skip(const char *name, const char *reason) {
+    fprintf(stderr, "henge bench cluster: skipping the phase %s: %s\n", name, reason);
+    if (cluster.skipped == NULL) {
+        cluster.skipped = json_object();
+    }
+    json_object_set_new(cluster.skipped, name, json_string(reason));
+}
+
 void node_name(uint32_t slot, char name[HENGE_NAME_BYTES]) {
     snprintf(name, HENGE_NAME_BYTES, "n%u", slot);
 }

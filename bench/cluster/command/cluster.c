@@ -62,7 +62,9 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/scenario/report.h"
 #include "bench/cluster/scenario/runner.h"
+#include "bench/cluster/scenario/simulate.h"
 #include <stdio.h>
 
 /* In the order of the names that --phases accepts. */
@@ -142,7 +144,7 @@ static int run_command(int count, char **arguments) {
     if (cluster.is_terminal) {
         fputs("\r\033[K", stderr);
     }
-    if (!record_finish()) {
+    if (!record_finish(scenario_json())) {
         cluster.has_failed = true;
     }
     nodes_close();

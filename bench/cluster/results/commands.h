@@ -3,9 +3,8 @@
 #ifndef BENCH_CLUSTER_RESULTS_COMMANDS_H
 #define BENCH_CLUSTER_RESULTS_COMMANDS_H
 
-int command_sweep(void);    /* sweep.c */
-int command_simulate(void); /* simulate.c */
-int command_read(void);     /* compare.c */
-int command_compare(void);  /* compare.c */
+int command_sweep(void);   /* sweep.c */
+int command_read(void);    /* compare.c */
+int command_compare(void); /* compare.c */
 
 #endif

@@ -5,7 +5,6 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/saturation.h"
-#include "bench/cluster/scenario/report.h"
 #include <sched.h>
 #include <string.h>
 #include <unistd.h>
@@ -86,16 +85,16 @@ static json_t *timeline_json(void) {
     return timeline;
 }
 
-bool record_finish(void) {
+bool record_finish(json_t *scenario) {
     json_t *run = record_create(&cluster.options.config, clock_mode_name(cluster.options.clock));
     json_object_set(run, "options", results_request.options);
-    if (scenario_json() != NULL) { /* without --seed, the scenario has chosen it */
+    if (scenario != NULL) { /* without --seed, the scenario has chosen it */
         json_put(results_request.options, "seed",
-                 json_sprintf("%llu", (unsigned long long)json_number(scenario_json(), "seed", 0)));
+                 json_sprintf("%llu", (unsigned long long)json_number(scenario, "seed", 0)));
     }
     phases_add(run);
     json_put(run, "timeline", timeline_json());
-    json_put(run, "scenario", json_incref(scenario_json()));
+    json_put(run, "scenario", json_incref(scenario));
     if (cluster.phases_count == 0) {
         /* A run that was refused must not replace earlier results. */
         memset(results_request.paths, 0, sizeof(results_request.paths));

@@ -8,7 +8,8 @@
 
 /* Returns what real and simulated runs have in common: rows, machine, version and settings. */
 json_t *record_create(const struct henge_config *config, const char *clock);
-/* Prints and saves the results of a run on real nodes. Returns false with the reason on stderr. */
-bool record_finish(void);
+/* Prints and saves the results of a run on real nodes, with its scenario's report unless that is
+ * NULL. Returns false with the reason on stderr. */
+bool record_finish(json_t *scenario);
 
 #endif

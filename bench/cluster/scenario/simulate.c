@@ -1,8 +1,7 @@
-/* bench/cluster/results/simulate.c - runs the scenario as `henge sim` would, and records it under
- * the same row names as a run on real nodes. See commands.h. */
+/* bench/cluster/scenario/simulate.c - see simulate.h. */
+#include "bench/cluster/scenario/simulate.h"
 #include "base/clock.h"
 #include "bench/cluster/cluster.h"
-#include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
 #include "bench/cluster/results/request.h"
