@@ -156,6 +156,12 @@ henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.s
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py ARGUMENTS Quick)
 henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py ARGUMENTS Slow)
+if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
+    henge_integration_test(bench_ranks TIER ci SCRIPT bench_ranks.py)
+    henge_integration_test(bench_ranks_slow TIER long SCRIPT bench_ranks.py
+        ARGUMENTS all_phases stalled_rank TIMEOUT 900)
+    henge_waits(30 bench_ranks bench_ranks_slow)
+endif()
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)
 if(TARGET bench_messages)
     henge_integration_test(bench_messages_lose_none TIER long SCRIPT bench_messages.sh)
