@@ -2,6 +2,7 @@
  * /proc and the kernel's clocks; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
+#include "bench/cluster/slowed_clock.h"
 #include "bench/cluster/saturation.h"
 #include <dirent.h>
 #include <stdio.h>
@@ -92,7 +93,7 @@ static uint64_t ended_cpu_ns(void) {
 
 static uint64_t local_cpu_ns(void) {
     if (!cluster.options.has_processes) {
-        const uint64_t own_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+        const uint64_t own_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) + slowed_clock_cpu_ns();
         const uint64_t all_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
         return all_ns > own_ns ? all_ns - own_ns : 0; /* the clocks tick in different steps */
     }

@@ -2,6 +2,7 @@
  * see cluster.h. The opening comment of command/cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
+#include "bench/cluster/slowed_clock.h"
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +36,7 @@ void phase_idle(void) {
     phase_begin("idle");
     events_hear(1U << HENGE_MEMBER_FAILED | 1U << HENGE_MEMBER_SUSPECTED, &alarms, alarms_hear);
     struct usage usage = usage_begin();
+    const uint64_t wall_begin_ns = real_clock_ns();
     double busy_s = machine_busy_s();
     for (int i = 0; i < THREADS; i++) {
         threads_ns[i] = threads_cpu_ns(threads[i]);
@@ -44,6 +46,7 @@ void phase_idle(void) {
         threads_ns[i] = threads_cpu_ns(threads[i]) - threads_ns[i];
     }
     busy_s = machine_busy_s() - busy_s;
+    const double wall_s = (double)(real_clock_ns() - wall_begin_ns) / NS_PER_S;
     usage_end(&usage);
     events_ignore();
     const double node_s = cluster.options.nodes * usage.seconds;
@@ -62,7 +65,7 @@ void phase_idle(void) {
     row("idle: suspicions of others held", alarms.suspected, "in all");
     row("idle: verdicts on others held", alarms.failed, "in all");
     row("idle: others' share of this machine",
-        (busy_s - usage.cpu_s) / usage.seconds / machine_cpus() * 100, "%");
+        (busy_s - usage.cpu_s) / wall_s / machine_cpus() * 100, "%");
 }
 
 static double all_bytes_sent(void) {

@@ -44,6 +44,7 @@ static struct {
      * machine nor a step of the wall clock. */
     uint64_t boot_offset_ns, wall_offset_ns;
     pthread_t pacer;
+    _Atomic uint64_t pacer_cpu_ns;
 } slowed;
 
 /* Reading the clock. */
@@ -165,6 +166,7 @@ static void *pace(void *unused) {
     pthread_setname_np(pthread_self(), "bench-clock");
     while (slowed.is_active) {
         limit_raise(slowed.is_held ? 0 : threads_sample() + SLOWED_CLOCK_LEAD_NS);
+        slowed.pacer_cpu_ns = kernel_ns(CLOCK_THREAD_CPUTIME_ID);
         usleep(SAMPLE_INTERVAL_US);
     }
     limit_raise(TIME_NEVER);
@@ -206,6 +208,10 @@ void slowed_clock_stop(void) {
 
 bool slowed_clock_is_active(void) {
     return slowed.is_active;
+}
+
+uint64_t slowed_clock_cpu_ns(void) {
+    return slowed.pacer_cpu_ns;
 }
 
 void slowed_clock_hold(bool is_held) {

@@ -34,6 +34,9 @@ extern const struct henge_thread_hooks slowed_clock_hooks;
 /* While it is held, the clock waits as it does for a busy thread. */
 void slowed_clock_hold(bool is_held);
 
+/* The CPU time that pacing the clock has taken so far. */
+uint64_t slowed_clock_cpu_ns(void);
+
 /* The kernel's CLOCK_MONOTONIC. */
 uint64_t real_clock_ns(void);
 
