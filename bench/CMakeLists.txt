@@ -91,7 +91,7 @@ target_sources(bench_cluster PRIVATE
     cluster/scenario/injector_datagrams.c cluster/scenario/injector_streams.c
     cluster/scenario/observer.c cluster/scenario/outside.c cluster/scenario/plan.c
     cluster/scenario/recorder.c cluster/scenario/report.c cluster/scenario/runner.c
-    cluster/scenario/simulate.c cluster/scenario/site.c)
+    cluster/scenario/simulate.c cluster/scenario/local_site.c)
 target_link_libraries(bench_cluster PRIVATE sim_runs)
 set(hooked transport_create proactor_stream_socket role_loop_begin node_halves_create gossip_node_step)
 list(TRANSFORM hooked PREPEND LINKER:--wrap=)

@@ -263,7 +263,7 @@ static void prepare(const struct scenario *scenario) {
     send_commands();
 }
 
-/* The recorder assumes that all nodes agree at first, so this checks that once they are observed. */
+/* The recorder assumes that all nodes agree at first, so check that once they are observed. */
 static bool form_cluster(void) {
     if (!outside_prepare() || (plan_needs_bootstrap() && !bootstrap()) || !outside_wait()) {
         return false;

@@ -1,4 +1,4 @@
-/* bench/cluster/scenario/site.c - carries out commands on the nodes of this process. See site.h. */
+/* bench/cluster/scenario/local_site.c - carries out commands in this process. See site.h. */
 #include "bench/cluster/scenario/site.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/scenario/faults.h"
