@@ -1,6 +1,7 @@
 /* bench/cluster/bootstrap.c - forms the cluster, and reports the time, CPU and memory that it took;
  * see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/slowed_clock.h"
 #include "membership/rules/limits.h"
 #include <stdio.h>

@@ -1,6 +1,5 @@
 /* bench/cluster/clock_mode.c - see clock_mode.h. */
 #include "bench/cluster/clock_mode.h"
-#include "bench/cluster/cluster.h"
 #include "bench/cluster/slowed_clock.h"
 #include <stdio.h>
 #include <string.h>
@@ -77,8 +76,8 @@ bool clock_mode_open(void) {
 void clock_mode_bootstrapped(void) {
     if (cluster.options.clock == CLOCK_MODE_SLOWED_BOOTSTRAP) {
         slowed_clock_stop();
-        fprintf(stderr, "%s%7.1f slowed s  continuing in real time\n",
-                cluster.is_terminal ? "\r\033[K" : "", now_s());
+        fprintf(stderr, "%shenge bench cluster: continuing in real time\n",
+                cluster.is_terminal ? "\r\033[K" : "");
     }
 }
 

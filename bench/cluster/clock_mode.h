@@ -3,9 +3,7 @@
 #ifndef BENCH_CLUSTER_CLOCK_MODE_H
 #define BENCH_CLUSTER_CLOCK_MODE_H
 
-#include <stdbool.h>
-
-enum clock_mode { CLOCK_MODE_REAL, CLOCK_MODE_SLOWED, CLOCK_MODE_SLOWED_BOOTSTRAP, CLOCK_MODES };
+#include "bench/cluster/cluster.h"
 
 const char *clock_mode_name(enum clock_mode mode);
 bool clock_mode_parse(const char *name, enum clock_mode *mode_out);

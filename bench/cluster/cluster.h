@@ -29,7 +29,6 @@
 #ifndef BENCH_CLUSTER_CLUSTER_H
 #define BENCH_CLUSTER_CLUSTER_H
 
-#include "bench/cluster/clock_mode.h"
 #include "bench/common/report.h"
 #include "henge/henge.h"
 #include "bench/common/daemons.h"
@@ -56,6 +55,8 @@ enum {
     FLAGS_MAX = 24, /* of those that DAEMON_FLAGS_MAX leaves */
     FLAG_BYTES = 256
 };
+
+enum clock_mode { CLOCK_MODE_REAL, CLOCK_MODE_SLOWED, CLOCK_MODE_SLOWED_BOOTSTRAP, CLOCK_MODES };
 
 /* The command line; options.c says what each is for. */
 struct options {

@@ -1,6 +1,7 @@
 /* bench/cluster/nodes.c - starts and stops nodes, in this process or as daemons, and sums their
  * statistics; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/slowed_clock.h"
 #include <stdio.h>
 #include <stdlib.h>

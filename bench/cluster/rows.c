@@ -1,6 +1,7 @@
 /* bench/cluster/rows.c - collects what the phases measure; see cluster.h. */
 #include "admin/common/json_tools.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/saturation.h"
 #include <string.h>
 

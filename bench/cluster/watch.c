@@ -1,6 +1,7 @@
 /* bench/cluster/watch.c - what the main thread does while it waits: it reads events, checks whether
  * all nodes agree, and samples the timeline. See cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
 #include <stdio.h>

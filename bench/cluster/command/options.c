@@ -1,5 +1,6 @@
 /* bench/cluster/command/options.c - the command line of bench_cluster; see cluster.h. */
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include <errno.h>

@@ -2,6 +2,7 @@
 #include "bench/cluster/results/record.h"
 #include "base/clock.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/saturation.h"

@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/report.c - see report.h. */
 #include "bench/cluster/scenario/report.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/clock_mode.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include "tools/sim/impact/impact_report.h"
