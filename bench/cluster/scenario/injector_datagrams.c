@@ -73,7 +73,10 @@ static struct buffer *delay(struct injector *injector, enum arrival kind, uint32
     }
     copy->endpoint = endpoint;
     copy->peer = *peer;
-    const struct event event = {.time_ns = injector->transport->now_ns + delay_ns,
+    /* The poll's timestamp may predate the datagram, which would shorten its delay. */
+    const uint64_t due_ns =
+        delay_ns > 0 ? clock_monotonic_ns() + delay_ns : injector->transport->now_ns;
+    const struct event event = {.time_ns = due_ns,
                                 .item = copy,
                                 .host = injector->endpoints[endpoint].generation,
                                 .kind = kind};
