@@ -60,7 +60,8 @@ static bool check_scenario(void) {
     if (options->clock == CLOCK_MODE_SLOWED_BOOTSTRAP && !plan_needs_bootstrap()) {
         return scenario_fail(
             &scenario,
-            "there is no bootstrap to slow, because this scenario starts its nodes itself; use --clock slowed");
+            "there is no bootstrap to slow, because this scenario starts its nodes itself; "
+            "use --clock slowed");
     }
     if (options->outside > 0 && !plan_needs_bootstrap()) {
         return scenario_fail(
