@@ -21,6 +21,7 @@
 #ifndef SERVERS_FRONTEND_FRONTEND_H
 #define SERVERS_FRONTEND_FRONTEND_H
 
+#include <henge/storage.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -123,6 +124,7 @@ void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or
 void resp_write_value(struct buffer *out, const void *bytes, size_t size);
 void resp_write_string(struct buffer *out, const char *text);
 void resp_write_null(struct buffer *out, bool is_resp3);
+void resp_write_null_array(struct buffer *out, bool is_resp3);
 void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3); /* the header */
 /* Like Redis, accepts only the canonical decimal form of a 64-bit integer. */
 bool resp_parse_integer(struct slice text, int64_t *number_out);
@@ -139,7 +141,7 @@ enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
 enum operation_kind {
     GET = 0,
     EXISTS,
-    GET_EXPIRY, /* EXISTS, and also the times */
+    GET_EXPIRY, /* EXISTS, and also the times and the version */
     SCAN,       /* see scans.h */
     LIST,       /* a page of keys; the value is a struct henge_scan without a callback */
     SET,
@@ -148,7 +150,8 @@ enum operation_kind {
     INCR,
     INCR_BY,
     CHANGE,
-    BLOCK /* see block.h */
+    BLOCK,        /* see block.h */
+    WATCHED_BLOCK /* sent as a BLOCK; the value ends with the version that the key must have */
 };
 
 static inline bool is_read(enum operation_kind kind) {
@@ -175,13 +178,14 @@ struct result {
         STORAGE_FAILED      /* or the key is damaged; nothing was changed */
     } outcome;
     bool existed;           /* the key had a value before the operation; not set for SET */
-    bool is_applied;        /* SET_NX, CHANGE: its conditions held */
+    bool is_applied;        /* SET_NX, CHANGE, blocks: its conditions held */
     union {                 /* valid only during the callback */
         struct slice value; /* GET, SCAN, INCR, INCR_BY, CHANGE, BLOCK */
         const struct henge_page *page; /* LIST */
     };
     struct buffer *read_ahead;   /* SCAN: further replies, which the callback may take; or NULL */
     uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
+    const struct henge_record_version *version; /* GET_EXPIRY; valid only during the callback */
 };
 
 /* An operation in flight. The caller embeds it in its own struct. */
@@ -371,6 +375,11 @@ struct transaction {
     bool has_key, writes;
     bool is_atomic;    /* it can run as one update */
     const char *error; /* with which EXEC will fail, or NULL */
+    struct watched_key {
+        enum { UNWATCHED = 0, WATCHED_PRESENT, WATCHED_ABSENT, WATCHED_CHANGED } state;
+        uint64_t hash;
+        struct henge_record_version version;
+    } watched; /* it is `key` */
 };
 
 struct session {
@@ -426,8 +435,9 @@ void operations_open(struct session *session);
 void operations_start(struct session *session, enum operation_kind operation, enum reply_kind kind,
                       const struct slice *keys, size_t count, struct slice value);
 /* The same for a block, which reserves `result_bytes` of the client's budget. */
-void operations_start_block(struct session *session, const struct slice *key, struct slice block,
-                            bool writes, size_t result_bytes);
+void operations_start_block(struct session *session, enum operation_kind operation,
+                            const struct slice *key, struct slice block, bool writes,
+                            size_t result_bytes);
 /* Continues the job and repeats dropped reads. Returns false if a new command has to wait. */
 bool operations_resume(struct session *session);
 bool operations_have_capacity(const struct session *session); /* for another command */

@@ -34,7 +34,9 @@ if(TARGET example_kv_unfenced)
     henge_integration_test(nemesis_stock_libraries TIER long
         SCRIPT /usr/bin/python3 # which has the libraries
         ARGUMENTS ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${engines} --stock-libraries TIMEOUT 900)
-    henge_waits_under_load(80 nemesis_stock_libraries)
+    henge_integration_test(nemesis_watch TIER long SCRIPT run.py ARGUMENTS ${engines} --watch
+        TIMEOUT 900)
+    henge_waits_under_load(80 nemesis_stock_libraries nemesis_watch)
     if(HENGE_SANITIZE STREQUAL "")
         # Stops at the first violation. That depends on a race, and can take over ten episodes on a
         # busy machine. The oracle finds the same bug quickly, as REPLICA_NOT_FENCED.

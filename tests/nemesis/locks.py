@@ -24,30 +24,16 @@ class Hold(NamedTuple):
     token: str
 
 
-class Locks:
+class Contenders:
+    """Clients of all members, each of which repeats `attempt`."""
+
     def __init__(self, cluster: Any, seed: int) -> None:
         self.cluster, self.seed = cluster, seed
         self.stopping = threading.Event()
-        self.holds: list[Hold] = []
-        self.lost: list[str] = []
         self.outcomes: list[str] = []
 
     def attempt(self, connection: Any, dice: random.Random, token: str) -> str:
-        lifetime_ms = dice.choice(LIFETIMES_MS)
-        expiry = time.monotonic() + lifetime_ms / 1000
-        reply = connection.inline(f"SET lock {token} NX PX {lifetime_ms}")
-        start = time.monotonic()
-        if reply != "OK":
-            return "error" if isinstance(reply, Error) else "busy"
-        if dice.random() < 0.2:
-            self.holds.append(Hold(start, expiry, token))
-            return "left to expire"
-        time.sleep(dice.uniform(0, lifetime_ms / 1000 * dice.choice([0.05, 0.05, 1.2])))
-        self.holds.append(Hold(start, min(time.monotonic(), expiry), token))
-        reply = connection.inline(f"DELIFEQ lock {token}")
-        if reply == 0 and time.monotonic() < expiry:
-            self.lost.append(f"{token} lost the lock before its expiry time")
-        return "released" if reply == 1 else "expired" if reply == 0 else "error"
+        raise NotImplementedError
 
     def contend(self, number: int) -> None:
         dice = random.Random(f"{self.seed}/{number}")
@@ -71,10 +57,40 @@ class Locks:
         for thread in threads:
             thread.join()
 
+    def summary(self) -> dict[str, object]:
+        return {"attempts": collections.Counter(self.outcomes)}
+
+
+class Locks(Contenders):
+    def __init__(self, cluster: Any, seed: int) -> None:
+        super().__init__(cluster, seed)
+        self.holds: list[Hold] = []
+        self.lost: list[str] = []
+
+    def attempt(self, connection: Any, dice: random.Random, token: str) -> str:
+        lifetime_ms = dice.choice(LIFETIMES_MS)
+        expiry = time.monotonic() + lifetime_ms / 1000
+        reply = connection.inline(f"SET lock {token} NX PX {lifetime_ms}")
+        start = time.monotonic()
+        if reply != "OK":
+            return "error" if isinstance(reply, Error) else "busy"
+        if dice.random() < 0.2:
+            self.holds.append(Hold(start, expiry, token))
+            return "left to expire"
+        time.sleep(dice.uniform(0, lifetime_ms / 1000 * dice.choice([0.05, 0.05, 1.2])))
+        self.holds.append(Hold(start, min(time.monotonic(), expiry), token))
+        reply = connection.inline(f"DELIFEQ lock {token}")
+        if reply == 0 and time.monotonic() < expiry:
+            self.lost.append(f"{token} lost the lock before its expiry time")
+        return "released" if reply == 1 else "expired" if reply == 0 else "error"
+
+    def successes(self) -> int:
+        return len(self.holds)
+
     def violations(self) -> list[str]:
         holds = sorted(hold for hold in self.holds if hold.start < hold.end)
         return self.lost + [f"{first} overlaps {second}" for first, second in zip(holds, holds[1:])
                             if second.start < first.end]
 
     def summary(self) -> dict[str, object]:
-        return {"holds": len(self.holds), "attempts": collections.Counter(self.outcomes)}
+        return {"holds": len(self.holds), **super().summary()}

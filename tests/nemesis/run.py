@@ -41,6 +41,7 @@ from harness.waiting import until  # noqa: E402
 import faults  # noqa: E402
 import locks  # noqa: E402
 import upgrade  # noqa: E402
+import watches  # noqa: E402
 from clients import HOT_KEYS, ClientThread, Workload  # noqa: E402
 
 LOCK_FAULTS = [faults.kill, faults.pause, faults.partition, faults.firewall]
@@ -74,6 +75,8 @@ def parse_arguments():
                              "partitions, and check that no two hold it concurrently")
     parser.add_argument("--stock-libraries", action="store_true",
                         help="like --locks, but with a stock lock and rate limiter, over TLS")
+    parser.add_argument("--watch", action="store_true",
+                        help="like --locks, but check that WATCH loses no update")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
@@ -83,7 +86,7 @@ def parse_arguments():
     parser.add_argument("--expect-violation", action="store_true",
                         help="stop at the first violation, and fail if there is none")
     options = parser.parse_args()
-    options.locks |= options.stock_libraries
+    options.locks |= options.stock_libraries or options.watch
     first_program = options.engines[0][0]
     options.tools = options.tools or os.path.join(os.path.dirname(first_program), "..", "tools")
     if options.upgrade_from and options.fault not in (None, *(f.__name__ for f in upgrade.FAULTS)):
@@ -177,7 +180,7 @@ def start_cluster(options):
 def check_locks(options):
     cluster = start_cluster(options)
     kind = (importlib.import_module("stock_libraries").StockClients if options.stock_libraries
-            else locks.Locks)
+            else watches.Watches if options.watch else locks.Locks)
     nemesis, lock = Nemesis(cluster, Workload(), options), kind(cluster, options.seed)
     with lock.clients():
         nemesis.inject(LOCK_FAULTS, options.seconds)
@@ -185,7 +188,7 @@ def check_locks(options):
     print(*reports[:3], json.dumps({"seed": options.seed, **lock.summary(),
                                     "violations": len(reports), "faults": nemesis.counts}),
           sep="\n")
-    assert len(lock.holds) >= 10, "the lock was taken too rarely to show anything"
+    assert lock.successes() >= 10, "the clients succeeded too rarely to show anything"
     return 0 if bool(reports) == options.expect_violation else 1
 
 

@@ -141,7 +141,7 @@ static const struct definition {
     {{"multi", 1, ANY, RUNS_IN_TRANSACTION}, transactions_multi},
     {{"exec", 1, 1, RUNS_IN_TRANSACTION}, transactions_exec},
     {{"discard", 1, 1, RUNS_IN_TRANSACTION}, transactions_discard},
-    {{"watch", 2, ANY, RUNS_IN_TRANSACTION}, transactions_watch},
+    {{"watch", 2, ANY, MANY_KEYS | RUNS_IN_TRANSACTION}, transactions_watch},
     {{"unwatch", 1, 1, 0}, transactions_unwatch},
     {{"script", 2, ANY, 0}, scripts_script},
     {{"keys", 2, 2, 0}, sweeps_keys},
@@ -202,7 +202,9 @@ static const struct signature *commands_at(size_t index) {
 
 /* Returns 0 if there is none. Clients know where the keys of EVAL are, but not those of EVAL_RO. */
 static int first_key_of(const struct signature *signature) {
-    return (signature->flags & READ_ONLY) != 0 ? 3 : is_on_keys(signature);
+    return (signature->flags & READ_ONLY) != 0
+               ? 3
+               : (signature->flags & (READS | WRITES | MANY_KEYS)) != 0;
 }
 
 /* Writes the name, the arity, the flags, the first and last key, the step between keys, and four

@@ -9,7 +9,7 @@ static struct slice contents_of(const struct buffer *buffer) {
 }
 
 /* --- Blocks --- */
-/* Makes space in session->argument for the header, the commands and the key. */
+/* Makes space in session->argument for the header, the commands, a version and the key. */
 static bool begin_block(struct session *session, const struct slice *key, unsigned flags,
                         size_t size) {
     if (BLOCK_HEADER_BYTES + size > UPDATE_ARGUMENT_MAX) {
@@ -18,8 +18,9 @@ static bool begin_block(struct session *session, const struct slice *key, unsign
             "-ERR the commands of a block, or a script and its arguments, exceed the limit of 16 MiB; nothing was changed");
         return false;
     }
-    if (!buffer_resize(&session->argument,
-                       BLOCK_HEADER_BYTES + size + (key != NULL ? key->size : 0))) {
+    if (!buffer_resize(&session->argument, BLOCK_HEADER_BYTES + size +
+                                               sizeof(struct henge_record_version) +
+                                               (key != NULL ? key->size : 0))) {
         session_reply(session, OUT_OF_MEMORY);
         return false;
     }
@@ -37,12 +38,13 @@ static void start_without_key(struct session *session) {
         buffer_append(replies_now(&session->replies), buffer_bytes(&reply), buffer_size(&reply));
     } else {
         buffer_bytes(&session->argument)[0] |= BLOCK_ONLY_READS;
-        operations_start_block(session, &empty_key, block, false, 0);
+        operations_start_block(session, BLOCK, &empty_key, block, false, 0);
     }
     buffer_free(&reply);
 }
 
-static void start_block(struct session *session, const struct slice *key, size_t result_bytes) {
+static void start_block(struct session *session, enum operation_kind operation,
+                        const struct slice *key, size_t result_bytes) {
     struct buffer *argument = &session->argument;
     const size_t size = buffer_size(argument);
     if (key == NULL) {
@@ -50,7 +52,8 @@ static void start_block(struct session *session, const struct slice *key, size_t
         return;
     }
     buffer_append(argument, key->bytes, key->size); /* the job may outlive the original */
-    operations_start_block(session, &(struct slice){buffer_bytes(argument) + size, key->size},
+    operations_start_block(session, operation,
+                           &(struct slice){buffer_bytes(argument) + size, key->size},
                            (struct slice){buffer_bytes(argument), size},
                            !block_only_reads(buffer_bytes(argument)), result_bytes);
 }
@@ -60,16 +63,17 @@ void keys_start_as_block(struct session *session, const struct slice *key, unsig
     if (begin_block(session, key, flags, resp_command_size_max(command))) {
         resp_write_command(&session->argument, command);
         start_block(
-            session, key,
+            session, BLOCK, key,
             resp_is_word(command->arguments[0], "getrange") ? strings_getrange_bytes(command) : 0);
     }
 }
 
 void keys_start_block(struct session *session, const struct slice *key, unsigned flags,
-                      struct slice commands) {
+                      struct slice commands, const struct henge_record_version *version) {
     if (begin_block(session, key, flags, commands.size)) {
         buffer_append(&session->argument, commands.bytes, commands.size);
-        start_block(session, key, 0);
+        buffer_append(&session->argument, version, version != NULL ? sizeof(*version) : 0);
+        start_block(session, version != NULL ? WATCHED_BLOCK : BLOCK, key, 0);
     }
 }
 

@@ -10,6 +10,7 @@ void keys_start(struct session *session, const struct key_command *definition,
 /* These copy their arguments. `key` is NULL if there is none, and `flags` are those of block.h. */
 void keys_start_as_block(struct session *session, const struct slice *key, unsigned flags,
                          const struct command *command);
+/* Unless `version` is NULL, the block runs only if the key has it. */
 void keys_start_block(struct session *session, const struct slice *key, unsigned flags,
-                      struct slice commands);
+                      struct slice commands, const struct henge_record_version *version);
 #endif

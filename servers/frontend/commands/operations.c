@@ -11,6 +11,7 @@
  * result then has to be kept, and may exceed the budget of its client. The same goes for the values
  * that MGET, SCAN, blocks and writes such as GETDEL return. */
 #include "servers/frontend/commands/read_ahead.h"
+#include "servers/frontend/commands/transactions.h"
 
 #include <henge/henge.h>
 
@@ -167,6 +168,7 @@ static void part_completed(struct submission *submission, const struct result *r
     }
     session->replies.in_flight -= part->charge;
     reply->charge -= part->charge;
+    transactions_note_result(session, part->key_hash, result);
     if (reply->kind == VALUES) {
         element_completed(session, part, result);
     } else if (reply->kind == PAGE) {
@@ -429,9 +431,10 @@ void operations_start(struct session *session, enum operation_kind operation, en
                                         .writes = !is_read(operation)});
 }
 
-void operations_start_block(struct session *session, const struct slice *key, struct slice block,
-                            bool writes, size_t result_bytes) {
-    start(session, (struct command_job){.operation = BLOCK,
+void operations_start_block(struct session *session, enum operation_kind operation,
+                            const struct slice *key, struct slice block, bool writes,
+                            size_t result_bytes) {
+    start(session, (struct command_job){.operation = operation,
                                         .kind = ENCODED,
                                         .keys = key,
                                         .count = 1,

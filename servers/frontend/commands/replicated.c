@@ -32,6 +32,9 @@ static struct result result_of(enum operation_kind kind, const struct henge_resu
     if (result->outcome == HENGE_IN_DOUBT) {
         return (struct result){.outcome = result->status == HENGE_FULL ? FULL_IN_DOUBT : IN_DOUBT};
     }
+    if (kind == WATCHED_BLOCK && result->status == HENGE_STALE) {
+        return (struct result){.outcome = SUCCEEDED, .is_applied = false};
+    }
     if (result->outcome == HENGE_NOT_EXECUTED) {
         return (struct result){.outcome = outcome_of_failure(result->status)};
     }
@@ -67,6 +70,7 @@ static void expiry_read_completed(void *context, const struct henge_result *resu
     struct result own = result_of(GET_EXPIRY, result);
     own.expires_ms = read->info.expires_ms;
     own.now_ms = read->info.now_ms;
+    own.version = &read->info.version;
     finish(read->submission, &own);
     free(read);
 }
@@ -106,15 +110,23 @@ static enum henge_status submit_change(struct henge_shard *shard,
 
 /* --- Blocks --- */
 static void reading_block_completed(void *context, const struct henge_result *result) {
-    struct result own = result_of(BLOCK, result);
+    const struct submission *submission = context;
+    struct result own = result_of(submission->kind, result);
     own.outcome = result->outcome == HENGE_IN_DOUBT ? UNAVAILABLE : own.outcome;
     finish(context, &own);
 }
 
 /* A primary that accepts terms but lacks blocks returns CODE_UNKNOWN_COMMAND. */
-static enum henge_status submit_block(struct henge_shard *shard,
+static enum henge_status submit_block(struct henge_shard *shard, enum operation_kind kind,
                                       struct henge_operation *operation) {
-    const struct henge_terms terms = {.size_bytes = sizeof(terms)};
+    struct henge_terms terms = {.size_bytes = sizeof(terms)};
+    if (kind == WATCHED_BLOCK) {
+        operation->command = BLOCK - SET_NX;
+        operation->value_bytes -= sizeof(terms.if_version);
+        terms.is_conditional = true;
+        memcpy(&terms.if_version, (const char *)operation->value + operation->value_bytes,
+               sizeof(terms.if_version));
+    }
     if (block_only_reads(operation->value)) {
         operation->done = reading_block_completed;
     }
@@ -227,7 +239,8 @@ static enum henge_status submit(struct henge_shard *shard, enum operation_kind k
     case LIST:
         return list(shard, operation);
     case BLOCK:
-        return submit_block(shard, operation);
+    case WATCHED_BLOCK:
+        return submit_block(shard, kind, operation);
     case CHANGE:
         return submit_change(shard, operation);
     default:

@@ -9,7 +9,9 @@ struct task_operation {
 };
 
 static void task_free(struct task *task) {
-    task->kind->release(task);
+    if (task->kind->release != NULL) {
+        task->kind->release(task);
+    }
     free(task);
 }
 

@@ -12,7 +12,7 @@ struct task_kind {
      * true. */
     bool (*step)(struct task *task, struct session *session);
     void (*take_result)(struct task *task, enum operation_kind kind, const struct result *result);
-    void (*release)(struct task *task); /* what it holds, but not the task itself */
+    void (*release)(struct task *task); /* what it holds, but not the task itself; may be NULL */
 };
 
 /* It is the first member of a larger struct, which is allocated. */

@@ -2,7 +2,10 @@
 #include "servers/frontend/commands/transactions.h"
 
 #include "servers/frontend/commands/keys.h"
+#include "servers/frontend/commands/task.h"
 #include "servers/frontend/updates/block.h"
+
+#include <henge/henge.h>
 
 enum { QUEUED_BYTES_MAX = 64 * 1024 * 1024 };
 
@@ -12,6 +15,11 @@ static const char not_atomic[] = ABORTED(
     "a MULTI block is atomic only if all its commands are on one key; if you only need batching, "
     "set multi_across_keys = pipeline (KV_MULTI_ACROSS_KEYS), or use a pipeline without MULTI "
     "(in redis-py, transaction=False)");
+
+static struct slice key_of(const struct transaction *transaction) {
+    const size_t size = buffer_size(&transaction->key);
+    return (struct slice){size > 0 ? buffer_bytes(&transaction->key) : "", size};
+}
 
 void transactions_reset(struct session *session) {
     buffer_free(&session->transaction.commands);
@@ -32,24 +40,26 @@ void transactions_note_error(struct session *session) {
 
 /* --- Queuing --- */
 static void note_key(struct transaction *transaction, struct slice key) {
-    const struct slice first = {buffer_bytes(&transaction->key), buffer_size(&transaction->key)};
     if (transaction->has_key) {
-        transaction->is_atomic &= slices_are_equal(key, first);
+        transaction->is_atomic &= slices_are_equal(key, key_of(transaction));
     } else {
         buffer_append(&transaction->key, key.bytes, key.size);
         transaction->has_key = true;
     }
 }
 
-static bool reserve(struct buffer *commands, size_t size) {
-    return size <= commands->room || ((size <= INPUT_MIN || size <= buffers_share()) &&
-                                      buffer_resize(commands, size + commands->room / 2));
+static bool reserve(struct buffer *buffer, size_t size) {
+    return size <= buffer->room || ((size <= INPUT_MIN || size <= buffers_share()) &&
+                                    buffer_resize(buffer, size + buffer->room / 2));
 }
 
 static void append(struct session *session, const struct command *command) {
     struct transaction *transaction = &session->transaction;
     const size_t size = buffer_size(&transaction->commands) + resp_command_size_max(command);
-    if (!transaction->is_atomic && !session->clients->pipelines_blocks) {
+    if (!transaction->is_atomic && transaction->watched.state != UNWATCHED) {
+        fail(transaction,
+             ABORTED("after WATCH, all commands of a block must be on the watched key"));
+    } else if (!transaction->is_atomic && !session->clients->pipelines_blocks) {
         fail(transaction, not_atomic);
     } else if (size > QUEUED_BYTES_MAX) {
         fail(transaction, ABORTED("the block exceeds the limit of 64 MiB"));
@@ -100,27 +110,45 @@ void transactions_multi(struct session *session, const struct command *command) 
     }
 }
 
-void transactions_exec(struct session *session, const struct command *command) {
+static void execute(struct session *session) {
     struct transaction *transaction = &session->transaction;
+    const struct watched_key *watched = &transaction->watched;
     const struct buffer *commands = &transaction->commands;
-    const struct slice key = {buffer_bytes(&transaction->key), buffer_size(&transaction->key)};
-    (void)command;
-    if (transaction->state != QUEUING) {
-        session_reply(session, "-ERR EXEC without MULTI");
-        return;
-    }
+    const struct slice key = key_of(transaction);
     if (transaction->error != NULL) {
         session_reply(session, transaction->error);
+    } else if (watched->state == WATCHED_CHANGED) {
+        resp_write_null_array(replies_now(&session->replies), session->replies.is_resp3);
     } else if (transaction->is_atomic) {
         keys_start_block(session, transaction->has_key ? &key : NULL,
                          BLOCK_IS_ARRAY | (transaction->writes ? 0 : BLOCK_ONLY_READS),
-                         (struct slice){buffer_bytes(commands), buffer_size(commands)});
+                         (struct slice){buffer_bytes(commands), buffer_size(commands)},
+                         watched->state != UNWATCHED ? &watched->version : NULL);
     } else {
         resp_write_number(replies_now(&session->replies), '*', transaction->count);
         transaction->state = REPLAYING;
         return;
     }
     transactions_reset(session);
+}
+
+static bool step_exec(struct task *task, struct session *session) {
+    (void)task;
+    execute(session);
+    return true;
+}
+
+void transactions_exec(struct session *session, const struct command *command) {
+    static const struct task_kind kind = {.step = step_exec};
+    (void)command;
+    if (session->transaction.state != QUEUING) {
+        session_reply(session, "-ERR EXEC without MULTI");
+    } else if (session->transaction.watched.state == WATCHED_ABSENT) {
+        /* Wait for the earlier commands, which may yet see the key. */
+        task_begin(session, allocate(sizeof(struct task)), &kind);
+    } else {
+        execute(session);
+    }
 }
 
 bool transactions_next(struct session *session, struct command *command_out) {
@@ -147,15 +175,64 @@ void transactions_discard(struct session *session, const struct command *command
     }
 }
 
+/* --- WATCH --- */
 /* A client that ignores the error must not have its block executed without the check. */
+static void refuse_watch(struct session *session, const char *error) {
+    fail(&session->transaction, ABORTED("the WATCH before this block has failed"));
+    session_reply(session, error);
+}
+
+static void take_version(struct task *task, enum operation_kind kind, const struct result *result) {
+    (void)kind;
+    if (task->session != NULL) {
+        struct transaction *transaction = &task->session->transaction;
+        const struct slice key = key_of(transaction);
+        transaction->watched =
+            (struct watched_key){.state = result->existed ? WATCHED_PRESENT : WATCHED_ABSENT,
+                                 .hash = henge_ring_hash(key.bytes, key.size),
+                                 .version = *result->version};
+    }
+}
+
+/* A key that is watched already keeps its first version. */
+static bool step_watch(struct task *task, struct session *session) {
+    if (task->outcome != SUCCEEDED) {
+        refuse_watch(session, reply_error(task->outcome));
+    } else if (session->transaction.watched.state != UNWATCHED) {
+        session_reply(session, "+OK");
+    } else {
+        (void)task_execute(task, GET_EXPIRY, key_of(&session->transaction), (struct slice){0});
+        return false;
+    }
+    return true;
+}
+
 void transactions_watch(struct session *session, const struct command *command) {
-    (void)command;
-    fail(&session->transaction, ABORTED("the WATCH before this block was refused"));
-    session_reply(session, "-ERR kv does not support WATCH; use a script, or SET with IFEQ");
+    static const struct task_kind kind = {.step = step_watch, .take_result = take_version};
+    struct transaction *transaction = &session->transaction;
+    const struct slice key = transaction->has_key ? key_of(transaction) : command->arguments[1];
+    bool is_one_key = true;
+    for (size_t i = 1; i < command->count; i++) {
+        is_one_key &= slices_are_equal(command->arguments[i], key);
+    }
+    if (transaction->state == QUEUING) {
+        refuse_watch(session, "-ERR WATCH inside MULTI is not allowed");
+    } else if (!is_one_key) {
+        refuse_watch(
+            session,
+            "-ERR a connection can WATCH only one key at a time, because others may be on other members");
+    } else if (!reserve(&transaction->key, key.size)) {
+        refuse_watch(session, OUT_OF_MEMORY);
+    } else {
+        note_key(transaction, key);
+        task_begin(session, allocate(sizeof(struct task)), &kind);
+    }
 }
 
 void transactions_unwatch(struct session *session, const struct command *command) {
     (void)command;
-    session->transaction.error = NULL; /* it is not QUEUING, so only a WATCH can have set that */
+    if (session->transaction.state == NOT_IN_TRANSACTION) {
+        transactions_reset(session);
+    }
     session_reply(session, "+OK");
 }

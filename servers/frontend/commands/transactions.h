@@ -1,11 +1,14 @@
-/* transactions.h - MULTI and EXEC. The functions run on the session's thread.
+/* transactions.h - MULTI, EXEC and WATCH. The functions run on the session's thread.
  *
  * Commands on one key run as one update (block.h). Keys have different primaries, so any other
  * block cannot be atomic. It is refused, or with multi_across_keys = pipeline, its commands are
  * replayed as if the client had sent them after the array's header.
  *
  * A client sends its whole block before it reads a reply. So a block that will be refused is still
- * accepted up to its EXEC, or the rest of its commands would run on their own. */
+ * accepted up to its EXEC, or the rest of its commands would run on their own.
+ *
+ * WATCH reads the key's version, and the block is conditional on it. No version is ever reused, and
+ * the primary keeps no state for a watch, so it survives a failover. */
 #ifndef SERVERS_FRONTEND_COMMANDS_TRANSACTIONS_H
 #define SERVERS_FRONTEND_COMMANDS_TRANSACTIONS_H
 
@@ -24,6 +27,16 @@ void transactions_queue_script(struct session *session, const struct slice *key,
                                const struct command *command);
 /* Call it after replying with an error, which fails the block if there is one. */
 void transactions_note_error(struct session *session);
+
+/* All absences of a key have the same version. A block must not depend on a value that the client
+ * has seen between two of them, so call this with the result of each of its operations. */
+static inline void transactions_note_result(struct session *session, uint64_t key_hash,
+                                            const struct result *result) {
+    struct watched_key *watched = &session->transaction.watched;
+    if (watched->state == WATCHED_ABSENT && watched->hash == key_hash && result->existed) {
+        watched->state = WATCHED_CHANGED;
+    }
+}
 
 /* While REPLAYING, returns the next command, which is valid until the next call, or false. */
 bool transactions_next(struct session *session, struct command *command_out);

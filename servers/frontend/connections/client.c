@@ -297,7 +297,8 @@ static bool serve(struct client *client) {
     /* The client owes the rest of a command only if all that it has sent has been read. */
     const bool is_partial =
         client->needs_input &&
-        (buffer_size(&client->in) > 0 || session->transaction.state == QUEUING) &&
+        (buffer_size(&client->in) > 0 || session->transaction.state == QUEUING ||
+         session->transaction.has_key) &&
         !client->has_input && !was_blocked;
     trim_buffers(client);
     session->is_pipelining = client->has_input || buffer_size(&client->in) > 0

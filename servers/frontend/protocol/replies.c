@@ -206,7 +206,11 @@ static void write_success(const struct reply *reply, const struct result *last,
         break;
     case PAGE:
     case ENCODED:
-        buffer_append(text, last->value.bytes, last->value.size);
+        if (reply->kind == PAGE || last->is_applied) {
+            buffer_append(text, last->value.bytes, last->value.size);
+        } else {
+            resp_write_null_array(text, reply->is_resp3);
+        }
         break;
     case LENGTH:
         resp_write_number(text, ':', last->existed ? last->value.size : 0);

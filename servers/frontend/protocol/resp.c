@@ -285,6 +285,10 @@ void resp_write_null(struct buffer *out, bool is_resp3) {
     resp_write_text(out, is_resp3 ? "_" : "$-1");
 }
 
+void resp_write_null_array(struct buffer *out, bool is_resp3) {
+    resp_write_text(out, is_resp3 ? "_" : "*-1");
+}
+
 void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3) {
     resp_write_number(out, is_resp3 ? '%' : '*', is_resp3 ? pairs : 2 * pairs);
 }

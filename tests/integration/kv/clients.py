@@ -73,7 +73,7 @@ def increments(member):
 
 
 def transactions(member):
-    expect(member, ("WATCH a", ERROR), ("MULTI", OK), ("SET a 1", QUEUED), ("MULTI", ERROR),
+    expect(member, ("WATCH a b", ERROR), ("MULTI", OK), ("SET a 1", QUEUED), ("MULTI", ERROR),
            ("nonsense", ERROR), ("INCR b", QUEUED), ("EXEC", rb"-EXECABORT [^\r]*"),
            ("EXEC", ERROR), ("MULTI", OK), ("SET a 1", QUEUED), ("DISCARD", OK),
            ("DISCARD", ERROR), ("EXISTS a b", b":0"), ("MULTI", OK), ("SET a 1", QUEUED))

@@ -159,6 +159,13 @@ class Generator(random.Random):
         text = "".join(self.choices("aabb1 .()", k=self.randint(0, 10)))
         return ["eval", self.choice(STRING_SCRIPTS), 0, text, pattern, self.randint(-3, 6)]
 
+    def watch(self, key):
+        meanwhile = [["get", key], ["set", key, self.value()], ["setnx", key, 1], ["del", key],
+                     ["incr", key], ["persist", key], ["pexpire", key, -1], ["watch", key, key],
+                     ["pexpire", key, self.time("px")], ["set", self.key(), 1], ["unwatch"],
+                     ["watch"], ["discard"]]
+        return [["watch", key], *self.choices(meanwhile, k=self.randint(0, 3))]
+
     def step(self):
         """Returns commands, each with those whose replies its own reply is an array of."""
         kind = self.random()
@@ -172,7 +179,8 @@ class Generator(random.Random):
             name, script = self.choice([("eval", RELAY), ("evalsha", RELAY_SHA)])
             return [([name + self.choice(["", "", "_ro"]), script, 1, key, *words], commands)]
         commands += self.choice([[]] * 8 + [[["get"]], [["eval", KEY_SCRIPTS[-1], 1, key, 1]]])
-        return [(["multi"], None), *((command, None) for command in commands),
+        before = self.watch(key) if self.random() < 0.4 else []
+        return [*((command, None) for command in (*before, ["multi"], *commands)),
                 (self.choice([["exec"]] * 9 + [["discard"]]), commands)]
 
     def pattern(self):
@@ -192,7 +200,7 @@ def read(stream):
     assert line.endswith(b"\r\n"), "the connection was closed"
     if kind == b"$" and text != b"-1":
         return kind, stream.read(int(text) + 2)[:-2]
-    if kind in b"*%":
+    if kind in b"*%" and text != b"-1":
         return kind, [read(stream) for _ in range(int(text) * (1 + (kind == b"%")))]
     return kind, text.split()[0] if kind == b"-" else text
 
@@ -216,7 +224,8 @@ def scan(client, options):
 
 def agree(command, parts, ours, theirs, lag_ms):
     """The servers run a command up to lag_ms apart, which shifts a time that is relative."""
-    if parts and ours[0] == theirs[0] == b"*" and len(ours[1]) == len(theirs[1]):
+    are_arrays = isinstance(ours[1], list) and isinstance(theirs[1], list)
+    if parts and are_arrays and len(ours[1]) == len(theirs[1]):
         return all(agree(part, None, *replies, lag_ms)
                    for part, *replies in zip(parts, ours[1], theirs[1]))
     name = command[0]

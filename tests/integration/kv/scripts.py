@@ -60,7 +60,7 @@ def one_key(client):
         refused(client, block(client, *commands), "multi_across_keys = pipeline")
     refused(client, block(client, "SET k 1", "NONSENSE"), "previous errors")
     refused(client, block(client, "SET k 1", ["eval", "redis.call('get', 'x')", 1, "k"]), "one key")
-    assert "WATCH" in client("watch", "k")
+    assert "WATCH" in client("watch", "k", "other")
     refused(client, block(client, "SET k 1"), "WATCH")
 
     assert block(client) == [] and block(client, "PING") == ["PONG"]
@@ -87,6 +87,33 @@ def read_only(client):
     assert "read-only" in denied and "NOSCRIPT" in unknown and written == 5
     assert abs(int(client("time")[0]) - int(seconds)) < 3600
     assert client("eval", "#!lua\n-- no-writes\nreturn redis.call('del', KEYS[1])", 1, "k") == 1
+
+
+def watch(client, other):
+    """Each case has the key's first value, what happens after WATCH, and whether the block runs."""
+    for value, meanwhile, runs in (
+            (1, [(other, "GET w"), (other, "SET w 2 NX"), (other, "DEL unrelated")], True),
+            (1, [(other, "SET w 1")], False), (1, [(client, "INCR w")], False),
+            (1, [(other, "DEL w")], False), (1, [(other, "DEL w"), (other, "SET w 1")], False),
+            (1, [(other, "EXPIRE w 1000")], False),
+            (1, [(other, "INCR w"), (client, "WATCH w w")], False),
+            (1, [(other, "INCR w"), (client, "UNWATCH")], True),
+            (1, [(other, "INCR w"), (client, "MULTI"), (client, "DISCARD")], True),
+            (None, [(client, "GET w"), (other, "DEL w")], True),
+            (None, [(other, "SET w 1")], False),
+            (None, [(other, "SET w 1"), (client, "GET w"), (other, "DEL w")], False)):
+        other(*(["set", "w", value] if value else ["del", "w"]))
+        assert client("watch", "w") == "OK"
+        for sender, line in meanwhile:
+            assert not isinstance(sender.inline(line), Error), line
+        assert block(client, "SET w new") == (["OK"] if runs else None), (value, meanwhile)
+        assert (other("get", "w") == "new") == runs
+    until(lambda: client.pipeline([["unwatch"], ["set", "w", 1, "px", 200], ["watch", "w"],
+                                   ["get", "w"]])[-1] is None and "it expired before the WATCH")
+    until(lambda: other("exists", "w") and "it has not expired")
+    assert block(client) is None and block(client) == []
+    client("watch", "w")
+    assert "watched key" in block(client, "SET other 1") and other("exists", "other") == 0
 
 
 def contention(cluster):
@@ -143,9 +170,11 @@ def failover(cluster):
     assert first.ask("evalsha", sha_of(source).upper(), 1, key) == 1
     until(lambda: not str(reply := second.direct("eval", "return 0", 1, key)).startswith("-MOVED")
           and f"not redirected: {reply}")
+    assert third.ask("watch", key) == "OK"
     first.kill()
     cluster.await_down(1)
     assert second.ask.pipeline([("evalsha", sha_of(source), 1, key), ("get", key)]) == [2, "2"]
+    assert block(third.ask, f"SET {key} 0") is None
     assert block(third.direct, ["evalsha", sha_of(source), 1, key], f"GET {key}") == [3, "3"]
 
 
@@ -157,6 +186,8 @@ def commands(program, directory):
             strings(member.ask)
             one_key(member.ask)
             read_only(member.ask)
+        for member in cluster.members[1:]:
+            watch(member.ask, cluster.members[0].ask)
         contention(cluster)
         pipelined_blocks(cluster.members[2].ask)
         sweeps(cluster)
