@@ -5,11 +5,31 @@ if(NOT FRONTEND_TLS_FOUND)
     return()
 endif()
 
+# Links a copy of a Lua module that is subject to the scripts' limits: see scripting/modules.h.
+function(henge_add_lua_module name)
+    string(TOUPPER ${name} upper)
+    find_library(LUA_${upper}_ARCHIVE liblua5.1-${name}.a HINTS ${FRONTEND_LUA_LIBDIR})
+    if(NOT EXISTS "${LUA_${upper}_ARCHIVE}" OR NOT CMAKE_OBJCOPY)
+        message(STATUS "The scripts of kv and rocks will lack the module of lua-${name}-dev")
+        return()
+    endif()
+    set(copy ${CMAKE_CURRENT_BINARY_DIR}/libsandboxed_${name}.a)
+    set(symbols ${CMAKE_CURRENT_SOURCE_DIR}/scripting/modules.symbols)
+    add_custom_command(OUTPUT ${copy} DEPENDS ${LUA_${upper}_ARCHIVE} ${symbols}
+        COMMAND ${CMAKE_OBJCOPY} --redefine-syms=${symbols} ${LUA_${upper}_ARCHIVE} ${copy} VERBATIM)
+    target_sources(server_interpreter PRIVATE ${copy})
+    target_link_libraries(server_interpreter PRIVATE ${copy})
+    target_compile_definitions(server_interpreter PRIVATE HAS_LUA_${upper})
+endfunction()
+
 # Only this library depends on Lua: see scripting/interpreter.h.
 pkg_search_module(FRONTEND_LUA IMPORTED_TARGET GLOBAL lua5.1 lua-5.1 lua51)
 if(FRONTEND_LUA_FOUND)
     add_library(server_interpreter STATIC scripting/conversion.c scripting/interpreter.c
-        scripting/library.c scripting/matcher.c scripting/patterns.c scripting/sandbox.c)
+        scripting/library.c scripting/matcher.c scripting/modules.c scripting/patterns.c
+        scripting/sandbox.c)
+    henge_add_lua_module(bitop)
+    henge_add_lua_module(cjson)
     target_link_libraries(server_interpreter PRIVATE PkgConfig::FRONTEND_LUA m)
 else()
     henge_notice("Lua 5.1 was not found, so kv and rocks are built WITHOUT SCRIPTS. They will "

@@ -3,6 +3,7 @@
 
 #include "servers/frontend/scripting/conversion.h"
 #include "servers/frontend/scripting/library.h"
+#include "servers/frontend/scripting/modules.h"
 #include "servers/frontend/scripting/sandbox.h"
 #include "servers/frontend/scripting/sha.h"
 
@@ -229,6 +230,8 @@ static int run_protected(lua_State *lua) {
 
 static int prepare(lua_State *lua) {
     library_open(lua);
+    modules_open(lua);
+    library_seal(lua);
     push_redis_module(lua);
     library_add_module(lua, "redis");
     lua_getfield(lua, -1, "redis");

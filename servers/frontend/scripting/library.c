@@ -249,10 +249,8 @@ static const char *const math_kept[] = {
 static const luaL_Reg math_replaced[] = {
     {"random", math_random}, {"randomseed", math_randomseed}, {0}};
 
-/* Pushes a new table with the functions that a script gets. A replacement has the original as its
- * upvalue. */
-static void push_module(lua_State *lua, lua_CFunction open, const char *const *kept,
-                        const luaL_Reg *replaced) {
+void library_push_module(lua_State *lua, lua_CFunction open, const char *const *kept,
+                         const luaL_Reg *replaced) {
     lua_newtable(lua);
     lua_pushcfunction(lua, open);
     lua_call(lua, 0, 1);
@@ -278,17 +276,19 @@ static void set_string_methods(lua_State *lua) {
 }
 
 void library_open(lua_State *lua) {
-    push_module(lua, luaopen_base, base_kept, base_replaced);
-    push_module(lua, luaopen_string, string_kept, string_replaced);
+    library_push_module(lua, luaopen_base, base_kept, base_replaced);
+    library_push_module(lua, luaopen_string, string_kept, string_replaced);
     set_string_methods(lua);
     library_add_module(lua, LUA_STRLIBNAME);
-    push_module(lua, luaopen_table, table_kept, table_replaced);
+    library_push_module(lua, luaopen_table, table_kept, table_replaced);
     library_add_module(lua, LUA_TABLIBNAME);
-    push_module(lua, luaopen_math, math_kept, math_replaced);
+    library_push_module(lua, luaopen_math, math_kept, math_replaced);
     library_add_module(lua, LUA_MATHLIBNAME);
     lua_pushvalue(lua, -1);
     library_add_module(lua, "_G");
+}
 
+void library_seal(lua_State *lua) {
     lua_newtable(lua);
     lua_pushcfunction(lua, reject_unknown_global);
     lua_setfield(lua, -2, "__index");

@@ -42,10 +42,15 @@ void sandbox_fail(lua_State *lua, const char *error) {
 }
 
 void sandbox_check(lua_State *lua) {
-    const char *error = sandbox.failure != NULL ? sandbox.failure : budget_check();
+    const char *error =
+        sandbox.failure == NULL && sandbox.is_running ? budget_check() : sandbox.failure;
     if (error != NULL) {
         sandbox_fail(lua, error);
     }
+}
+
+size_t sandbox_unused_bytes(void) {
+    return TOTAL_BYTES_MAX - sandbox.bytes;
 }
 
 static void count_hook(lua_State *lua, lua_Debug *event) {

@@ -14,6 +14,7 @@
 lua_State *sandbox_enter(lua_CFunction prepare);
 /* Call it after each sandbox_enter. Returns the failure as an error reply, or NULL. */
 const char *sandbox_leave(void);
+size_t sandbox_unused_bytes(void); /* of the limit on memory */
 
 /* Records a failure, unless there is one. `error` must remain valid after sandbox_leave. */
 void sandbox_note_failure(const char *error);

@@ -107,7 +107,7 @@ foreach(scenario managed gossip moving_slots)
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(10 kv_keys_${scenario})
 endforeach()
-foreach(scenario commands sandbox)
+foreach(scenario commands sandbox modules)
     henge_integration_test(kv_scripts_${scenario} TIER ci SCRIPT scripts.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
 endforeach()

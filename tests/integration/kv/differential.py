@@ -48,7 +48,10 @@ STRING_SCRIPTS = [f"local s, p, n = ARGV[1], ARGV[2], tonumber(ARGV[3]) {body}" 
     "local t = {} for a, b in s:gmatch(p) do t[#t + 1] = {a, b} end return t",
     "local t = {s:byte(1, -1)} table.sort(t) return {table.remove(t, n), unpack(t, n)}",
     "local t = {s:byte(1, -1)} table.insert(t, n, 0) table.insert(t, 1) return t",
-    "local t = {s:byte(1, -1)} table.sort(t, function(a, b) return a > b end) return t")]
+    "local t = {s:byte(1, -1)} table.sort(t, function(a, b) return a > b end) return t",
+    "return cjson.encode({s, {[p] = n / 7}, {}, cjson.null, n > 0})", "return cjson.decode(s)",
+    "return cjson.decode(cjson.encode({s, {p, n}, {[n] = true}}))",
+    "return {bit.tohex(#s * 999, n), bit.bxor(n, #p, 2^31), bit.rol(#s, n), bit.arshift(n, #s)}")]
 SHEBANGS = [""] * 5 + ["#!lua\n", "#!lua flags=no-writes\n", "#!lua flags=allow-oom,no-writes\n"]
 KEY_SCRIPTS = [
     "return {1, 2.9, -2.9, 'x', true, false, {3, {}}, nil, 4}", "return 2^63", "return", "return (",

@@ -53,7 +53,7 @@ def one_key(client):
                           ("pcall(redis.call, 'del', KEYS[1], 'other')", "only one key"),
                           ("redis.pcall('lpush', KEYS[1], 1)", "the command 'lpush'"),
                           ("redis.call('eval', 'return', 0)", "the command 'eval'"),
-                          ("return cjson.encode(1)", "'cjson'"), ("return {double = 1}", "RESP3")):
+                          ("return struct.pack(1)", "'struct'"), ("return {double = 1}", "RESP3")):
         refused(client, client("eval", WRITE + source, 2, "k", "other"), cause)
     refused(client, client("eval", "redis.call('set', 'k', 1)", 0), "KEYS[1]")
     for commands in (["SET k 1", "SET other 1"], ["MSET k 1 other 1"], ["SET k 1", "FLUSHALL"]):
@@ -288,6 +288,24 @@ def sandbox(program, directory):
             refused(member.ask, member.ask(*words), "KV_SCRIPTS")
 
 
+def modules(program, directory):
+    slow = ["local t = {} for i = 1, 60 do t = {t, t} end pcall(cjson.encode, t)",
+            "local t = ('x'):rep(1e6) for i = 1, 20 do t = {t, t} end cjson.encode(t)",
+            "cjson.decode('[' .. ('[[[[]]]],'):rep(1e5) .. '0]')",
+            "local t = {('1'):rep(1e6)} for i = 2, 7000 do t[i] = t[1] end bit.bor(unpack(t))"]
+    with KvCluster(program, directory, 1, TOPOLOGY_REPLICAS=1) as cluster:
+        client = cluster.members[0].ask
+        client("set", "k", "kept")
+        for source in slow * 3:  # more failures than a thread has entries for leaked buffers
+            refused(client, within_cpu(client, 1, [("eval", WRITE + source, 1, "k")])[0], "limit")
+        for source in ("cjson.encode_max_depth(1)", "cjson.decode('{')", "cjson.null = 1",
+                       "cjson.decode(('['):rep(1e5))", "local t = {} t.t = t cjson.encode(t)"):
+            assert isinstance(client("eval", source, 0), Error), source
+        edit = "local t = cjson.decode(ARGV[1]) t.a[1] = bit.bxor(t.a[1], 1) return cjson.encode(t)"
+        assert client("eval", edit, 0, '{"a": [6, null, "\\u00eb"]}') == '{"a":[7,null,"ë"]}'
+        assert client("eval", "return bit.tohex(255, -2^31)", 0) == "000000FF"
+
+
 def without_lua(program, directory):
     """The first member runs the build without Lua, and the others run `program`."""
     cluster = KvCluster(program, directory, logged=True)
@@ -318,5 +336,5 @@ def without_lua(program, directory):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {each.__name__: each for each in (commands, sandbox, without_lua)}[sys.argv[2]](
+        {each.__name__: each for each in (commands, sandbox, modules, without_lua)}[sys.argv[2]](
             os.path.abspath(sys.argv[1]), scratch)
