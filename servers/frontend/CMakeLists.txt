@@ -49,6 +49,7 @@ add_library(server_frontend OBJECT
     commands/commands.c commands/glob.c commands/keys.c commands/operations.c commands/read_ahead.c commands/replicated.c
     commands/scans.c commands/script_store.c commands/scripts.c commands/session.c
     commands/statistics.c commands/sweeps.c commands/task.c commands/transactions.c
+    commands/window.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
     connections/watch.c
     process/admin.c process/descriptors.c process/drain.c process/health.c process/info.c

@@ -287,6 +287,7 @@ struct replies {
     size_t rejections;          /* that follow `out`, and precede `first` */
     struct reply *first, *last; /* replies that are incomplete, or are not in `out` yet */
     size_t count;
+    uint64_t flushed; /* the replies that have left that list */
     size_t held;      /* the memory of that list */
     size_t in_flight; /* the bytes of its writes, and the expected results of its reads */
     bool is_resp3;
@@ -319,7 +320,7 @@ static inline size_t replies_bytes(const struct replies *replies) {
 }
 
 /* --- session.c: commands that set up a connection --- */
-enum { CLIENTS_MAX = 4096, GET_BUCKETS = 128 };
+enum { CLIENTS_MAX = 4096, GET_BUCKETS = 2048 };
 
 struct clients {
     struct engine engine;
@@ -348,6 +349,10 @@ struct clients {
     uint64_t retry_ms;
     uint64_t eviction_ms; /* when to look for a stalled client again */
     struct newcomers *newcomers;
+    struct window { /* see window.h */
+        size_t commands, users;
+        uint64_t base_ms; /* the latency of a pipeline of the minimum depth */
+    } window;
 };
 
 /* A command on keys, some of whose operations have not started. It points into the input. */
@@ -390,28 +395,36 @@ struct session {
     struct command_job job;
     struct task *task; /* see task.h; NULL: none */
     struct transaction transaction;
-    struct buffer argument;     /* the job's value, if that is not in the input */
-    size_t expected_bytes;      /* of a GET's result, judging by the recent ones */
-    uint32_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
-    size_t dropped;             /* replies that are STALE or DROPPED */
-    size_t newcomer_commands;   /* sent while needs_password */
-    uint64_t table_members;     /* a digest of those in its last table of slots; 0: it has none */
-    struct read_ahead {         /* see read_ahead.h */
+    struct buffer argument;   /* the job's value, if that is not in the input */
+    size_t expected_bytes;    /* of a GET's result, judging by the recent ones */
+    size_t dropped;           /* replies that are STALE or DROPPED */
+    size_t newcomer_commands; /* sent while needs_password */
+    uint64_t table_members;   /* a digest of those in its last table of slots; 0: it has none */
+    struct read_ahead {       /* see read_ahead.h */
         struct buffer replies;
         uint32_t pages; /* of its last read; 0: its last command was not a SCAN */
         uint64_t began_ms;
     } read_ahead;
+    struct window_share { /* see window.h */
+        bool is_user;
+        struct window_sample {
+            size_t commands; /* the worker's window; 0: no sample is being taken */
+            bool is_minimal;
+            uint64_t last_reply, began_ms;
+        } sample;
+    } window;
     /* What the client waits for after its turn, other than its socket and its own operations. */
     struct wait {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
         uint64_t deadline_ms;
     } wait;
-    bool needs_password;       /* it may only authenticate or quit */
-    bool is_pipelining;        /* it has sent a command without waiting for the previous reply */
-    bool is_late;              /* the input has waited for longer than delay_ms_max */
-    bool is_gone;              /* replies can no longer be sent */
-    bool wants_other_database; /* its last SELECT was refused */
-    bool is_ending;            /* accept no more commands; close after the last reply */
+    bool needs_password;        /* it may only authenticate or quit */
+    bool is_pipelining;         /* it has sent a command without waiting for the previous reply */
+    bool is_late;               /* the input has waited for longer than delay_ms_max */
+    bool is_gone;               /* replies can no longer be sent */
+    bool wants_other_database;  /* its last SELECT was refused */
+    bool is_ending;             /* accept no more commands; close after the last reply */
+    uint16_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
 };
 
 void session_reply(struct session *session, const char *text); /* a status or an error */

@@ -12,18 +12,17 @@
  * that MGET, SCAN, blocks and writes such as GETDEL return. */
 #include "servers/frontend/commands/read_ahead.h"
 #include "servers/frontend/commands/transactions.h"
+#include "servers/frontend/commands/window.h"
 
 #include <henge/henge.h>
 
 enum {
-    WINDOW_BYTES = 2 * RESP_VALUE_MAX, /* no command starts while a client is charged this much */
     HELD_BYTES_MAX = 2 * WINDOW_BYTES,
-    PENDING_MAX = 256, /* commands */
     /* With delay_ms_max, the engine's admission limits the queue, so it has to see the load. */
-    SHEDDING_PENDING_MAX = 4096,
+    SHEDDING_WINDOW_MIN = 4096,
     PINNED_MAX = 8,  /* the GETs of unknown size that a command may pin on one key */
     FEW_KEYS = 1024, /* a command with more of them has to fit its client's share of the memory */
-    SMALL_RESULT_BYTES = WINDOW_BYTES / PENDING_MAX,
+    SMALL_RESULT_BYTES = WINDOW_BYTES / WINDOW_MIN,
     FIRST_RESULT_BYTES = WINDOW_BYTES / 16 /* expected from a new client */
 };
 
@@ -45,7 +44,8 @@ bool operations_have_capacity(const struct session *session) {
         return replies->held < clamp(buffers_share(), REPLIES_MIN, HELD_BYTES_MAX);
     }
     const bool sheds = session->clients->limits.delay_ms_max > 0;
-    return replies->count < (sheds ? SHEDDING_PENDING_MAX : PENDING_MAX) && has_window(replies);
+    return (!window_is_full(session) || (sheds && replies->count < SHEDDING_WINDOW_MIN)) &&
+           has_window(replies);
 }
 
 /* --- Results that do not fit --- */
@@ -82,8 +82,17 @@ static bool is_affordable(const struct reply *get, size_t size) {
 
 /* Dropping the reads of other keys too leaves a client that waits for memory with little of it. */
 static void drop_from(struct session *session, struct reply *first) {
+    /* This filter saves most of the searches, which would take quadratic time. */
+    enum { FILTER_SIZE = 64 * 1024 };
+    bool *may_be_pinned = allocate(FILTER_SIZE * sizeof(bool));
+    for (const struct reply *reply = first; reply != NULL; reply = reply->next) {
+        for (size_t i = 0; i < reply->keys && !is_repeatable(reply); i++) {
+            may_be_pinned[reply->parts[i].key_hash % FILTER_SIZE] = true;
+        }
+    }
     for (struct reply *get = first; get != NULL; get = get->next) {
-        if (is_repeatable(get) && get->state == WANTED && !is_pinned(get)) {
+        if (is_repeatable(get) && get->state == WANTED &&
+            !(may_be_pinned[get->parts[0].key_hash % FILTER_SIZE] && is_pinned(get))) {
             get->state = get->open > 0 ? STALE : DROPPED;
             get->value_size = buffer_size(&get->text);
             get->open = 1;
@@ -94,6 +103,7 @@ static void drop_from(struct session *session, struct reply *first) {
             replies_recount(get);
         }
     }
+    free(may_be_pinned);
 }
 
 static void expect_results_like(struct session *session, size_t size) {
@@ -194,7 +204,7 @@ static enum admission execute(struct reply *reply, size_t index, enum operation_
     const struct engine *engine = &reply->clients->engine;
     struct session *session = (struct session *)reply->queue;
     struct part *part = &reply->parts[index];
-    uint32_t *gets = &session->gets[part->key_hash % GET_BUCKETS];
+    uint16_t *gets = &session->gets[part->key_hash % GET_BUCKETS];
     const bool is_get = operation == GET && reply->kind == VALUE;
     *part = (struct part){.submission = {.kind = operation, .done = part_completed},
                           .reply = reply,
@@ -248,17 +258,24 @@ static bool repeat(struct session *session, struct reply *get) {
     return false;
 }
 
+static struct reply *next_dropped(struct reply *reply) {
+    while (reply != NULL && reply->state == WANTED) {
+        reply = reply->next;
+    }
+    return reply;
+}
+
 /* Returns true once no read remains to be repeated. They start in order. */
 static bool repeat_dropped(struct session *session) {
+    struct reply *get = next_dropped(session->replies.first);
     /* The engine may drop a result again before it returns, so one pass is the limit. */
-    for (size_t left = session->dropped; left > 0; left--) {
-        struct reply *get = session->replies.first;
-        while (get != NULL && get->state == WANTED) {
-            get = get->next;
-        }
-        if (get == NULL || get->state == STALE || !repeat(session, get)) {
+    for (size_t left = session->dropped; left > 0 && get != NULL && get->state != STALE; left--) {
+        struct reply *next = next_dropped(get->next);
+        const size_t dropped = session->dropped;
+        if (!repeat(session, get)) {
             break;
         }
+        get = session->dropped < dropped ? next : next_dropped(session->replies.first);
     }
     return session->dropped == 0;
 }
@@ -486,5 +503,6 @@ void operations_close(struct session *session) {
     buffer_free(&session->argument);
     buffer_free(&session->job.saved_keys);
     read_ahead_end(session);
+    window_close(session);
     replies_free(&session->replies);
 }

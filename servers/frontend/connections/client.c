@@ -1,10 +1,10 @@
 /* client.c - client sockets: reads pipelined commands and sends replies, with backpressure.
  *
- * A client is not read while it has 256 commands pending, 1 MiB of replies unsent, or 32 MiB of
- * writes and replies in flight, or while the replica has no capacity for its next command. That
- * wait counts toward KV_TIMEOUT_MS. With KV_DELAY_MS_MAX, it may have 4,096 commands pending, and
- * those that have waited longer than that in the socket are rejected. The time that it takes to
- * receive a command above 512 KiB does not count.
+ * A client is not read while its window is full (window.h), or it has 1 MiB of replies unsent or
+ * 32 MiB of writes and replies in flight, or the replica has no capacity for its next command. That
+ * wait counts toward KV_TIMEOUT_MS. With KV_DELAY_MS_MAX, it may always have 4,096 commands
+ * pending, and those that have waited longer than that in the socket are rejected. The time that it
+ * takes to receive a command above 512 KiB does not count.
  *
  * While any client waits for memory, kv disconnects stalled clients, heaviest first. A client has
  * stalled if, for 2 s, it has sent nothing in the middle of a command or a MULTI block, or its TCP
@@ -22,6 +22,7 @@
 #include "base/min_max.h"
 #include "servers/frontend/access/credentials.h"
 #include "servers/frontend/commands/statistics.h"
+#include "servers/frontend/commands/window.h"
 #include "servers/frontend/routing/routing.h"
 #include "servers/frontend/scripting/budget.h"
 
@@ -290,7 +291,9 @@ static bool serve(struct client *client) {
     const struct replies *replies = &session->replies;
     size_t received = 0, sent = 0;
     update_input_age(client);
+    window_begin_turn(session);
     const bool can_read = serve_input(client, &received);
+    window_end_turn(session);
     const bool was_blocked = session->dropped > 0 || !operations_have_capacity(session);
     const bool can_send = client_send(client, &sent);
     const bool is_pending = replies->count > 0, has_output = buffer_size(&replies->out) > 0;

@@ -326,6 +326,7 @@ void replies_flush(struct replies *replies) {
         }
         replies->first = reply->next;
         replies->count--;
+        replies->flushed++;
         replies->held -= reply->counted;
         replies->rejections = reply->rejections;
         reply_free(reply);

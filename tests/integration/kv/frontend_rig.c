@@ -114,6 +114,12 @@ static void poll_engine(void) {
     mock.pending = kept;
 }
 
+void rig_complete_all(void) {
+    while (mock.pending > 0) {
+        poll_engine();
+    }
+}
+
 /* --- The clients --- */
 struct peer *peer_open(void) {
     struct peer *peer = &peers[peers_count++];

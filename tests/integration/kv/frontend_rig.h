@@ -47,7 +47,8 @@ extern struct clients clients;
 void rig_open(uint32_t delay_ms_max);
 uint32_t rig_random(uint32_t below);
 void rig_advance_clock(uint64_t ms);
-void rig_step(void); /* one iteration of every event loop; checks the replies that arrive */
+void rig_complete_all(void); /* the pending operations, none of which may hang */
+void rig_step(void);         /* one iteration of every event loop; checks the replies that arrive */
 #define RIG_UNTIL(condition)                                                                       \
     for (const time_t began = time(NULL); !(condition); rig_step()) {                              \
         if (time(NULL) > began + 120) {                                                            \

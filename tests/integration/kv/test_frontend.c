@@ -55,6 +55,47 @@ Test(frontend, small_results_open_the_window) {
     cr_assert_eq(mock.executed, 1100);
 }
 
+/* Lets each peer's pipeline fill, and answers them after this long. Returns their total depth. */
+static size_t round_trip(struct peer **peers, size_t count, uint64_t latency_ms) {
+    enum { BACKLOG = 2000 };
+    mock.hangs[1] = true;
+    for (size_t i = 0; i < count; i++) {
+        while (peers[i]->sent - peers[i]->received < BACKLOG) {
+            peer_send(peers[i], "+OK", "set 1 8:1");
+        }
+    }
+    RIG_UNTIL(clients.window.users == count);
+    step(20);
+    const size_t depth = mock.pending;
+    rig_advance_clock(latency_ms);
+    mock.hangs[1] = false;
+    rig_complete_all();
+    mock.hangs[1] = true;
+    step(20);
+    return depth;
+}
+
+Test(frontend, a_pipeline_deepens_only_while_its_latency_stays_the_same) {
+    struct peer *peer = peer_open();
+    cr_assert_eq(round_trip(&peer, 1, 1), 256);
+    cr_assert_eq(round_trip(&peer, 1, 80), 256, "a fast network needs no more");
+    cr_assert_eq(round_trip(&peer, 1, 80), 384);
+    cr_assert_eq(round_trip(&peer, 1, 120), 576);
+    cr_assert_eq(round_trip(&peer, 1, 400), 576);
+    cr_assert_eq(round_trip(&peer, 1, 400), 256);
+    cr_assert_eq(round_trip(&peer, 1, 400), 384, "the network itself has become slower");
+}
+
+Test(frontend, deep_pipelines_share_the_window_equally) {
+    struct peer *peers[] = {peer_open(), peer_open()};
+    for (int i = 0; i < 3; i++) {
+        (void)round_trip(peers, 1, 80);
+    }
+    (void)round_trip(peers, 2, 120);
+    cr_assert_eq(round_trip(peers, 2, 120), 864);
+    cr_assert_eq(LIST_FIRST(&clients.all)->session.replies.count, 864 / 2);
+}
+
 /* Starts GETs of key 1 while the results are still small, and lets them complete. */
 static void surprise(struct peer *peer, size_t operations) {
     peer->is_paused = mock.hangs[1] = true;

@@ -1,0 +1,51 @@
+/* window.c - see window.h. A sample is the time in which a full pipeline is answered. */
+#include "servers/frontend/commands/window.h"
+
+#include "base/min_max.h"
+
+enum {
+    COMMAND_BYTES = 2048, /* allowed for the bookkeeping of a command, on all of its owners */
+    /* At this rate a worker is limited by its CPU, which a deeper pipeline would not help. */
+    COMMANDS_PER_MS = 128,
+    LATENCY_PERCENT = 150 /* of the base, at which the window stops growing */
+};
+
+static void take_sample(struct window *window, const struct window_sample *sample,
+                        uint64_t latency_ms) {
+    /* If the network gets slower, the window shrinks to its minimum, and finds the new base. */
+    window->base_ms = sample->is_minimal ? latency_ms : min_of(window->base_ms, latency_ms);
+    const size_t wanted = sample->commands * window->base_ms * LATENCY_PERCENT / (100 * latency_ms);
+    const size_t most = min_of(window->base_ms * COMMANDS_PER_MS, WINDOW_BYTES / COMMAND_BYTES);
+    window->commands = min_of(wanted, most);
+}
+
+void window_begin_turn(struct session *session) {
+    struct window_sample *sample = &session->window.sample;
+    struct clients *clients = session->clients;
+    if (sample->commands > 0 && session->replies.flushed >= sample->last_reply) {
+        take_sample(&clients->window, sample, max_of(clients->now_ms - sample->began_ms, 1));
+        sample->commands = 0;
+    }
+}
+
+static void set_user(struct session *session, bool is_user) {
+    session->clients->window.users += (size_t)is_user - (size_t)session->window.is_user;
+    session->window.is_user = is_user;
+}
+
+void window_end_turn(struct session *session) {
+    const struct window *window = &session->clients->window;
+    const struct replies *replies = &session->replies;
+    set_user(session, replies->count >= WINDOW_MIN);
+    if (session->window.sample.commands == 0 && window_is_full(session)) {
+        session->window.sample =
+            (struct window_sample){.commands = max_of(window->commands, window->users * WINDOW_MIN),
+                                   .is_minimal = replies->count == WINDOW_MIN,
+                                   .last_reply = replies->flushed + replies->count,
+                                   .began_ms = session->clients->now_ms};
+    }
+}
+
+void window_close(struct session *session) {
+    set_user(session, false);
+}
