@@ -108,6 +108,11 @@ HENGE_PUBLIC void henge_update_reply(struct henge_update *update, const void *re
  * fails with HENGE_INVALID. [non-blocking] */
 HENGE_PUBLIC void henge_update_reject(struct henge_update *update);
 
+/* Likewise cancels the effects, but the function is called again a few milliseconds later, unless
+ * the operation has timed out. Later operations on the key wait for it, and other keys do not. Use
+ * it to spread slow updates over several polls. [non-blocking] */
+HENGE_PUBLIC void henge_update_postpone(struct henge_update *update);
+
 /* Sets the key's expiry time, or clears it with 0. Without this call the key keeps the one that it
  * has, also after henge_update_set. A time that has passed deletes the key, and an absent key is
  * unaffected. See henge_terms for what the cluster needs. [non-blocking] */

@@ -58,7 +58,7 @@ add_library(server_frontend OBJECT
     protocol/replies.c protocol/resp.c
     routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
     salvage/export.c salvage/ranking.c
-    scripting/budget.c scripting/script.c scripting/sha.c
+    scripting/budget.c scripting/script.c scripting/sha.c scripting/shares.c
     support/allocator.c support/buffer.c support/clock.c support/file_image.c support/log.c
     support/remedy.c support/sizes.c
     updates/block.c updates/changes.c updates/draft.c updates/key_commands.c updates/plans.c

@@ -275,6 +275,7 @@ struct reply {
     enum { WANTED = 0, STALE /* in flight, but its result will be dropped */, DROPPED } state;
     size_t value_size;    /* of the dropped result */
     uint64_t deadline_ms; /* of its wait for memory */
+    uint64_t started_ms;
     enum reply_kind kind;
     enum outcome outcome; /* the last error */
     bool writes, is_in_doubt;
@@ -407,6 +408,8 @@ struct session {
     } read_ahead;
     struct window_share { /* see window.h */
         bool is_user;
+        size_t blocks, blocks_max; /* in flight */
+        uint64_t block_base_ms;    /* the lowest latency of one */
         struct window_sample {
             size_t commands; /* the worker's window; 0: no sample is being taken */
             bool is_minimal;

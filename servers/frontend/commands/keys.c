@@ -1,6 +1,7 @@
 /* keys.c - see keys.h. */
 #include "servers/frontend/commands/keys.h"
 
+#include "servers/frontend/commands/task.h"
 #include "servers/frontend/updates/block.h"
 #include "servers/frontend/updates/strings.h"
 
@@ -24,12 +25,12 @@ static bool begin_block(struct session *session, const struct slice *key, unsign
         session_reply(session, OUT_OF_MEMORY);
         return false;
     }
-    block_write_header(&session->argument,
-                       flags | (session->replies.is_resp3 ? BLOCK_IS_RESP3 : 0));
+    block_write_header(&session->argument, flags | (session->replies.is_resp3 ? BLOCK_IS_RESP3 : 0),
+                       session->id);
     return true;
 }
 
-static void start_without_key(struct session *session) {
+static void run_without_key(struct session *session) {
     static const struct slice empty_key = {"", 0};
     const struct slice block = contents_of(&session->argument);
     const struct engine *engine = &session->clients->engine;
@@ -41,6 +42,39 @@ static void start_without_key(struct session *session) {
         operations_start_block(session, BLOCK, &empty_key, block, false, 0);
     }
     buffer_free(&reply);
+}
+
+struct postponed_block {
+    struct task task; /* must be first */
+    struct buffer encoded;
+};
+
+static bool step_postponed(struct task *task, struct session *session) {
+    struct postponed_block *block = (struct postponed_block *)task;
+    if (!block_may_run(contents_of(&block->encoded))) {
+        session->wait = (struct wait){FOR_ENGINE, task->clients->now_ms};
+        return false;
+    }
+    session->argument = block->encoded;
+    block->encoded = (struct buffer){0};
+    run_without_key(session);
+    return true;
+}
+
+static void release_postponed(struct task *task) {
+    buffer_free(&((struct postponed_block *)task)->encoded);
+}
+
+static void start_without_key(struct session *session) {
+    static const struct task_kind kind = {.step = step_postponed, .release = release_postponed};
+    if (block_may_run(contents_of(&session->argument))) {
+        run_without_key(session);
+        return;
+    }
+    struct postponed_block *block = allocate(sizeof(*block));
+    block->encoded = session->argument;
+    session->argument = (struct buffer){0};
+    task_begin(session, &block->task, &kind);
 }
 
 static void start_block(struct session *session, enum operation_kind operation,

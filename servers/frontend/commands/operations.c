@@ -179,6 +179,9 @@ static void part_completed(struct submission *submission, const struct result *r
     session->replies.in_flight -= part->charge;
     reply->charge -= part->charge;
     transactions_note_result(session, part->key_hash, result);
+    if (reply->kind == ENCODED) {
+        window_block_completed(session, reply->started_ms);
+    }
     if (reply->kind == VALUES) {
         element_completed(session, part, result);
     } else if (reply->kind == PAGE) {
@@ -325,10 +328,17 @@ static bool would_overtake(const struct session *session) {
     return session->job.operation == SCAN && !replies_are_complete(&session->replies);
 }
 
+/* With delay_ms_max, the engine rejects the blocks that would wait too long. */
+static bool has_too_many_blocks(const struct session *session) {
+    return session->job.kind == ENCODED && session->clients->limits.delay_ms_max == 0 &&
+           !window_admits_block(session);
+}
+
 static void add_reply(struct session *session) {
     struct command_job *job = &session->job;
     job->reply = replies_add(&session->replies, job->kind, job->count, job->keys[0]);
     job->reply->clients = session->clients;
+    job->reply->started_ms = session->clients->now_ms;
     job->reply->writes = job->writes;
     for (size_t i = 0; i < job->count; i++) {
         const struct slice key = job->keys[i * key_step(job)];
@@ -376,6 +386,9 @@ static enum admission start_part(struct session *session) {
     if (admission != STARTED && is_first) {
         replies_retract(&session->replies, previous);
     }
+    if (admission == STARTED && job->kind == ENCODED) {
+        window_block_started(session);
+    }
     job->started += admission == STARTED;
     return admission;
 }
@@ -387,7 +400,8 @@ static void continue_job(struct session *session) {
         reject_job(session);
         return;
     }
-    if (job->started == 0 && (would_overtake(session) || would_pin(session))) {
+    if (job->started == 0 &&
+        (would_overtake(session) || would_pin(session) || has_too_many_blocks(session))) {
         return;
     }
     if (job->deadline_ms == 0) {
@@ -480,6 +494,7 @@ bool operations_resume(struct session *session) {
 /* --- The connection --- */
 void operations_open(struct session *session) {
     session->expected_bytes = FIRST_RESULT_BYTES;
+    window_open(session);
 }
 
 void operations_cancel(struct session *session) {

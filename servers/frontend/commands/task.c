@@ -74,7 +74,7 @@ bool task_continue(struct session *session) {
         return false;
     }
     if (task->kind->step(task, session)) {
-        session->task = NULL;
+        session->task = session->task != task ? session->task : NULL; /* it may have a successor */
         task_free(task);
     }
     return true;

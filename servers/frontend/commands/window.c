@@ -2,6 +2,7 @@
 #include "servers/frontend/commands/window.h"
 
 #include "base/min_max.h"
+#include "servers/frontend/support/clock.h"
 
 enum {
     COMMAND_BYTES = 2048, /* allowed for the bookkeeping of a command, on all of its owners */
@@ -10,6 +11,34 @@ enum {
     LATENCY_PERCENT = 150 /* of the base, at which the window stops growing */
 };
 
+enum { FIRST_BLOCKS_MAX = 16, PROMPT_DIVISOR = 16 /* of the timeout */ };
+
+/* --- Scripts and blocks --- */
+void window_open(struct session *session) {
+    session->window.blocks_max = FIRST_BLOCKS_MAX;
+    session->window.block_base_ms = UINT64_MAX;
+}
+
+void window_block_started(struct session *session) {
+    session->window.blocks++;
+}
+
+void window_block_completed(struct session *session, uint64_t started_ms) {
+    const struct clients *clients = session->clients;
+    struct window_share *own = &session->window;
+    const uint64_t latency_ms = now_ns() / 1000000 - started_ms;
+    /* Only the wait counts, and not the time that every block spends on the network. */
+    own->block_base_ms = min_of(own->block_base_ms, latency_ms);
+    if (latency_ms - own->block_base_ms > clients->limits.timeout_ms / PROMPT_DIVISOR) {
+        own->blocks_max -= own->blocks_max > 1;
+    } else if (own->blocks_max < WINDOW_MIN && 2 * session->replies.count >= own->blocks_max) {
+        own->blocks_max++;
+    }
+    own->blocks--;
+    session->replies.completed(&session->replies); /* the next one may be waiting */
+}
+
+/* --- All commands --- */
 static void take_sample(struct window *window, const struct window_sample *sample,
                         uint64_t latency_ms) {
     /* If the network gets slower, the window shrinks to its minimum, and finds the new base. */

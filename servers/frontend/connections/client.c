@@ -24,7 +24,7 @@
 #include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/commands/window.h"
 #include "servers/frontend/routing/routing.h"
-#include "servers/frontend/scripting/budget.h"
+#include "servers/frontend/scripting/shares.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -439,7 +439,7 @@ static void serve_queue(struct ready_queue *queue, uint64_t start_ms, uint64_t l
 
 static void take_turns(struct clients *clients, uint64_t limit_ms) {
     clients->now_ms = monotonic_ms();
-    budget_begin_iteration();
+    shares_begin_iteration();
     clients->is_out_of_memory = !buffers_restore_reserve();
     if (clients->routing != NULL) {
         routing_turn(clients->routing, clients->now_ms);

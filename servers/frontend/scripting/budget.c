@@ -9,23 +9,13 @@
 
 #include <stddef.h>
 
-enum {
-    INTERVAL_NS = 25 * 1000,
-    SHORT_NS = 2 * INTERVAL_NS,
-    READING_AGE_NS_MAX = 1000 * 1000,
-    EACH_NS_MAX = 25 * 1000 * 1000,
-    ITERATION_NS_MAX = 2 * EACH_NS_MAX
-};
+enum { INTERVAL_NS = 25 * 1000, READING_AGE_NS_MAX = 1000 * 1000, EACH_NS_MAX = 25 * 1000 * 1000 };
 
 static _Thread_local struct {
     uint64_t cpu_ns, read_ns; /* the last reading, and when it was taken */
     uint64_t charged_ns;      /* up to when the script has been charged */
-    uint64_t used_ns, iteration_ns;
+    uint64_t used_ns;
 } budget;
-
-void budget_begin_iteration(void) {
-    budget.iteration_ns = 0;
-}
 
 void budget_begin(void) {
     budget.charged_ns = now_ns();
@@ -36,22 +26,27 @@ void budget_begin(void) {
     }
 }
 
-const char *budget_check(void) {
+/* Returns the time that the script has used. */
+static uint64_t charge(void) {
     const uint64_t now = now_ns(), real_ns = now - budget.charged_ns;
     if (real_ns < INTERVAL_NS) {
-        return NULL;
+        return budget.used_ns + real_ns;
     }
     const uint64_t cpu_ns = thread_cpu_ns();
     const uint64_t spent_ns = cpu_ns - budget.cpu_ns < real_ns ? cpu_ns - budget.cpu_ns : real_ns;
     budget.cpu_ns = cpu_ns;
     budget.read_ns = budget.charged_ns = now;
     budget.used_ns += spent_ns;
-    budget.iteration_ns += spent_ns;
-    if (budget.used_ns > EACH_NS_MAX) {
+    return budget.used_ns;
+}
+
+uint64_t budget_end(void) {
+    return charge();
+}
+
+const char *budget_check(void) {
+    if (charge() > EACH_NS_MAX) {
         return "-ERR the script or block exceeded its limit of 25 ms of CPU time; nothing was changed";
-    }
-    if (budget.used_ns > SHORT_NS && budget.iteration_ns - budget.used_ns > ITERATION_NS_MAX) {
-        return "-OVERLOADED the server is busy with other long scripts; nothing was changed";
     }
     return NULL;
 }

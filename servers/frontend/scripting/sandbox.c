@@ -5,7 +5,8 @@
  * interpreter may have a large one, the time is checked before every instruction.
  *
  * Creating an interpreter costs as much as dozens of short scripts, so it is reused. It is
- * discarded once it has grown, which also bounds its cache of compiled scripts. */
+ * replaced once it has grown, which also bounds its cache of compiled scripts. That happens at the
+ * end of the script that has caused it, so the next one is not charged. */
 #include "servers/frontend/scripting/sandbox.h"
 
 #include "servers/frontend/frontend.h"
@@ -24,6 +25,7 @@ enum {
 
 static _Thread_local struct sandbox {
     lua_State *lua;
+    lua_CFunction prepare;
     size_t bytes;
     bool is_running; /* between sandbox_enter and sandbox_leave */
     bool is_worn;    /* it has had a large object, or an allocation has failed */
@@ -94,14 +96,24 @@ static void *reallocate(void *context, void *memory, size_t old_size, size_t siz
     return resized != NULL ? resized : memory; /* Lua relies on being able to shrink an object */
 }
 
+/* Leaves no interpreter if there is no memory. */
+static void create_interpreter(void) {
+    sandbox.failure = NULL;
+    sandbox.lua = lua_newstate(reallocate, &sandbox);
+    if (sandbox.lua != NULL && lua_cpcall(sandbox.lua, sandbox.prepare, NULL) != 0) {
+        lua_close(sandbox.lua);
+        sandbox.lua = NULL;
+    }
+}
+
 lua_State *sandbox_enter(lua_CFunction prepare) {
+    sandbox.prepare = prepare;
     if (sandbox.lua == NULL) {
-        sandbox.lua = lua_newstate(reallocate, &sandbox);
-        if (sandbox.lua == NULL || lua_cpcall(sandbox.lua, prepare, NULL) != 0) {
-            sandbox.is_worn = true;
-            sandbox_note_failure(OUT_OF_MEMORY);
-            return NULL;
-        }
+        create_interpreter();
+    }
+    if (sandbox.lua == NULL) {
+        sandbox_note_failure(OUT_OF_MEMORY);
+        return NULL;
     }
     sandbox.is_running = true;
     lua_sethook(sandbox.lua, count_hook, LUA_MASKCOUNT, INSTRUCTIONS_PER_CHECK);
@@ -113,7 +125,7 @@ const char *sandbox_leave(void) {
     sandbox.is_running = false;
     if (sandbox.lua != NULL && (sandbox.is_worn || sandbox.bytes > KEPT_BYTES_MAX)) {
         lua_close(sandbox.lua);
-        sandbox.lua = NULL;
+        create_interpreter();
     } else if (sandbox.lua != NULL) {
         lua_settop(sandbox.lua, 0);
     }

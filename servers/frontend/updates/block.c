@@ -4,6 +4,7 @@
 
 #include "servers/frontend/scripting/budget.h"
 #include "servers/frontend/scripting/script.h"
+#include "servers/frontend/scripting/shares.h"
 #include "servers/frontend/support/clock.h"
 #include "servers/frontend/updates/key_commands.h"
 
@@ -24,12 +25,25 @@ struct block {
 /* The block is malformed, or uses something that a later release has added. */
 static const char not_understood[] = "-ERR this member cannot run the block; nothing was changed";
 
-void block_write_header(struct buffer *out, unsigned flags) {
-    static _Thread_local uint32_t seed;
+void block_write_header(struct buffer *out, unsigned flags, size_t client_id) {
+    static _Thread_local uint32_t seed, first_tag;
+    if (seed == 0) {
+        seed = (uint32_t)wall_ns();
+        first_tag = seed >> 16; /* all threads have the same IDs for their clients */
+    }
     /* A linear congruential generator, so that each block gets another seed. */
-    seed = seed != 0 ? seed * 1664525 + 1013904223 : (uint32_t)wall_ns();
+    seed = seed * 1664525 + 1013904223;
     buffer_append(out, &(uint8_t){(uint8_t)flags}, 1);
-    buffer_append(out, &(uint32_t){htole32(seed)}, sizeof(seed));
+    buffer_append(out, &(uint32_t){htole32(seed)}, sizeof(seed) - 1);
+    buffer_append(out, &(uint8_t){(uint8_t)(first_tag + client_id)}, 1);
+}
+
+static uint8_t tag_of(struct slice encoded) {
+    return encoded.size >= BLOCK_HEADER_BYTES ? (uint8_t)encoded.bytes[BLOCK_HEADER_BYTES - 1] : 0;
+}
+
+bool block_may_run(struct slice encoded) {
+    return shares_admit(tag_of(encoded));
 }
 
 /* --- Commands on the key --- */
@@ -294,6 +308,7 @@ static const char *run(struct block *block, struct slice encoded, struct buffer 
         block,
         (struct slice){encoded.bytes + BLOCK_HEADER_BYTES, encoded.size - BLOCK_HEADER_BYTES},
         &count, out);
+    shares_charge(tag_of(encoded), budget_end());
     out->begin = RESP_FRAME_MAX;
     if (failure == NULL && (flags & BLOCK_IS_ARRAY) != 0) {
         char header[RESP_FRAME_MAX];
@@ -306,10 +321,14 @@ static const char *run(struct block *block, struct slice encoded, struct buffer 
 
 enum update_code block_update(struct henge_update *update) {
     static _Thread_local struct buffer reply;
+    const struct slice encoded = {update->argument, update->argument_bytes};
+    if (!block_may_run(encoded)) {
+        henge_update_postpone(update);
+        return CODE_OK;
+    }
     struct draft draft;
     draft_open(&draft, update);
-    const char *failure = run(&(struct block){.draft = &draft},
-                              (struct slice){update->argument, update->argument_bytes}, &reply);
+    const char *failure = run(&(struct block){.draft = &draft}, encoded, &reply);
     if (failure == NULL) {
         draft_commit(&draft);
     } else {

@@ -5,7 +5,8 @@
  * primary needs no state that a failover could lose. The argument of the update is
  *
  *     byte 0     BLOCK_* flags
- *     bytes 1-4  the seed of math.random, in little-endian order
+ *     bytes 1-4  the seed of math.random, in little-endian order; byte 4 is also the client's
+ *                tag (shares.h)
  *     the rest   the commands, each as an array of RESP
  *
  * and its reply is the one for the client. A command may fail without affecting the others, as in
@@ -24,7 +25,8 @@ enum {
     BLOCK_FLAGS_END = 8
 };
 
-void block_write_header(struct buffer *out, unsigned flags);
+void block_write_header(struct buffer *out, unsigned flags, size_t client_id);
+bool block_may_run(struct slice encoded); /* otherwise it has to wait for a later loop iteration */
 static inline bool block_only_reads(const void *block) {
     return (*(const uint8_t *)block & BLOCK_ONLY_READS) != 0;
 }

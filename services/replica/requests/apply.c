@@ -27,8 +27,9 @@ struct application {
     struct henge_shard *shard;
     const struct key_queue *queue;
     struct value value;
-    bool has_time;   /* it has been read, which happens on first use */
-    bool lacks_time; /* a result depends on it while it is unknown, so the batch is repeated */
+    bool has_time;     /* it has been read, which happens on first use */
+    bool lacks_time;   /* a result depends on it while it is unknown, so the batch is repeated */
+    bool is_postponed; /* by the update function's last call */
     struct judged_time time;
 };
 
@@ -191,6 +192,10 @@ void henge_update_reject(struct henge_update *update) {
     ((struct update_call *)update)->is_rejected = true;
 }
 
+void henge_update_postpone(struct henge_update *update) {
+    ((struct update_call *)update)->is_postponed = true;
+}
+
 void henge_update_expire(struct henge_update *update, uint64_t expires_ms) {
     struct update_call *call = (struct update_call *)update;
     call->sets_expiry = true;
@@ -266,6 +271,10 @@ static enum henge_status run_update(struct application *batch, struct operation 
     operation->result.value_bytes = operation->reply.size;
     if (update.call.is_rejected) {
         return HENGE_INVALID;
+    }
+    if (update.call.is_postponed) {
+        batch->is_postponed = true;
+        return HENGE_BUSY;
     }
     return update.status != HENGE_OK ? update.status : apply_effect(&update);
 }
@@ -360,6 +369,15 @@ static void shorten_batch(struct key_queue *queue, struct operation *last) {
     queue->batch_last = last;
 }
 
+/* This wait is no outage, so the key's reviews must not become rarer. */
+static enum effect retry_soon(struct henge_shard *shard, struct key_queue *queue) {
+    queue->since_ns = shard->now_ns;
+    if (queue->review_tick != 0) { /* otherwise it is due already */
+        queue_review_at(shard, queue, 0);
+    }
+    return EFFECT_RETRY;
+}
+
 SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_queue *queue,
                                        struct value *value_out) {
     struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
@@ -368,6 +386,7 @@ SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_que
         batch.value = (struct value){0};
     }
     const void *returned = NULL;
+    struct operation *previous = NULL;
     const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
     size_t results_bytes = 0, arguments_bytes = 0, shown_bytes = 0;
     bool changes = false, has_existed = batch.value.bytes != NULL;
@@ -381,6 +400,14 @@ SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_que
         if (status == HENGE_NO_MEMORY || batch.lacks_time) {
             return EFFECT_RETRY;
         }
+        if (batch.is_postponed && previous == NULL) {
+            return retry_soon(shard, queue);
+        }
+        if (batch.is_postponed) {
+            shorten_batch(queue, previous);
+            break;
+        }
+        previous = operation;
         if (status != HENGE_OK) {
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
         }

@@ -27,7 +27,7 @@ struct update_call {
     struct henge_key_info (*info)(struct update_call *call);
     bool (*has_passed)(struct update_call *call, uint64_t expires_ms);
     struct henge_record_version (*next_version)(struct update_call *call);
-    bool is_rejected;
+    bool is_rejected, is_postponed;
     bool sets_expiry; /* henge_update_expire sets these */
     uint64_t expires_ms;
 };

@@ -5,6 +5,7 @@ The scenario without_lua takes a server that was built without Lua as a further 
 differential.py compares many more of their replies with Valkey's."""
 import hashlib
 import os
+import signal
 import sys
 import tempfile
 import threading
@@ -18,6 +19,7 @@ from harness.runaway_scripts import RUNAWAY_SCRIPTS  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
 WRITE = "redis.call('set', KEYS[1], 'changed', 'ex', 1000) "
+TIME = "local time = redis.call('time') return time[1] * 1e6 + time[2]"
 INCREMENT = """local count = (redis.call('get', KEYS[1]) or 0) + 1
 redis.call('set', KEYS[1], count) return count"""
 
@@ -134,6 +136,16 @@ def contention(cluster):
     assert sorted(seen) == list(range(1, len(threads) * 120 + 1))
 
 
+def slow_pipeline(client):
+    """Scripts that are postponed run once, and other commands on their key do not overtake them."""
+    slow = "for i = 1, 10^5 do end "
+    keys = [f"slow{number}" for number in range(3)]
+    assert client.pipeline([command for key in keys for _ in range(40) for command in (
+        ("eval", slow + INCREMENT, 1, key), ("incr", key))]) == list(range(1, 81)) * len(keys)
+    assert client.pipeline([("eval", slow + "return 1", 0)] * 100) == [1] * 100
+    client("del", *keys)
+
+
 def pipelined_blocks(client):
     """Commands that take several steps keep their place in the order."""
     replies = block(client, "MSET a 1 b 2", "FLUSHALL", ["eval", INCREMENT, 1, "a"], "KEYS *",
@@ -186,6 +198,7 @@ def commands(program, directory):
             strings(member.ask)
             one_key(member.ask)
             read_only(member.ask)
+            slow_pipeline(member.ask)
         for member in cluster.members[1:]:
             watch(member.ask, cluster.members[0].ask)
         contention(cluster)
@@ -257,6 +270,19 @@ def large_value(member):
     client("del", "bits")
 
 
+def fairness(member):
+    """Each endless script runs up to its own limit, and another client does not wait for them."""
+    endless = [encode(["eval", "while true do end", 1, number]) for number in range(10)]
+    with member.client() as heavy, member.client() as light:
+        assert heavy("ping") == light("ping")
+        member.signal(signal.SIGSTOP)  # so that all of them arrive together
+        heavy.socket.sendall(b"".join(endless) + endless[0] + encode(["eval", TIME, 1, 0]))
+        light.socket.sendall(encode(["eval", TIME, 1, "light"]))
+        member.signal(signal.SIGCONT)
+        assert all("25 ms" in heavy.reply() for _ in range(len(endless) + 1))
+        assert light.reply() < heavy.reply()
+
+
 def sandbox(program, directory):
     cluster = KvCluster(program, directory, 1, TOPOLOGY_REPLICAS=1)
     member = cluster.members[0]
@@ -266,10 +292,7 @@ def sandbox(program, directory):
         isolation(client)
         for source in RUNAWAY_SCRIPTS.values():
             refused(client, within_cpu(client, 1, [("eval", WRITE + source, 1, "k")])[0], "limit")
-        # One after another, these would take over 6 s.
-        replies = within_cpu(client, 3, [("eval", WRITE + "while true do end", 1, "k")] * 249
-                             + [("strlen", "k")])
-        refused(client, next(reply for reply in replies if "OVERLOADED" in reply), "long scripts")
+        fairness(member)
         long_patterns(client)
         large_value(member)
         assert client("eval", "local before = redis.call('time') for i = 1, 10^5 do end "

@@ -48,7 +48,7 @@ static const char key[] = "key";
 static uint32_t primary, other, updates, in_flight, results_count;
 static struct henge_result results[RESULTS_MAX];
 static char values[RESULTS_MAX][TEXT_BYTES];
-static bool is_disk_full;
+static bool is_disk_full, postpones;
 bool runs_0_2;
 static struct {
     uint32_t count, kind;
@@ -98,6 +98,9 @@ static uint32_t update(void *context, struct henge_update *input) {
     updates++;
     henge_update_set(input, "updated", strlen("updated"));
     henge_update_reply(input, input->argument, input->argument_bytes);
+    if (postpones) {
+        henge_update_postpone(input);
+    }
     return input->command;
 }
 
@@ -256,4 +259,31 @@ Test(operations, a_new_kind_is_not_sent_to_release_0_2) {
     await_results();
     cr_expect(results[0].outcome == HENGE_NOT_EXECUTED && results[0].status == HENGE_UNSUPPORTED);
     cr_expect_eq(forwarded.count, 0);
+}
+
+Test(operations, a_postponed_update_keeps_its_place) {
+    form_cluster();
+    for (uint32_t member = 0; member < 3; member++) {
+        postpones = true;
+        submit(member, HENGE_OP_PUT, "first");
+        submit(member, HENGE_OP_UPDATE, "arg");
+        submit(member, HENGE_OP_GET, "");
+        replicas_run(TIMEOUT_MS / 2);
+        cr_assert_eq(in_flight, 2);
+        postpones = false;
+        replicas_run(20);
+        cr_assert_eq(in_flight, 0);
+        await_results();
+        cr_expect(results[1].outcome == HENGE_DONE && is_text(results[2].value, "updated"));
+    }
+}
+
+Test(operations, an_update_that_is_always_postponed_times_out_without_effect) {
+    form_cluster();
+    postpones = true;
+    for (uint32_t member = 0; member < 3; member++) {
+        const struct henge_result result = execute(member, HENGE_OP_UPDATE, "arg");
+        cr_expect(result.outcome == HENGE_NOT_EXECUTED && result.status == HENGE_TIMEOUT);
+        cr_expect(is_text(execute(member, HENGE_OP_GET, "").value, "old"));
+    }
 }
