@@ -69,10 +69,12 @@ static struct replica_health health_of(struct henge_replica *replica,
                                     .lacks_topology = !has_gossip_mode &&
                                                       counter_get(env->gossip.topology_epoch) == 0};
     uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
+    uint64_t failed = 0;
     bool is_overdue = false;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
         pages += counter_get(&shard->pages_done);
+        failed += counter_get(&shard->operations_failed);
         health.is_repair_incomplete |= scrub_is_failing(shard);
         is_overdue |= now_ns < counter_get(&shard->overdue_ns) + RECENT_NS;
     }
@@ -85,8 +87,7 @@ static struct replica_health health_of(struct henge_replica *replica,
     health.garbage_lag_ms = stats->garbage_lag_ms;
     health.has_in_doubt =
         has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns);
-    health.has_not_executed =
-        has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, recent_ns);
+    health.has_not_executed = has_changed(&monitor->not_executed, failed, now_ns, recent_ns);
     health.has_rejected =
         has_changed(&monitor->rejected, stats->operations_rejected, now_ns, RECENT_NS);
     return health;

@@ -307,6 +307,9 @@ static void report(struct henge_shard *shard, struct operation *operation,
                     : result->outcome == HENGE_IN_DOUBT ? STAT(shard, operations_in_doubt)
                                                         : STAT(shard, operations_not_executed),
                     1);
+        if (result->outcome == HENGE_NOT_EXECUTED && failure_class(result) != 0) {
+            counter_add(&shard->operations_failed, 1);
+        }
     }
     budget_release(&shard->budgets, &operation->charge);
     if (result->outcome == HENGE_DONE) {

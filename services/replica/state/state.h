@@ -318,6 +318,7 @@ struct henge_shard {
     struct list_link pulls;    /* struct pull_window */
     uint32_t stripes_running;  /* stripes.c */
     uint32_t page_bytes;       /* copy.c adapts it to the network */
+    counter operations_failed; /* not executed, for a cause other than their condition */
     counter pages_done;        /* shows that copies and purges make progress */
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */

@@ -113,6 +113,20 @@ Test(conditions, a_client_that_waits_for_each_timeout) {
     REPLICAS_AWAIT(!has(0, "operations_failing", ""));
 }
 
+Test(conditions, a_version_conflict_is_no_failure) {
+    const struct henge_operation put = {
+        .size_bytes = sizeof(put), .kind = HENGE_OP_PUT, .done = ignore};
+    const struct henge_terms terms = {.size_bytes = sizeof(terms), .is_conditional = true};
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
+    for (uint32_t i = 0; i < 100; i++) {
+        cr_assert_eq(henge_shard_submit_with(shard, &put, &terms), HENGE_OK);
+        replicas_run(250);
+        cr_assert(!has(0, "operations_failing", ""));
+    }
+    cr_expect_eq(replicas_stats(0).operations_not_executed, 99);
+}
+
 Test(conditions, a_fetch_from_sources_that_fail) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     write_for(5);
