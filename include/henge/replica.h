@@ -218,6 +218,13 @@ struct henge_replica_options {
     /* Optional. One per shard: the directory of its storage, or NULL if that is data_dir. Set it if
      * a shard may be on another disk, so that henge measures that one. The paths are copied. */
     const char *const *directories;
+
+    /* Optional. Gives the application time to send its clients elsewhere when the member stops or
+     * has drained. The member then keeps accepting operations, and forwards them once it has handed
+     * over its primaries. When the other members have had time to learn that, this is called every
+     * few milliseconds on shard 0's thread, until it returns true. The timeout of the stop begins
+     * again at that point. It is not called if the primaries cannot be handed over. */
+    bool (*may_stop)(void *context);
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
@@ -235,7 +242,7 @@ henge_replica_create(struct henge_node *node, const struct henge_replica_options
 /* Begins a graceful stop, which moves no ranges. The member finishes its operations, accepts no new
  * ones, and hands over its primaries, so that no operation on another member fails or is left in
  * doubt. Keep polling every shard until it returns HENGE_STOPPED, which takes at most timeout_ms.
- * Any thread, including a signal handler.
+ * See may_stop in the options for a more gradual stop. Any thread, including a signal handler.
  *
  * To remove the member instead, pass HENGE_RING_DRAINING to henge_node_set_ring_state. It stops by
  * itself once its ranges have moved, which needs more members than replicas. [non-blocking] */

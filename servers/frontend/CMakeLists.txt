@@ -56,7 +56,8 @@ add_library(server_frontend OBJECT
     process/loop.c process/pinning.c process/ports.c process/process.c process/service.c
     process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c
-    routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c routing/slots.c
+    routing/departure.c routing/endpoints.c routing/layout.c routing/moves.c routing/routing.c
+    routing/slots.c
     salvage/export.c salvage/ranking.c
     scripting/budget.c scripting/script.c scripting/sha.c scripting/shares.c
     support/allocator.c support/buffer.c support/clock.c support/file_image.c support/log.c

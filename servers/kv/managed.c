@@ -38,7 +38,7 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
         options.message_event = take_message;
     }
     if (cluster->store.slot_hash != NULL) {
-        routing_set_hash(&options);
+        routing_configure(&options);
     }
     cluster->failure =
         henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES);

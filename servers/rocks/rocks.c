@@ -112,7 +112,7 @@ static enum henge_status open_replica(struct member *member, const struct server
     }
     options.directories = directories;
     if (member->uses_slots) {
-        routing_set_hash(&options);
+        routing_configure(&options);
     }
     /* If no seed responds in time, the node logs that and keeps retrying. */
     enum henge_status status =

@@ -35,7 +35,7 @@ bool terms_read(const struct henge_operation *operation, const struct henge_term
                 struct henge_terms *terms_out);
 /* Any thread. Operations that were accepted before are still executed. */
 static inline bool replica_is_stopping(const struct henge_replica *replica) {
-    return counter_get(&replica->stop_timeout_ms) != 0;
+    return counter_get(&replica->stop_timeout_ms) != 0 && !replica_is_stop_held(replica);
 }
 /* Like henge_shard_submit_with, for what those functions have returned. `terms` may be NULL. */
 enum henge_status operation_start(struct henge_shard *shard,

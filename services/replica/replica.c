@@ -250,6 +250,7 @@ void henge_replica_destroy(struct henge_replica *replica) {
 
 void henge_replica_close(struct henge_replica *replica) {
     counter_set(&replica->stop_timeout_ms, 1); /* rejects whatever the callbacks submit */
+    atomic_store_explicit(&replica->is_released, true, memory_order_relaxed);
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         shard_close(replica->shards[i], HENGE_STOPPED);
     }

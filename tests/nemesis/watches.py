@@ -28,7 +28,8 @@ class Watches(Contenders):
         if isinstance(seen, Error):
             return "error"
         self.stopping.wait(dice.choices([0, 0.1, 3], [30, 15, 1])[0])  # 3 s can span a failover
-        write = dice.choice([["set", key, token], ["set", key, token, "px", "50"], ["del", key]])
+        write = dice.choices([["set", key, token], ["set", key, token, "px", "50"], ["del", key]],
+                             [4, 1, 1])[0]
         reply = connection.pipeline([["multi"], ["get", key], write, ["exec"]])[-1]
         if reply is None or isinstance(reply, Error):
             if reply is None or reply.is_definite:

@@ -250,7 +250,7 @@ static void run_command(struct session *session, const struct command *command) 
 }
 
 /* The commands of a MULTI block are forwarded instead, because a client could not resend just
- * one. */
+ * one. So are those on a watched key, because the watch would stay behind. */
 static bool redirect(struct session *session, const struct signature *signature,
                      const struct command *command) {
     if (!session->replies.is_cluster_port || session->transaction.state != NOT_IN_TRANSACTION) {
@@ -258,11 +258,14 @@ static bool redirect(struct session *session, const struct signature *signature,
     }
     if ((signature->flags & SCRIPT) != 0) {
         const struct slice *key = scripts_key(command);
-        return key != NULL && routing_redirect(session, key, 1, 1);
+        return key != NULL && !transactions_is_watching(session, *key) &&
+               routing_redirect(session, key, 1, 1);
     }
-    return is_on_keys(signature) && routing_redirect(session, &command->arguments[1],
-                                                     signature_keys_end(signature, command) - 1,
-                                                     signature_key_step(signature));
+    return first_key_of(signature) > 0 &&
+           !transactions_is_watching(session, command->arguments[1]) &&
+           routing_redirect(session, &command->arguments[1],
+                            signature_keys_end(signature, command) - 1,
+                            signature_key_step(signature));
 }
 
 /* Any web page can make a browser send an HTTP request to this port, and the lines of its body

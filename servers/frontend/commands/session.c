@@ -120,12 +120,21 @@ void session_hello(struct session *session, const struct command *command) {
     }
 }
 
+static void note_library(struct session *session, struct slice attribute, struct slice value) {
+    static const char name[] = "node-redis"; /* a framework may append its own */
+    if (resp_is_word(attribute, "lib-name")) {
+        session->drops_unlisted =
+            value.size >= strlen(name) && memcmp(value.bytes, name, strlen(name)) == 0;
+    }
+}
+
 /* Libraries try other subcommands, such as MAINT_NOTIFICATIONS, and continue after an error. */
 void session_client(struct session *session, const struct command *command) {
     const struct slice subcommand = command->arguments[1];
     struct replies *replies = &session->replies;
     if (command->count == 4 && resp_is_word(subcommand, "setinfo")) {
-        session_reply(session, "+OK"); /* only CLIENT LIST would show it */
+        note_library(session, command->arguments[2], command->arguments[3]);
+        session_reply(session, "+OK");
     } else if (command->count == 3 && resp_is_word(subcommand, "setname")) {
         session_reply(session, set_name(session, command->arguments[2]) ? "+OK" : bad_name);
     } else if (command->count == 2 && resp_is_word(subcommand, "id")) {

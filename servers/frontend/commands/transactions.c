@@ -3,6 +3,7 @@
 
 #include "servers/frontend/commands/keys.h"
 #include "servers/frontend/commands/task.h"
+#include "servers/frontend/routing/routing.h"
 #include "servers/frontend/updates/block.h"
 
 #include <henge/henge.h>
@@ -138,11 +139,21 @@ static bool step_exec(struct task *task, struct session *session) {
     return true;
 }
 
+/* A watched block would be unconditional on another connection. */
+static bool redirect(struct session *session) {
+    const struct transaction *transaction = &session->transaction;
+    return session->replies.is_cluster_port && transaction->has_key && transaction->error == NULL &&
+           transaction->watched.state == UNWATCHED &&
+           routing_redirect_block(session, key_of(transaction));
+}
+
 void transactions_exec(struct session *session, const struct command *command) {
     static const struct task_kind kind = {.step = step_exec};
     (void)command;
     if (session->transaction.state != QUEUING) {
         session_reply(session, "-ERR EXEC without MULTI");
+    } else if (redirect(session)) {
+        transactions_reset(session);
     } else if (session->transaction.watched.state == WATCHED_ABSENT) {
         /* Wait for the earlier commands, which may yet see the key. */
         task_begin(session, allocate(sizeof(struct task)), &kind);
@@ -176,6 +187,11 @@ void transactions_discard(struct session *session, const struct command *command
 }
 
 /* --- WATCH --- */
+bool transactions_is_watching(const struct session *session, struct slice key) {
+    const struct transaction *transaction = &session->transaction;
+    return transaction->watched.state != UNWATCHED && slices_are_equal(key, key_of(transaction));
+}
+
 /* A client that ignores the error must not have its block executed without the check. */
 static void refuse_watch(struct session *session, const char *error) {
     fail(&session->transaction, ABORTED("the WATCH before this block has failed"));

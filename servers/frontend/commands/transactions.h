@@ -28,6 +28,7 @@ void transactions_queue_script(struct session *session, const struct slice *key,
 /* Call it after replying with an error, which fails the block if there is one. */
 void transactions_note_error(struct session *session);
 
+bool transactions_is_watching(const struct session *session, struct slice key);
 /* All absences of a key have the same version. A block must not depend on a value that the client
  * has seen between two of them, so call this with the result of each of its operations. */
 static inline void transactions_note_result(struct session *session, uint64_t key_hash,

@@ -6,6 +6,7 @@
  * that it cannot reach. In a minority it would attract commands that it cannot serve, and its epoch
  * may be outdated, so it then gives no table, and the client asks another member. */
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/routing/departure.h"
 #include "servers/frontend/routing/moves.h"
 #include "servers/frontend/routing/routing.h"
 
@@ -26,7 +27,7 @@ struct layout {
     struct endpoint self;
     bool is_resp3, is_cluster_port, is_in_minority;
     size_t count, members;
-    struct range ranges[SLOTS]; /* sorted by member, and then by slot */
+    struct range ranges[SLOTS + 1]; /* sorted by member, and then by slot */
 };
 
 static int compare_ranges(const void *left, const void *right) {
@@ -62,7 +63,7 @@ static void find_ranges(struct layout *layout) {
     struct endpoint endpoint;
     uint32_t previous = HENGE_NO_SLOT;
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
-        const uint32_t member = routing_member(layout->view, slot, NULL);
+        const uint32_t member = routing_member(layout->view, slot);
         if (member != previous) {
             const bool is_known = endpoint_find(layout->view, member, &endpoint);
             layout->ranges[layout->count++] = (struct range){
@@ -261,6 +262,14 @@ static void write_id(struct layout *layout, struct buffer *out) {
     resp_write_string(out, id_of(&layout->self, id));
 }
 
+/* After MOVED, node-redis asks the same member for the table. If that lacks the member, it closes
+ * the connection, and fails the commands that it has sent meanwhile. An empty range prevents that.
+ * Other libraries do not need one, and might reject it. */
+static void list_self_without_slots(struct layout *layout) {
+    layout->ranges[layout->count++] =
+        (struct range){.first = 1, .last = 0, .member = (uint16_t)henge_view_self(layout->view)};
+}
+
 struct subcommand {
     const char *name;
     void (*write)(struct layout *layout, struct buffer *out);
@@ -281,6 +290,9 @@ static void answer(struct session *session, const struct subcommand *subcommand,
         find_ranges(layout);
         if (subcommand->is_table) {
             note_table(session, layout);
+        }
+        if (subcommand->write == write_slots && session->drops_unlisted && departure_has_begun()) {
+            list_self_without_slots(layout);
         }
         subcommand->write(layout, out);
     } else {

@@ -12,8 +12,9 @@
  * - Its keys are in different slots. Redis would reply CROSSSLOT.
  * - The primary is suspected or dead. The command waits for the new primary.
  * - Only one of this member and the primary requires a password, or TLS.
- * - The slot's primary or owners changed in the last second or two, so other members might redirect
- *   the client back.
+ * - Any slot's primary or owners changed in the last second or two, so other members might redirect
+ *   the client back. A member that is stopping cannot wait that long: see departure.h.
+ * - It is on a watched key, or in a MULTI block. A stopping member redirects a whole block.
  *
  * When a member is killed, redis-py and ioredis retry and refresh their tables, and report an error
  * if they run out of retries before the failover ends. `redis-cli -c` reports a connection error
@@ -27,6 +28,7 @@
  * the variable, and restart them with it. */
 #include "servers/frontend/routing/routing.h"
 
+#include "servers/frontend/routing/departure.h"
 #include "servers/frontend/routing/moves.h"
 
 #include <inttypes.h>
@@ -37,7 +39,8 @@
 
 /* Members receive an epoch at different times. If the old primary redirected immediately, the new
  * one could send the client straight back, until the client gave up. So for this long after a
- * slot's primary has changed, its commands are forwarded instead. */
+ * slot's primary has changed, commands are forwarded instead. That includes those for other slots,
+ * so that a stopping member is the first to redirect its clients (see layout.c). */
 enum { SPREAD_NS = 1000 * 1000000 };
 
 /* Commands on the cluster port for another member's keys, on all threads. */
@@ -48,15 +51,15 @@ const char *routing_advice(const char *reason) {
                                               : "";
 }
 
-void routing_set_hash(struct henge_replica_options *options) {
+void routing_configure(struct henge_replica_options *options) {
     options->hash = slot_hash;
     options->hash_id = SLOT_HASH_ID;
     options->partitions_max = SLOTS;
+    options->may_stop = departure_may_stop;
 }
 
-uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out) {
-    const uint32_t primary =
-        henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), since_epoch_out);
+uint32_t routing_member(const struct henge_view *view, uint32_t slot) {
+    const uint32_t primary = henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), NULL);
     /* During a failover, a command that is accepted here waits for the new primary. */
     return primary != HENGE_NO_SLOT && henge_view_is_up(view, primary) ? primary
                                                                        : henge_view_self(view);
@@ -119,19 +122,22 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
     const uint32_t slot = slot_of(keys[0]);
     const struct henge_view *view;
     struct endpoint target;
-    uint64_t since_epoch = 0;
+    departure_note_command(session->clients->now_ms);
     henge_reader_begin(routing->reader, &view);
-    const uint32_t member = routing_member(view, slot, &since_epoch);
+    const uint32_t member = routing_member(view, slot);
     bool is_local = member == henge_view_self(view);
     bool is_one_slot = true;
     for (size_t i = step; i < count; i += step) {
         const uint32_t other = slot_of(keys[i]);
         is_one_slot &= other == slot;
-        is_local &= routing_member(view, other, NULL) == member;
+        is_local &= routing_member(view, other) == member;
     }
     /* Each key is a separate operation, so keys of several slots can be forwarded. */
-    const bool redirects = !is_local && is_one_slot && since_epoch <= routing->stable_epoch &&
-                           endpoint_find(view, member, &target);
+    const bool redirects =
+        !is_local && is_one_slot &&
+        (moves_observe(view, session->clients->now_ms) <= routing->stable_epoch ||
+         departure_has_begun()) &&
+        endpoint_find(view, member, &target);
     henge_reader_end(routing->reader);
     if (!is_local) {
         atomic_fetch_add_explicit(redirects ? &redirected : &forwarded, 1, memory_order_relaxed);
@@ -142,6 +148,11 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
         resp_write_text(replies_now(&session->replies), text);
     }
     return redirects;
+}
+
+bool routing_redirect_block(struct session *session, struct slice key) {
+    departure_note_command(session->clients->now_ms);
+    return departure_has_begun() && routing_redirect(session, &key, 1, 1);
 }
 
 void routing_describe(const struct routing *routing, struct buffer *text) {

@@ -23,9 +23,9 @@ struct routing {
 
 /* Returns text to append to a reason from the replica, which does not know kv's settings. */
 const char *routing_advice(const char *reason);
-void routing_set_hash(struct henge_replica_options *options);
+void routing_configure(struct henge_replica_options *options);
 /* Returns the slot's primary, or this member if that is not alive. */
-uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out);
+uint32_t routing_member(const struct henge_view *view, uint32_t slot);
 /* Whether the table of slots names this member for a slot of which it is not the primary. */
 bool routing_stands_in(const struct henge_view *view);
 /* Call it before each batch of commands. */
@@ -33,6 +33,8 @@ void routing_turn(struct routing *routing, uint64_t now_ms);
 /* Replies with MOVED and returns true if the client should send a command on these keys
  * elsewhere. Of `count` arguments, every `step`th is a key. */
 bool routing_redirect(struct session *session, const struct slice *keys, size_t count, size_t step);
+/* The same for EXEC. Fewer clients can resend a block, so only a stopping member asks for that. */
+bool routing_redirect_block(struct session *session, struct slice key);
 /* Appends a section of INFO. `routing` is NULL without a cluster port. */
 void routing_describe(const struct routing *routing, struct buffer *text);
 

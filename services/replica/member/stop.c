@@ -4,6 +4,7 @@
  *   ones.
  * - The member then withdraws its report, so that a coordinator marks it down and its primaries
  *   move. It still votes, but rejects forwarded operations, which their senders retry.
+ * - With options.may_stop, it keeps accepting and forwarding operations until that agrees.
  * - It stops once its own operations have completed and nothing has been forwarded to it for a
  *   while, because an operation that arrived as the connection closed would be in doubt.
  * - Then, or shortly before the timeout, the shards stop voting and seal their storages. One whose
@@ -29,7 +30,7 @@ static enum stop_step step_of(struct henge_shard *shard) {
         return STOP_QUIET;
     }
     shard->handed_over_ns = shard->handed_over_ns != 0 ? shard->handed_over_ns : shard->now_ns;
-    return shard->queues.count == 0 &&
+    return !replica_is_stop_held(shard->replica) && shard->queues.count == 0 &&
                    shard->now_ns >=
                        time_later(shard->handed_over_ns, shard->forwarded_ns) + LINGER_NS
                ? STOP_IDLE
@@ -61,6 +62,19 @@ static bool has_other_coordinator(const struct henge_replica *replica) {
     return false;
 }
 
+/* The time that the application takes does not count toward the timeout. */
+static void ask_application(const struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    if (!replica_is_stop_held(replica) || shard->handed_over_ns == 0 ||
+        shard->now_ns < shard->handed_over_ns + LINGER_NS) {
+        return;
+    }
+    replica->member.stop_began_ns = shard->now_ns;
+    if (replica->options.may_stop(replica->options.context)) {
+        atomic_store_explicit(&replica->is_released, true, memory_order_relaxed);
+    }
+}
+
 void stop_member_step(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     struct local_member *member = &replica->member;
@@ -69,6 +83,7 @@ void stop_member_step(struct henge_shard *shard) {
         return;
     }
     member->stop_began_ns = member->stop_began_ns != 0 ? member->stop_began_ns : shard->now_ns;
+    ask_application(shard);
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const uint32_t own =
             atomic_load_explicit(&replica->shards[i]->stop_step, memory_order_relaxed);
@@ -86,6 +101,7 @@ void stop_member_step(struct henge_shard *shard) {
     if ((step >= STOP_IDLE ||
          elapsed_ns >= timeout_ns - min_of(timeout_ns / CLOSING_PARTS, CLOSE_WAIT_NS)) &&
         !atomic_exchange_explicit(&replica->is_closing, true, memory_order_relaxed)) {
+        atomic_store_explicit(&replica->is_released, true, memory_order_relaxed);
         replica_wake_all(replica);
     }
     if (step == STOP_FINISHED || elapsed_ns >= timeout_ns || MUTANT(STOPS_ABRUPTLY)) {

@@ -393,7 +393,7 @@ static void skip_other_primaries(struct henge_shard *shard, struct gather *gathe
 
 static void step(struct henge_shard *shard, struct task *task) {
     struct gather *gather = (struct gather *)task;
-    if (shard->is_stopping) {
+    if (shard->is_stopping && !replica_is_stop_held(shard->replica)) {
         finish(shard, gather, HENGE_STOPPED);
         return;
     }

@@ -410,6 +410,7 @@ struct henge_replica {
     _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
     _Atomic bool is_open, has_no_successor;
     _Atomic bool is_outdated;  /* a storage is a copy that may lack a collected deletion */
+    _Atomic bool is_released;  /* the stop no longer waits for options.may_stop */
     _Atomic bool is_closing;   /* a graceful stop is about to end */
     _Atomic bool wants_expiry; /* a write is waiting for it */
     counter stop_timeout_ms;   /* plus 1; 0: no stop was requested */
@@ -561,6 +562,12 @@ static inline struct henge_route current_owners(const struct henge_view *view, u
         route.owners_count = route.pending_count = 0;
     }
     return route;
+}
+
+/* Any thread. While this is true, a member that is stopping still accepts operations. */
+static inline bool replica_is_stop_held(const struct henge_replica *replica) {
+    return replica->options.may_stop != NULL &&
+           !atomic_load_explicit(&replica->is_released, memory_order_relaxed);
 }
 
 #endif

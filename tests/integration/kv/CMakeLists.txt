@@ -133,7 +133,9 @@ foreach(scenario credentials clients)
 endforeach()
 henge_integration_test(kv_last_replies TIER ci SANITIZED long
     SCRIPT last_replies.py ARGUMENTS $<TARGET_FILE:example_kv>)
-henge_waits(10 kv_last_replies)
+henge_integration_test(kv_departure TIER ci SANITIZED long
+    SCRIPT departure.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_waits(10 kv_last_replies kv_departure)
 henge_integration_test(kv_migration TIER ci SANITIZED long
     SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(20 kv_migration)

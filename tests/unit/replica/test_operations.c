@@ -48,7 +48,7 @@ static const char key[] = "key";
 static uint32_t primary, other, updates, in_flight, results_count;
 static struct henge_result results[RESULTS_MAX];
 static char values[RESULTS_MAX][TEXT_BYTES];
-static bool is_disk_full, postpones;
+static bool is_disk_full, postpones, holds_stop;
 bool runs_0_2;
 static struct {
     uint32_t count, kind;
@@ -108,6 +108,11 @@ static void measure(void *context, struct henge_space *space) {
     (void)context;
     space->capacity_bytes = 100 << 20;
     space->free_bytes = is_disk_full ? 4 << 20 : space->capacity_bytes;
+}
+
+static bool may_stop(void *context) {
+    (void)context;
+    return !holds_stop;
 }
 
 static void done(void *context, const struct henge_result *result) {
@@ -175,7 +180,8 @@ static void store_old_value(void) {
 }
 
 static void form_cluster(void) {
-    replicas.options = (struct henge_replica_options){.update = update, .measure_space = measure};
+    replicas.options = (struct henge_replica_options){
+        .update = update, .measure_space = measure, .may_stop = may_stop};
     replicas_form(3, (uint32_t[]){1, 1, 1});
     primary = replicas_primary(key, sizeof(key));
     other = (primary + 1) % 3;
@@ -286,4 +292,17 @@ Test(operations, an_update_that_is_always_postponed_times_out_without_effect) {
         cr_expect(result.outcome == HENGE_NOT_EXECUTED && result.status == HENGE_TIMEOUT);
         cr_expect(is_text(execute(member, HENGE_OP_GET, "").value, "old"));
     }
+}
+
+Test(operations, a_stopping_member_forwards_them_until_it_may_stop) {
+    form_cluster();
+    holds_stop = true;
+    henge_replica_stop(replicas.members[primary].replica, TIMEOUT_MS);
+    store_old_value();
+    cr_assert_neq(replicas_primary(key, sizeof(key)), primary);
+    replicas_run(2 * (uint64_t)TIMEOUT_MS);
+    cr_expect(is_text(execute(primary, HENGE_OP_GET, "").value, "old"));
+    holds_stop = false;
+    replicas.members[primary].may_end = true;
+    REPLICAS_AWAIT(replicas.members[primary].status == HENGE_STOPPED);
 }
