@@ -143,6 +143,7 @@ static enum henge_status start(struct henge_shard *shard, struct submission *sub
         NS_PER_MS;
     if (waited_ms >= timeout_ms) {
         COUNT(shard, operations_not_executed, 1);
+        counter_add(&shard->operations_failed, 1);
         return HENGE_TIMEOUT;
     }
     operation->timeout_ms = timeout_ms - (uint32_t)waited_ms;
