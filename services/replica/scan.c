@@ -39,7 +39,7 @@ bool scan_read(const struct henge_replica *replica, const struct henge_scan *giv
 
 enum henge_status scan_start(struct henge_shard *shard, const struct henge_scan *scan,
                              uint64_t submitted_ns) {
-    if (shard->is_stopping) {
+    if (shard->is_closed || (shard->is_stopping && !replica_is_stop_held(shard->replica))) {
         return HENGE_STOPPED;
     }
     if (shard->submitted_ns == 0) {

@@ -9,7 +9,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from harness.kv import KvCluster, Member  # noqa: E402
 from harness.resp import Client  # noqa: E402
-from harness.waiting import PATIENCE_S, until  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 
 def check(leaver: Member, survivor: Member, cause: signal.Signals) -> None:
@@ -31,7 +31,7 @@ def check(leaver: Member, survivor: Member, cause: signal.Signals) -> None:
     assert str(replies[-1]).startswith("-MOVED"), replies[-1]
     # The member stays only briefly, so send everything before waiting for a reply.
     leaver.direct.send([f"incr {key}", "cluster slots"])
-    leaver.ask.send([f"incr {key}", "cluster slots"])
+    leaver.ask.send([f"incr {key}", "cluster slots", "scan 0 count 1"])
     watcher.send([f"get {watched}"])
     assert leaver.direct.reply() == replies[-1]
     assert leaver.ask.reply() == len(replies)
@@ -39,9 +39,9 @@ def check(leaver: Member, survivor: Member, cause: signal.Signals) -> None:
     for client, ranges in ((leaver.direct, [(1, 0)]), (leaver.ask, [])):
         assert [(first, last) for first, last, node in client.reply()
                 if node[1] == leaver.cluster_port] == ranges
-    assert leaver.child.wait(PATIENCE_S) == 0
+    assert isinstance(leaver.ask.reply(), list)
+    leaver.await_exit()
     assert survivor.ask("get", key) == str(len(replies))
-    leaver.kill()
 
 
 with tempfile.TemporaryDirectory() as directory, \

@@ -73,9 +73,7 @@ def check(cluster: KvCluster) -> None:
     try:
         await_progress(first)
         for member in cluster.members:
-            member.signal(signal.SIGINT)
-            assert member.child.wait(PATIENCE_S) == 0
-            member.kill()
+            member.stop(signal.SIGINT)
             await_progress(cluster.running()[0])
             member.start()
             cluster.await_down(0)

@@ -298,6 +298,7 @@ Test(operations, a_stopping_member_forwards_them_until_it_may_stop) {
     form_cluster();
     holds_stop = true;
     henge_replica_stop(replicas.members[primary].replica, TIMEOUT_MS);
+    replicas_run(1);
     store_old_value();
     cr_assert_neq(replicas_primary(key, sizeof(key)), primary);
     replicas_run(2 * (uint64_t)TIMEOUT_MS);
