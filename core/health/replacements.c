@@ -74,7 +74,8 @@ static void pair_successors(struct henge_node *node, uint64_t now_ns) {
                                  ? 0
                                  : HOLD_PERIODS * node->gossip->settings.membership.probe_period_ns;
     const struct head_count count = majority_head_count(node);
-    if (count.alive > count.suspect + vacancies(node) || MUTANT(REPLACED_IN_MINORITY)) {
+    const uint64_t suspects = MUTANT(REPLACED_IMMEDIATELY) ? 0 : count.suspect;
+    if (count.alive > suspects + vacancies(node) || MUTANT(REPLACED_IN_MINORITY)) {
         replacements->successors -= down_members_pair(node, replacements->successors,
                                                       now_ns > hold_ns ? now_ns - hold_ns : 0);
     }
