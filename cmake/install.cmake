@@ -45,3 +45,5 @@ install(FILES ${PROJECT_BINARY_DIR}/hengeConfig.cmake ${PROJECT_BINARY_DIR}/heng
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus/alerts.yml
     ${PROJECT_SOURCE_DIR}/packaging/prometheus/dashboard.json
     DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/prometheus COMPONENT programs)
+install(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/henge
+    COMPONENT programs)

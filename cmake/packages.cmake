@@ -61,6 +61,7 @@ foreach(component ${components})
     set(package_benchmarks henge-bench)
     set(package ${package_${component}})
     install(FILES ${packaging}/copyright ${PROJECT_BINARY_DIR}/man/changelog.gz
+        ${PROJECT_SOURCE_DIR}/CHANGELOG.md
         DESTINATION share/doc/${package} COMPONENT ${component} EXCLUDE_FROM_ALL)
     set(CPACK_DEBIAN_${upper}_PACKAGE_NAME ${package})
     set(CPACK_DEBIAN_${upper}_FILE_NAME DEB-DEFAULT)

@@ -8,6 +8,7 @@ said=$(cmake --install "$build" --prefix "$prefix" 2>&1) || { fail "cmake --inst
 for file in bin/henged bin/henge bin/henge-sim bin/henge-bench-lookup bin/henge-bench-swap include/henge/henge.h; do
     [ -e "$prefix/$file" ] || fail "$file is not installed"
 done
+expect 0 "" cmp "$top/CHANGELOG.md" "$prefix/share/doc/henge/CHANGELOG.md"
 libdir=$(dirname "$(find "$prefix" -name libhenge.so)")
 export PKG_CONFIG_PATH=$libdir/pkgconfig
 

@@ -16,6 +16,8 @@ from harness.skipping import require_programs  # noqa: E402
 from harness.waiting import until  # noqa: E402
 from engines import output, overlay  # noqa: E402
 
+CHANGELOG = (ROOT / "CHANGELOG.md").read_bytes()  # the overlay may not contain the checkout
+
 
 def enter_overlay():
     root = overlay(["/"])[0]
@@ -87,7 +89,9 @@ def check_packages():
             if visits == 1:
                 configure_server(server)
             check_server(server, visits)
-    assert all(os.path.exists(f"/usr/share/doc/{name}/copyright") for name in names)
+    for name in names:
+        assert os.path.exists(f"/usr/share/doc/{name}/copyright"), name
+        assert Path(f"/usr/share/doc/{name}/CHANGELOG.md").read_bytes() == CHANGELOG, name
     assert "libhenge.so.0" in output("ldconfig", "--print-cache")
     check_daemon()
     check_local_cluster()
