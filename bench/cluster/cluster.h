@@ -37,6 +37,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define ANNOTATION_KEY "bench" /* the metadata key that an update changes */
+
 enum {
     PHASES = 10,  /* after the bootstrap, in the order of command/cluster.c */
     DRAIN_S = 15, /* until the gossip about a change has drained; at most --idle */

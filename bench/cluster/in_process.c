@@ -164,7 +164,7 @@ static bool stats(uint32_t slot, struct henge_stats *stats_out) {
 }
 
 static bool annotate(uint32_t slot, const char *value) {
-    return henge_node_set_metadata(cluster.nodes[slot].node, "bench", value) == HENGE_OK;
+    return henge_node_set_metadata(cluster.nodes[slot].node, ANNOTATION_KEY, value) == HENGE_OK;
 }
 
 static size_t ring_members(uint32_t slot) {

@@ -214,7 +214,7 @@ static bool stats(uint32_t slot, struct henge_stats *stats_out) {
 
 static bool annotate(uint32_t slot, const char *value) {
     json_t *request = request_of("set-meta"), *pairs = json_object();
-    json_put_text(pairs, "bench", value);
+    json_put_text(pairs, ANNOTATION_KEY, value);
     json_put(request, "pairs", pairs);
     json_t *reply = ask(slot, request, ASK_TIMEOUT_MS);
     const bool is_good = json_flag(reply, "ok");

@@ -73,7 +73,9 @@ def test_isolation(fault: str, transport: str) -> None:
 
 
 def test_delay() -> None:
-    report = run("period 1\nduration 4\nat 0 link-delay 7 90ms from not 7\nat 1 metadata 7")
+    """The distant member later changes its own record, which is not the scenario's update."""
+    report = run("period 1\nduration 12\nat 0 link-delay 7 90ms from not 7\nat 1 metadata 7")
+    assert report["dissemination_ms"]["count"] == 7, report
     assert (report["updates"], report["undelivered"], report["verdicts"]) == (1, 0, 0), report
     assert report["dissemination_ms"]["median"] >= 80, report  # a lower bound holds at any speed
 

@@ -116,7 +116,7 @@ static void on_change(void *context, const struct member_change *change) {
     }
     const struct member *member = membership_member(node->gossip->membership, change->slot);
     const uint32_t subject = plan_host_named(member->record->name);
-    const uint8_t changes = detection_changes_of(change);
+    const uint8_t changes = detection_changes_of(change, member->record, ANNOTATION_KEY);
     if (subject != SIM_NOBODY) {
         observer_record((struct observation){.kind = OBSERVED_MEMBER,
                                              .host = host,

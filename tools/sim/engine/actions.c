@@ -37,7 +37,7 @@ static void set_metadata(struct host *host, uint64_t now_ns) {
     char value[16];
     snprintf(value, sizeof(value), "%u", ++host->metadata_sets);
     record_fields_of(membership_member(membership, 0)->record, &fields);
-    if (own_record_set_pair(&fields, "sim", value) == HENGE_OK &&
+    if (own_record_set_pair(&fields, SIM_METADATA_KEY, value) == HENGE_OK &&
         membership_set_payload(membership, &fields, now_ns) == HENGE_OK) {
         gossip_node_publish_ordered(host->gossip, now_ns);
     }

@@ -74,6 +74,8 @@ void sim_settings_init(struct sim_settings *settings, uint32_t hosts, uint64_t s
 /* Another number of hosts, with what follows from it: members_max, builds_views. */
 void sim_settings_hosts(struct sim_settings *settings, uint32_t hosts);
 
+#define SIM_METADATA_KEY "sim"
+
 enum sim_action_kind {
     /* What is asked of nodes. */
     SIM_START = 1, /* amount: host to join through, -1 = none. One that is up is left alone */
@@ -83,7 +85,7 @@ enum sim_action_kind {
                      START does; flag: enum sim_restart */
     SIM_LEAVE,    /* gracefully; ends when the leave is done */
     SIM_JOIN,     /* a node that is up joins through host `amount` */
-    SIM_METADATA, /* sets one metadata value to a new one */
+    SIM_METADATA, /* gives SIM_METADATA_KEY a new value */
     SIM_EVICT,    /* each of `who` evicts host `amount`, if it knows it */
     /* Faults: last for duration_ns, 0 = until HEAL. A second one of a kind replaces the first. */
     SIM_PAUSE,          /* SIGSTOP: nothing runs; packets wait in the socket, up to its size */

@@ -2,6 +2,7 @@
 #include "tools/sim/report/detection.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <stdlib.h>
+#include <string.h>
 
 /* From here on a loss counts as an outage. */
 enum { OUTAGE_LOSS_PPM = SIM_MILLION / 2 };
@@ -117,7 +118,19 @@ static void note_death(struct detection *detection, uint32_t host, uint32_t subj
     }
 }
 
-uint8_t detection_changes_of(const struct member_change *change) {
+/* A member also replaces its record by itself, such as when its health or ring state changes. */
+static bool has_new_value(const struct member_change *change, const struct record *record,
+                          const char *key) {
+    const char *value = change->payload_changed ? record_metadata_get(record, key) : NULL;
+    if (value == NULL || change->before_record == NULL) {
+        return value != NULL;
+    }
+    const char *before = record_metadata_get(change->before_record, key);
+    return before == NULL || strcmp(before, value) != 0;
+}
+
+uint8_t detection_changes_of(const struct member_change *change, const struct record *record,
+                             const char *key) {
     if (change->is_forgotten) {
         return 0;
     }
@@ -126,7 +139,7 @@ uint8_t detection_changes_of(const struct member_change *change) {
         !change->is_new && change->before_status == HENGE_DEAD && !change->generation_changed;
     return (uint8_t)((was_alive && change->status != HENGE_ALIVE ? DETECTION_FLAGGED : 0) |
                      (!was_dead && change->status == HENGE_DEAD ? DETECTION_DEAD : 0) |
-                     (change->payload_changed ? DETECTION_UPDATED : 0));
+                     (has_new_value(change, record, key) ? DETECTION_UPDATED : 0));
 }
 
 void detection_change(struct detection *detection, uint32_t host, uint32_t subject, uint8_t changes,

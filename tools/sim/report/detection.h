@@ -19,8 +19,10 @@ struct detection_truth {
 
 enum detection_change { DETECTION_FLAGGED = 1, DETECTION_DEAD = 2, DETECTION_UPDATED = 4 };
 
-/* Returns a set of enum detection_change. Any thread. */
-uint8_t detection_changes_of(const struct member_change *change);
+/* Returns a set of enum detection_change. `record` is the one after the change, and `key` is the
+ * metadata key that the scenario's `metadata` action sets. Any thread. */
+uint8_t detection_changes_of(const struct member_change *change, const struct record *record,
+                             const char *key);
 
 struct detection *detection_create(uint32_t hosts, const struct detection_truth *truth);
 void detection_destroy(struct detection *detection);

@@ -50,12 +50,15 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
 static void on_change(void *context, struct sim *sim, uint32_t host,
                       const struct member_change *change) {
     struct measures *measures = context;
-    const uint8_t changes = measures->is_marked ? detection_changes_of(change) : 0;
+    const struct gossip_node *node = sim_gossip(sim, host);
+    if (!measures->is_marked || node == NULL || change->is_forgotten) {
+        return;
+    }
+    const struct member *member = membership_member(node->membership, change->slot);
+    const uint8_t changes = detection_changes_of(change, member->record, SIM_METADATA_KEY);
     if (changes == 0) {
         return;
     }
-    const struct member *member =
-        membership_member(sim_gossip(sim, host)->membership, change->slot);
     uint32_t subject = sim_host_of_name_hash(sim, member->record->name_hash);
     if (subject != SIM_NOBODY && subject != host) {
         detection_change(measures->detection, host, subject, changes, sim_now_ns(sim));
