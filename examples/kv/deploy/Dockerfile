@@ -21,6 +21,7 @@ RUN case $ENGINE in \
     install -s -D -t /out/bin build/release/tools/henge build/release/tools/henge-http && \
     install -s build/release/examples/example_$ENGINE /out/bin/henge-$ENGINE && \
     ln -s henge-$ENGINE /out/bin/kv && \
+    install -m 644 -D -t /out/share/doc/henge packaging/copyright && \
     install -s -D -t /out/lib build/release/libhenge*.so.0 build/release/tools/libhenge-admin.so.0
 
 FROM $BASE
