@@ -124,7 +124,7 @@ static const struct setting settings[] = {
             "I/O backend. auto uses io_uring if the kernel supports it, and epoll otherwise. "
             "Use tcp, on every node, where UDP is unavailable. memory connects only nodes "
             "within one process. Messengers use epoll instead of io_uring, as does auto with "
-            "threads = 0."),
+            "threads = 0, under Valgrind, or in a build without liburing."),
     NUMBER("threads", threads, 0, 3, ALWAYS(3),
            "Threads for I/O, gossip and failure detection. Raise it to keep probes on time "
            "under heavy gossip; 1 causes the fewest wakeups. 0 is for applications that call "
@@ -132,8 +132,8 @@ static const struct setting settings[] = {
     SETTING("affinity", affinity, affinity, "auto | none | CPU list, one per thread",
             STRING("auto"),
             "CPUs for the I/O, gossip and detector threads, in that order. auto pins all "
-            "threads to one CPU if there are fewer than four, and avoids the CPU of a pinned "
-            "caller; none leaves scheduling to the kernel."),
+            "threads to one CPU if there are fewer than four, and avoids the CPUs of pinned "
+            "threads if the caller is one; none leaves scheduling to the kernel."),
     NUMBER("realtime_priority", realtime_priority, 0, 99, ALWAYS(0),
            "Real-time priority of henge's threads; 0 disables it. Set it to 1 if saturated "
            "CPUs delay probes. A packet flood can then starve other work. Requires "
@@ -226,7 +226,7 @@ static const struct setting settings[] = {
          "How long a DEAD member keeps its ranges, so that it can return and catch up in "
          "place. Raise it above the duration of a reboot, on all nodes, to avoid moving "
          "data; its ranges have one fewer live replica meanwhile. Does not apply to a "
-         "graceful leave."),
+         "graceful leave, which includes stopping henged with SIGTERM."),
     TIME("ring.rejoin_hold_ms", ring_rejoin_hold_ms, 1, 0, 600000,
          CHANGES(PRESET(5000, 5000, 5000)),
          "How long a member that was wrongly declared DEAD and removed from the ring stays "

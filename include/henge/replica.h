@@ -222,8 +222,8 @@ struct henge_replica_options {
     /* Optional. Gives the application time to send its clients elsewhere when the member stops or
      * has drained. The member then keeps accepting operations, and forwards them once it has handed
      * over its primaries. When the other members have had time to learn that, this is called every
-     * few milliseconds on shard 0's thread, until it returns true. The timeout of the stop begins
-     * again at that point. It is not called if the primaries cannot be handed over. */
+     * few milliseconds on shard 0's thread, until it returns true. Each call restarts the timeout
+     * of the stop, so bound the wait. It is not called if the primaries cannot be handed over. */
     bool (*may_stop)(void *context);
 };
 
