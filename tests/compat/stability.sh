@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # tests/compat/stability.sh BUILD COMMIT: partitions a cluster in which half of the members run that
-# release. Every absent member must find out, and all must end with the right ring. Exit code 77:
-# the repository has no history of that release.
+# release. Every absent member must find out, and all must end with the right ring. A returning
+# minority must move no more keys than with that release alone. Exit code 77: the repository has no
+# history of that release.
 set -euo pipefail
 released=$("$(dirname "$0")/released" "$1" "$2")
 for scenario in rack-returns zone-returns sides-meet thirds-meet; do
@@ -12,3 +13,4 @@ for scenario in rack-returns zone-returns sides-meet thirds-meet; do
         exit 1
     fi
 done
+"$(dirname "$0")/../../bench/stability/run" --build "$1" --older "$released/build" --match 70/30 --nodes 30 --hints off --jobs 1

@@ -67,15 +67,24 @@ static bool is_router(const struct sides *sides, const struct node_state *state,
     return slot != NO_SLOT && !sides_is_voter(sides, state, slot);
 }
 
-/* Releases without handoffs send no notices, so their side has to be presumed the majority. */
+/* Releases up to 0.4 are the ones without this feature. */
+static bool has_older_member(const struct node_state *state) {
+    for (uint32_t slot = 1; slot < state->table.count; slot++) {
+        const struct member *member = member_at(state, slot);
+        if (member->record != NULL && member->status != HENGE_LEFT &&
+            (record_features(member->record) & HENGE_FEATURE_SERVING) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only a notice states its sender's side. An older release does not wait for that before it puts
+ * this node back in its ring, so with such members, the other side is presumed the majority. */
 static bool is_from_majority(const struct node_state *state, const struct report *report,
                              uint32_t size) {
-    if (report->has_side) {
-        return 2 * report->side > size || MUTANT(EVERY_MINORITY_REJOINS);
-    }
-    const uint32_t slot = table_find(&state->table, report->sender);
-    return slot != NO_SLOT &&
-           (record_features(member_at(state, slot)->record) & HENGE_FEATURE_HANDOFF) == 0;
+    return report->has_side ? 2 * report->side > size || MUTANT(EVERY_MINORITY_REJOINS)
+                            : has_older_member(state);
 }
 
 /* An unknown sender may have joined the other side, or have been forgotten. */
