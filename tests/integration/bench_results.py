@@ -3,11 +3,13 @@
 
 The class Quick runs in CI. Slow holds the cases that wait for whole phases.
 """
+import contextlib
 import csv
 import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import time
@@ -106,6 +108,9 @@ class Quick(Case):
                 (f"{SIMULATED} --loss 1", 2, "only to real nodes"),
                 ("--compare other.json", 2, "two result files"),
                 ("--read other.json", 1, "not written by"),
+                (f"{SIMULATED} --csv ./kept.json", 1, "two formats"),
+                (f"{SIMULATED} --csv new --html ./new", 1, "two formats"),
+                ("--scenario kept.json --simulate", 1, "also an input"),
                 ("--read ./kept.json", 1, "also an input")):
             with self.subTest(arguments):
                 printed = self.bench(f"{arguments} --output kept.json", code)
@@ -127,6 +132,7 @@ class Quick(Case):
 
     def test_a_sweep_survives_a_killed_run_and_an_interruption(self) -> None:
         command = "bench cluster --nodes 2 --phases idle --sweep idle=900,1,901 --output s.json"
+        Path("s.json").write_text("previous")
         with subprocess.Popen([HENGE, *command.split()], text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE) as sweep:
             try:
@@ -139,6 +145,7 @@ class Quick(Case):
         self.assertEqual(sweep.returncode, 128 + signal.SIGTERM)
         self.assertFalse(Path(f"/proc/{child}").exists())
         self.assertIn("Only 2 of 3", printed)
+        self.assertEqual([path.read_text() for path in Path().glob("s.json.*")], ["previous"])
         self.assertIn("Run 1 (idle=900) failed", self.bench("--read s.json"))
 
     def test_a_comparison_weighs_the_spread(self) -> None:
@@ -163,6 +170,40 @@ class Quick(Case):
         Path("old.json").write_text(json.dumps({"bench": "cluster", "machine": "test", "rows": [
             {"name": DETECTION, "n": 5, "value": 2, "unit": "s"}]}))
         self.assertIn("nodes=5  2 s (2..2, n=1)", self.bench("--read failed.json old.json"))
+
+    def test_only_complete_results_discard_a_previous_file(self) -> None:
+        Path("r.json").write_text("previous")
+        self.bench(f"{SIMULATED} --nodes 6 --repeat 2 --output r.json")
+        self.assertEqual(os.listdir(), ["r.json"])
+        complete = load("r.json")
+        with socket.socket(type=socket.SOCK_DGRAM) as taken:
+            for port in range(24000, 25000):  # --port does not accept every ephemeral port
+                with contextlib.suppress(OSError):
+                    taken.bind(("127.0.0.1", port))
+                    break
+            for backup in ("r.json.~1~", "r.json.~2~"):
+                printed = self.bench(f"--nodes 2 --bind lo --port {port} --output r.json", 1)
+                self.assertIn(backup, printed)
+        self.assertTrue(load("r.json")["failed"])
+        self.assertEqual(load("r.json.~1~"), complete)
+
+    def test_a_pipe_receives_the_results_once(self) -> None:
+        os.mkfifo("pipe")
+        command = f"bench cluster {SIMULATED} --nodes 6 --repeat 2 --output pipe"
+        with subprocess.Popen([HENGE, *command.split()], stdout=subprocess.DEVNULL) as sweep:
+            try:
+                self.assertEqual(len(load("pipe")["runs"]), 2)
+                self.assertEqual(sweep.wait(60), 0)
+            finally:
+                sweep.kill()
+
+    def test_files_are_saved_if_the_table_has_no_reader(self) -> None:
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        command = f"bench cluster {SIMULATED} --nodes 6 --metric all --output r.json"
+        subprocess.run([HENGE, *command.split()], stdout=writer, stderr=writer, check=False)
+        self.assertFalse(load("r.json")["failed"])
 
     def test_text_is_escaped(self) -> None:
         machine = '<i>"a", b'

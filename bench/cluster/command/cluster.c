@@ -127,7 +127,7 @@ static int run_command(int count, char **arguments) {
                               "rank; save each run with --output, and combine them with --read");
         return 2;
     }
-    if (!output_check()) {
+    if (!output_prepare()) {
         return 1;
     }
     cluster.started_ms = clock_wall_ms();

@@ -6,9 +6,17 @@
 #include "bench/common/report.h"
 #include <errno.h>
 #include <limits.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+enum { SIBLING_BYTES = PATH_MAX + 32 };
+
+static struct {
+    bool is_replaced;           /* by this command */
+    char backup[SIBLING_BYTES]; /* of what it held before, or "" */
+} files[FORMATS];
 
 static void document_write(FILE *out, const struct results *results) {
     report_write_json(out, results->document);
@@ -40,41 +48,91 @@ static bool cannot_write(const char *path) {
     return request_error("cannot write %s: %s", path, strerror(errno));
 }
 
-static bool is_input(const struct stat *file) {
-    struct stat input;
-    for (int i = 0; i < results_request.files_count; i++) {
-        if (stat(results_request.files[i], &input) == 0 && input.st_dev == file->st_dev &&
-            input.st_ino == file->st_ino) {
-            return true;
-        }
-    }
-    return false;
+static bool is_same_file(const char *path, const char *other) {
+    struct stat first, second;
+    return other != NULL && stat(path, &first) == 0 && stat(other, &second) == 0 &&
+           S_ISREG(first.st_mode) && first.st_dev == second.st_dev && first.st_ino == second.st_ino;
 }
 
-static bool path_check(const char *path) {
+static bool is_stream(const char *path) {
     struct stat status;
-    if (stat(path, &status) == 0 && is_input(&status)) {
-        return request_error("%s is also an input; choose another name for the output", path);
+    return stat(path, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode));
+}
+
+/* The file must exist, so that any other name for it is recognized. */
+static bool conflicts_check(int format) {
+    const char *path = results_request.paths[format];
+    bool is_input = is_same_file(path, request_argument("scenario"));
+    for (int i = 0; i < results_request.files_count; i++) {
+        is_input |= is_same_file(path, results_request.files[i]);
+    }
+    for (int other = 0; other < format; other++) {
+        if (is_same_file(path, results_request.paths[other])) {
+            return request_error("%s is given for two formats", path);
+        }
+    }
+    return !is_input ||
+           request_error("%s is also an input; choose another name for the output", path);
+}
+
+static bool path_check(int format) {
+    const char *path = results_request.paths[format];
+    struct stat status;
+    /* Opening and closing a named pipe would make its reader exit. */
+    if (is_stream(path)) {
+        return access(path, W_OK) == 0 || cannot_write(path);
     }
     const bool is_new = lstat(path, &status) != 0;
     FILE *file = fopen(path, "ae");
-    return (file != NULL && fclose(file) == 0 && (!is_new || unlink(path) == 0)) ||
-           cannot_write(path);
+    if (file == NULL || fclose(file) != 0) {
+        return cannot_write(path);
+    }
+    const bool is_distinct = conflicts_check(format);
+    return (!is_new || unlink(path) == 0 || cannot_write(path)) && is_distinct;
 }
 
-bool output_check(void) {
-    const char *const *paths = results_request.paths;
+bool output_prepare(void) {
     for (int format = 0; format < FORMATS; format++) {
-        for (int other = 0; paths[format] != NULL && other < format; other++) {
-            if (paths[other] != NULL && strcmp(paths[other], paths[format]) == 0) {
-                return request_error("%s is given for two formats", paths[format]);
-            }
+        if (results_request.paths[format] == NULL) {
+            continue;
         }
-        if (paths[format] != NULL && !path_check(paths[format])) {
+        if (!path_check(format)) {
             return false;
         }
+        signal(SIGPIPE, SIG_IGN);
     }
     return true;
+}
+
+/* Renames the file to the first free name of the form FILE.~N~, as `cp --backup=numbered` does. */
+static void backup_create(const char *path, char backup[SIBLING_BYTES]) {
+    struct stat status;
+    unsigned number = 0;
+    do {
+        snprintf(backup, SIBLING_BYTES, "%s.~%u~", path, ++number);
+    } while (lstat(backup, &status) == 0);
+    if (rename(path, backup) != 0) {
+        backup[0] = '\0';
+    }
+}
+
+static void backups_finish(bool is_superseded) {
+    for (int format = 0; format < FORMATS; format++) {
+        const char *backup = files[format].backup;
+        if (backup[0] != '\0' && !(is_superseded && unlink(backup) == 0)) {
+            request_error("the previous %s was kept as %s", results_request.paths[format], backup);
+        }
+    }
+}
+
+/* Whether a run that this command was to execute has failed or is still missing. */
+static bool is_partial(const struct results *results) {
+    const size_t count = json_array_size(results->runs);
+    bool is_lacking = (int64_t)count < json_number(results->document, "planned", 0);
+    for (size_t i = 0; i < count; i++) {
+        is_lacking |= json_flag(json_array_get(results->runs, i), "failed");
+    }
+    return is_lacking && results_request.files_count == 0;
 }
 
 static bool file_write(FILE *out, int format, const struct results *results) {
@@ -88,7 +146,7 @@ static bool file_write(FILE *out, int format, const struct results *results) {
 
 /* A device, a link, a mount point or a file in a read-only directory is written in place. */
 static bool file_replace(const char *path, int format, const struct results *results) {
-    char temporary[PATH_MAX + 32];
+    char temporary[SIBLING_BYTES];
     struct stat status;
     const bool exists = lstat(path, &status) == 0;
     snprintf(temporary, sizeof(temporary), "%s.%d.tmp", path, (int)getpid());
@@ -98,6 +156,11 @@ static bool file_replace(const char *path, int format, const struct results *res
             (void)fchmod(fileno(out), status.st_mode & ACCESSPERMS);
         }
         const bool is_written = file_write(out, format, results) || cannot_write(path);
+        if (is_written && !files[format].is_replaced && exists && status.st_size > 0 &&
+            is_partial(results)) {
+            backup_create(path, files[format].backup);
+        }
+        files[format].is_replaced |= is_written;
         if (is_written && rename(temporary, path) == 0) {
             return true;
         }
@@ -109,14 +172,19 @@ static bool file_replace(const char *path, int format, const struct results *res
     return file_write(fopen(path, "we"), format, results) || cannot_write(path);
 }
 
-bool output_save(const struct results *results) {
+static bool files_save(const struct results *results, bool is_final) {
     bool is_saved = true;
     for (int format = 0; format < FORMATS; format++) {
-        if (results_request.paths[format] != NULL) {
-            is_saved &= file_replace(results_request.paths[format], format, results);
+        const char *path = results_request.paths[format];
+        if (path != NULL && (is_final || !is_stream(path))) {
+            is_saved &= file_replace(path, format, results);
         }
     }
     return is_saved;
+}
+
+bool output_save(const struct results *results) {
+    return files_save(results, false);
 }
 
 static bool metric_check(const struct results *results) {
@@ -129,7 +197,8 @@ static bool metric_check(const struct results *results) {
 }
 
 bool output_finish(const struct results *results) {
-    const bool is_saved = output_save(results);
+    const bool is_saved = files_save(results, true);
+    backups_finish(is_saved && !is_partial(results));
     if (results_request.is_json) {
         document_write(stdout, results);
     } else {

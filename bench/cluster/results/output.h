@@ -5,9 +5,11 @@
 
 #include "bench/cluster/results/results.h"
 
-/* Checks that the files can be written, before a run that may take hours. Changes none of them. */
-bool output_check(void);
-/* Replaces the files, atomically where possible. */
+/* Checks that the files can be written, before a run that may take hours. Changes none of them.
+ * If there are any, it ignores SIGPIPE, so that they are saved even if a pager has exited. */
+bool output_prepare(void);
+/* Replaces the files with interim results, atomically where possible. Skips pipes and devices. A
+ * previous file is kept as a backup until complete results supersede it. */
 bool output_save(const struct results *results);
 /* Saves the files, and prints the JSON. Without --json, it prints the notes instead, below the
  * table that the caller has printed. */
