@@ -205,6 +205,28 @@ class Quick(Case):
         subprocess.run([HENGE, *command.split()], stdout=writer, stderr=writer, check=False)
         self.assertFalse(load("r.json")["failed"])
 
+    def test_runs_of_an_edited_scenario_are_not_averaged(self) -> None:
+        for name, variable, crashes in (("a", 1, 1), ("b", 2, 1), ("c", 1, 2)):
+            Path("my.sim").write_text(f"var AT {variable}\nat $AT crash {crashes} random\n")
+            self.bench(f"--scenario my.sim --simulate --output {name}.json")
+        for other, difference in (("b.json", "AT"), ("c.json", "scenario_hash")):
+            printed = self.bench(f"--read a.json {other}")
+            self.assertIn(f"{difference}=", printed)
+            self.assertNotIn("n=2", printed)
+            self.assertIn(f"differ in {difference}", self.bench(f"--compare a.json {other}"))
+
+    def test_runs_with_different_cpus_are_not_averaged(self) -> None:
+        save_runs("a.json", [1], cpus_allowed=8)
+        save_runs("b.json", [5], cpus_allowed=1)
+        self.assertIn("cpus_allowed=1  5 s (5..5, n=1)", self.bench("--read a.json b.json"))
+
+    def test_duplicate_runs_count_once(self) -> None:
+        save_runs("a.json", [1, 2])
+        self.assertIn("n=2", self.bench("--read a.json a.json"))
+        for repeat in (2, 3):
+            self.bench(f"{SIMULATED} --nodes 6 --repeat {repeat} --output {repeat}.json")
+        self.assertIn("n=3", self.bench("--read 2.json 3.json"))
+
     def test_text_is_escaped(self) -> None:
         machine = '<i>"a", b'
         save_runs("a.json", [1], machine=machine)

@@ -57,7 +57,6 @@
  *
  * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
-#include "base/clock.h"
 #include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
@@ -130,7 +129,7 @@ static int run_command(int count, char **arguments) {
     if (!output_prepare()) {
         return 1;
     }
-    cluster.started_ms = clock_wall_ms();
+    record_begin();
     if (!request_starts_nodes()) {
         return run_without_nodes();
     }

@@ -65,8 +65,12 @@ static void differences_note(json_t *notes, const json_t *const pair[2]) {
     const char *name;
     json_object_update(names, json_object_get(pair[0], "parameters"));
     json_object_update(names, json_object_get(pair[1], "parameters"));
-    if (json_object_get(pair[0], "settings") != NULL) {
-        json_object_update(names, json_object_get(pair[1], "settings"));
+    /* Earlier releases recorded no conditions. */
+    if (json_object_get(pair[0], "settings") != NULL &&
+        json_object_get(pair[1], "settings") != NULL) {
+        json_t *runs = json_pack("[OO]", pair[0], pair[1]);
+        json_object_update_new(names, runs_conditions(runs));
+        json_decref(runs);
     }
     json_object_del(names, "file");
     json_object_del(names, "seed"); /* varies between repetitions */

@@ -245,8 +245,8 @@ void curves_write_distribution(FILE *out, const struct results *results, const c
         }
         free(values);
     }
-    struct plot plot =
-        frame_begin(out, name, "Percentage of nodes that have seen the change", keys);
+    struct plot plot = frame_begin(
+        out, name, "Nodes that have seen a change (%), pooled over changes and runs", keys);
     plot.x_high = most * 1.05;
     plot.y_high = 100;
     plot_y_axis(&plot);

@@ -1,6 +1,7 @@
 /* bench/cluster/results/record.c - see record.h. */
 #include "bench/cluster/results/record.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/results/output.h"
@@ -8,9 +9,34 @@
 #include "bench/cluster/saturation.h"
 #include <sched.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { VALUE_DIGITS = 4, TIME_DIGITS = 7, SETTING_BYTES = 4096, KIB = 1024 };
+
+static json_t *scenario_hash;
+
+/* Returns NULL unless it is a regular file, because a pipe can be read only once. */
+static json_t *file_hash(const char *path) {
+    struct stat status;
+    char block[4 * KIB];
+    uint64_t hash = 0;
+    FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+    if (file == NULL) {
+        return NULL;
+    }
+    while (!feof(file) && !ferror(file)) {
+        hash = hash64_seeded(block, fread(block, 1, sizeof(block), file), hash);
+    }
+    fclose(file);
+    return json_sprintf("%016llx", (unsigned long long)hash);
+}
+
+void record_begin(void) {
+    const char *path = request_argument("scenario");
+    cluster.started_ms = clock_wall_ms();
+    scenario_hash = path != NULL ? file_hash(path) : NULL;
+}
 
 static json_t *settings_json(const struct henge_config *config) {
     json_t *settings = json_object();
@@ -41,6 +67,7 @@ json_t *record_create(const struct henge_config *config, const char *clock) {
     json_put_u64(run, "memory_bytes", (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize());
     json_put_time(run, "started", cluster.started_ms);
     json_put_text(run, "clock", clock);
+    json_put(run, "scenario_hash", json_incref(scenario_hash));
     json_put_bool(run, "failed", cluster.has_failed);
     json_put(parameters, "nodes", json_sprintf("%u", cluster.options.nodes));
     json_object_del(parameters, "simulate"); /* the clock says so */

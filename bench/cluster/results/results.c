@@ -12,6 +12,7 @@ static const struct {
     {"crash: first has it DEAD", "Crash detection, first node"},
     {"scenario: detect_all_ms.median", "Crash detection, last node"},
     {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
+    {"scenario: undetected", "Undetected crashes, summed over nodes"},
     {"scenario: false_positives", "False positives"},
     {"scenario: impact.majority.flagged", "Unaffected members flagged as down"},
     {"scenario: impact.majority.dead", "Unaffected members declared dead"},
@@ -33,15 +34,33 @@ enum { HEADLINES = sizeof(headlines) / sizeof(headlines[0]) };
 
 /* Runs. */
 
+/* The text is interned, so that it lives as long as the strings of any run. */
+static const char *integer_text(json_int_t value) {
+    static json_t *texts;
+    char text[NUMBER_BYTES];
+    snprintf(text, sizeof(text), "%lld", value);
+    texts = texts != NULL ? texts : json_object();
+    if (json_object_get(texts, text) == NULL) {
+        json_put_text(texts, text, text);
+    }
+    return json_text(texts, text, "");
+}
+
 const char *run_parameter(const json_t *run, const char *name) {
-    const json_t *const sources[] = {
-        json_object_get(run, "parameters"), json_object_get(run, "settings"),
-        json_object_get(run, "options"),
-        json_object_get(json_object_get(run, "scenario"), "variables"), run};
+    const json_t *scenario = json_object_get(run, "scenario");
+    const json_t *const sources[] = {json_object_get(run, "parameters"),
+                                     json_object_get(run, "settings"),
+                                     json_object_get(run, "options"),
+                                     json_object_get(scenario, "variables"),
+                                     run,
+                                     scenario};
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
         const json_t *value = json_object_get(sources[i], name);
         if (json_is_string(value)) {
             return json_string_value(value);
+        }
+        if (json_is_integer(value)) {
+            return integer_text(json_integer_value(value));
         }
         if (json_is_boolean(value)) {
             return json_is_true(value) ? "yes" : "no";
@@ -181,6 +200,36 @@ json_t *runs_keys(const json_t *runs, const char *field) {
     return keys;
 }
 
+json_t *runs_conditions(const json_t *runs) {
+    json_t *names = json_object(), *run;
+    size_t i;
+    json_array_foreach(runs, i, run) {
+        json_object_update(names, json_object_get(json_object_get(run, "scenario"), "variables"));
+    }
+    json_object_update_new(names, runs_keys(runs, "settings"));
+    json_object_update_new(
+        names, json_pack("{snsnsnsn}", "scenario_hash", "kernel", "cpus_allowed", "optimised"));
+    return names;
+}
+
+/* Whether runs that agree on all axes differ in this parameter. */
+static bool parameter_splits(const json_t *runs, json_t *axes, const char *name) {
+    json_t *values = json_object(), *run;
+    char label[LABEL_BYTES];
+    bool is_split = false;
+    size_t i;
+    json_array_foreach(runs, i, run) {
+        if (has_rows(run) && !json_flag(run, "failed")) {
+            const char *value = run_parameter(run, name);
+            run_label(run, axes, NULL, label);
+            is_split |= strcmp(json_text(values, label, value), value) != 0;
+            json_put_text(values, label, value);
+        }
+    }
+    json_decref(values);
+    return is_split;
+}
+
 static json_t *axes_of(const json_t *runs) {
     json_t *axes = json_object(), *candidates = runs_keys(runs, "parameters"), *unused;
     const char *name;
@@ -193,10 +242,37 @@ static json_t *axes_of(const json_t *runs) {
         }
     }
     json_decref(candidates);
+    /* Many conditions merely follow another axis, as members_max follows the size. */
+    json_t *conditions = runs_conditions(runs), *given = json_copy(axes);
+    json_object_foreach(conditions, name, unused) {
+        if (parameter_varies(runs, name) && parameter_splits(runs, given, name)) {
+            json_put_bool(axes, name, true);
+        }
+    }
+    json_decref(conditions);
+    json_decref(given);
     if (json_object_size(axes) == 0) {
         json_put_bool(axes, "nodes", true);
     }
     return axes;
+}
+
+/* The simulator is deterministic, so running a seed again yields no new sample. */
+static bool is_duplicate(const struct results *results, const json_t *run) {
+    char label[LABEL_BYTES];
+    const json_t *point =
+        json_object_get(results->points, run_label(run, results->axes, NULL, label));
+    const json_t *trace = json_object_get(json_object_get(run, "scenario"), "trace_hash");
+    json_t *other;
+    size_t i;
+    json_array_foreach(point, i, other) {
+        const json_t *scenario = json_object_get(other, "scenario");
+        if (trace != NULL ? json_equal(trace, json_object_get(scenario, "trace_hash"))
+                          : json_equal(run, other)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void add_to_point(struct results *results, json_t *run) {
@@ -297,7 +373,10 @@ struct results results_open(json_t *document, json_t *axes) {
     for (size_t i = 0; i < count; i++) {
         json_t *run = json_array_get(results.runs, i);
         add_run_notes(&results, run, i + 1);
-        if (!json_flag(run, "failed") || run == document) {
+        if (is_duplicate(&results, run)) {
+            add_note(&results, json_string("Duplicate runs, including simulations with the same "
+                                           "seed, count once in the statistics."));
+        } else if (!json_flag(run, "failed") || run == document) {
             add_to_point(&results, run);
         }
     }

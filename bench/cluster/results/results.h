@@ -3,7 +3,7 @@
  * A run is the JSON object that record.c builds; docs/benchmarking.md lists its fields. An axis is
  * a parameter in which runs differ, and a point is the set of runs that agree on every axis. The
  * clock, the build and the machine count as parameters, so that unlike runs are never averaged.
- * The failed runs of a sweep are kept, but belong to no point. */
+ * Duplicates and the failed runs of a sweep are kept, but belong to no point. */
 #ifndef BENCH_CLUSTER_RESULTS_RESULTS_H
 #define BENCH_CLUSTER_RESULTS_RESULTS_H
 
@@ -28,6 +28,8 @@ void results_close(struct results *results);
 
 /* A new object with the keys that any run has in its object `field`. */
 json_t *runs_keys(const json_t *runs, const char *field);
+/* A new object whose keys name what can affect the runs without being on the command line. */
+json_t *runs_conditions(const json_t *runs);
 /* The value of an option, setting or variable, or "default" if the run does not record it. */
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */
