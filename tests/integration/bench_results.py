@@ -56,7 +56,7 @@ class Quick(Case):
     def test_a_run_records_its_settings_but_not_its_key(self) -> None:
         key = "5a" * 32
         printed = self.bench("--nodes 3 --idle 1 --phases update,churn --updates 1 "
-                             f"--set key={key} --set gossip.fanout=5 "
+                             f"--set key={key} --set gossip.fanout=5 --set preset=lan "
                              "--output r.json --csv r.csv --html r.html")
         run, line = load("r.json"), load_csv("r.csv")[0]
         self.assertEqual((run["settings"]["gossip.fanout"], line["gossip.fanout"]), ("5", "5"))
@@ -102,6 +102,8 @@ class Quick(Case):
                 ("--sweep probe.perod_ms=500", 2, "probe.period_ms"),
                 ("--sweep probe.period_ms=1000,100", 1, "probe.timeout_max_ms"),
                 ("--set probe.period_ms=100", 1, "probe.timeout_max_ms"),
+                ("--sweep nodes=3,20 --set members_max=10 --dry-run", 1, "members_max is 10"),
+                ("--scenario crash --duration 5 --dry-run", 2, "only to phases"),
                 ("--sweep nodes=3,4 --repeat 1000", 2, "at most 1000 runs"),
                 ("--repeat 2 --csv missing/r.csv", 1, "cannot write"),
                 (f"{SIMULATED} --sweep TYPO=1", 2, "no such variable"),
@@ -226,6 +228,15 @@ class Quick(Case):
         for repeat in (2, 3):
             self.bench(f"{SIMULATED} --nodes 6 --repeat {repeat} --output {repeat}.json")
         self.assertIn("n=3", self.bench("--read 2.json 3.json"))
+
+    def test_a_sweep_keeps_the_scenarios_seed_and_the_fixed_settings(self) -> None:
+        Path("my.sim").write_text("seed 42\nat 1 crash 1\n")
+        self.bench("--scenario my.sim --simulate --set gossip.fanout=7 --sweep preset=lan,wan "
+                   "--repeat 2 --output s.json")
+        self.assertEqual(
+            [(run["scenario"]["seed"], run["settings"]["probe.period_ms"],
+              run["settings"]["gossip.fanout"]) for run in load("s.json")["runs"]],
+            [(seed, period, "7") for seed in (42, 43) for period in ("1000", "2000")])
 
     def test_text_is_escaped(self) -> None:
         machine = '<i>"a", b'

@@ -61,6 +61,7 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/scenario/report.h"
 #include "bench/cluster/scenario/runner.h"
 #include "bench/cluster/scenario/simulate.h"
@@ -106,6 +107,16 @@ static bool run(void) {
     return true;
 }
 
+/* Otherwise the cluster would never form, and the run would fail only after --limit. */
+static bool members_fit(void) {
+    const struct options *options = &cluster.options;
+    const uint32_t members = options->nodes + options->outside;
+    return members <= options->config.members_max ||
+           (options->scenario != NULL && !plan_needs_bootstrap()) ||
+           request_error("members_max is %u, but the cluster has %u members; raise it with --set",
+                         options->config.members_max, members);
+}
+
 static int run_without_nodes(void) {
     if (results_request.is_comparing) {
         return command_compare();
@@ -134,10 +145,10 @@ static int run_command(int count, char **arguments) {
         return run_without_nodes();
     }
     if (results_request.is_dry_run) {
-        return loss_prepare() && nodes_check() ? 0 : 1;
+        return members_fit() && loss_prepare() && nodes_check() ? 0 : 1;
     }
     watch_open();
-    if (!loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {
+    if (!members_fit() || !loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {
         cluster.has_failed = true;
     }
     if (cluster.is_terminal) {

@@ -108,6 +108,26 @@ static bool add_flag(const char *name, const char *value) {
     return length < FLAG_BYTES || refuse("set", value);
 }
 
+/* A preset only provides defaults, as it does for henged, so earlier settings are applied again. */
+static bool config_set(const char *name, const char *value, char reason[HENGE_REASON_BYTES]) {
+    static json_t *given; /* in the order of their last assignment */
+    struct henge_config *config = &cluster.options.config;
+    bool is_set = henge_config_set(config, name, value, reason, HENGE_REASON_BYTES) == HENGE_OK;
+    const char *key;
+    json_t *text;
+    given = given != NULL ? given : json_object();
+    if (strcmp(name, "preset") != 0) {
+        json_object_del(given, name);
+        json_put(given, name, json_string_nocheck(value));
+        return is_set;
+    }
+    json_object_foreach(given, key, text) {
+        is_set = is_set && henge_config_set(config, key, json_string_value(text), reason,
+                                            HENGE_REASON_BYTES) == HENGE_OK;
+    }
+    return is_set;
+}
+
 static bool take_setting(const char *name, const char *value) {
     char reason[HENGE_REASON_BYTES];
     if (strcmp(name, "name") == 0 || strcmp(name, "bind") == 0 || strcmp(name, "join") == 0) {
@@ -117,8 +137,7 @@ static bool take_setting(const char *name, const char *value) {
                 name);
         return false;
     }
-    if (henge_config_set(&cluster.options.config, name, value, reason, sizeof(reason)) !=
-        HENGE_OK) {
+    if (!config_set(name, value, reason)) {
         fprintf(stderr, "henge bench cluster: %s\n", reason);
         return false;
     }
@@ -325,11 +344,20 @@ static bool take_scenario_setting(const char *name, const char *value) {
 }
 
 static bool load_scenario(void) {
+    static const char *const of_phases[] = {"updates", "crashes", "changes", "restart-s",
+                                            "duration"};
     struct options *options = &cluster.options;
     if (options->scenario != NULL) {
         if (has_phases || options->has_processes || options->churn_per_s > 0) {
             fail("--scenario", "cannot be combined with --phases, --churn or --processes");
             return false;
+        }
+        for (size_t i = 0; i < sizeof(of_phases) / sizeof(of_phases[0]); i++) {
+            if (request_argument(of_phases[i]) != NULL) {
+                return request_error("--%s applies only to phases; to change a scenario, edit it "
+                                     "or use --var",
+                                     of_phases[i]);
+            }
         }
         memset(options->has_phase, 0, sizeof(options->has_phase));
         has_phases = true;

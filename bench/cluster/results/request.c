@@ -29,11 +29,28 @@ void request_add_sweep(const char *text) {
     append(&results_request.sweeps, text);
 }
 
+static bool is_preset(const json_t *argument) {
+    static const char prefix[] = "--set=preset=";
+    return strncmp(json_string_value(argument), prefix, strlen(prefix)) == 0;
+}
+
+/* The simulator applies settings in order, and a preset would reset those before it. */
+static void preset_move_forward(json_t *arguments) {
+    size_t at = json_array_size(arguments) - 1;
+    while (at > 0 && is_preset(json_array_get(arguments, at)) &&
+           !is_preset(json_array_get(arguments, at - 1))) {
+        json_array_insert(arguments, at - 1, json_array_get(arguments, at));
+        json_array_remove(arguments, at + 1);
+        at--;
+    }
+}
+
 void request_add_argument(const char *name, const char *value) {
     char *text;
     if (asprintf(&text, "--%s%s%s", name, value != NULL ? "=" : "", value != NULL ? value : "") >
         0) {
         append(&results_request.arguments, text);
+        preset_move_forward(results_request.arguments);
         free(text);
     }
 }

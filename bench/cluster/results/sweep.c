@@ -62,6 +62,7 @@ struct sweep {
     json_t *axes;
     size_t points, runs;
     bool has_scenario;
+    json_t *finished; /* the runs so far */
 };
 
 static bool sweep_parse(struct sweep *sweep) {
@@ -110,17 +111,27 @@ static json_t *placeholder_create(const struct sweep *sweep, size_t index) {
     return json_pack("{sos[]}", "parameters", parameters, "rows");
 }
 
+/* Repetitions count on from the point's first seed, which its scenario may have chosen. */
+static unsigned long long repetition_seed(const struct sweep *sweep, size_t index) {
+    const json_t *first = json_array_get(sweep->finished, index % sweep->points);
+    const char *given = request_argument("seed");
+    unsigned long long seed = strtoull(run_parameter(first, "seed"), NULL, 10);
+    if (seed == 0) { /* that run failed without a report */
+        seed = given != NULL ? strtoull(given, NULL, 10) : 1;
+    }
+    return (seed - 1 + index / sweep->points) % UINT32_MAX + 1;
+}
+
 /* Returns the exit code. Without `run_out`, the run is only checked. */
 static int run_execute(const struct sweep *sweep, size_t index, const json_t *placeholder,
                        json_t **run_out) {
     json_t *arguments = json_pack("[s]", run_out != NULL ? "--json" : "--dry-run"), *value;
-    const char *name, *seed = request_argument("seed");
+    const char *name;
     bool is_valid = true;
     json_array_extend(arguments, results_request.arguments);
-    if (sweep->has_scenario && sweep->runs > sweep->points) {
-        const unsigned long long first = seed != NULL ? strtoull(seed, NULL, 10) : 1;
+    if (sweep->has_scenario && index >= sweep->points) {
         json_array_append_new(arguments,
-                              json_sprintf("--seed=%llu", first + index / sweep->points));
+                              json_sprintf("--seed=%llu", repetition_seed(sweep, index)));
     }
     json_object_foreach(json_object_get(placeholder, "parameters"), name, value) {
         is_valid = is_valid && argument_add(arguments, name, json_string_value(value));
@@ -177,8 +188,8 @@ static bool run_keep(json_t *document, json_t *run, int code) {
 }
 
 static int sweep_run(const struct sweep *sweep) {
-    json_t *document =
-        json_pack("{sssis[]}", "bench", "cluster", "planned", (int)sweep->runs, "runs");
+    json_t *document = json_pack("{sssisO}", "bench", "cluster", "planned", (int)sweep->runs,
+                                 "runs", sweep->finished);
     const uint64_t begin_ns = clock_monotonic_ns();
     bool is_good = true;
     child_catch_signals();
@@ -193,7 +204,7 @@ static int sweep_run(const struct sweep *sweep) {
         json_decref(placeholder);
     }
     /* If no run has finished, earlier files of the same names are worth more than empty ones. */
-    if (json_array_size(json_object_get(document, "runs")) > 0) {
+    if (json_array_size(sweep->finished) > 0) {
         is_good &= output_summarize(document);
     }
     json_decref(document);
@@ -204,11 +215,12 @@ static int sweep_run(const struct sweep *sweep) {
 }
 
 int command_sweep(void) {
-    struct sweep sweep = {.axes = json_object()};
+    struct sweep sweep = {.axes = json_object(), .finished = json_array()};
     int code = sweep_parse(&sweep) ? sweep_check(&sweep) : 2;
     if (code == 0 && !results_request.is_dry_run) {
         code = sweep_run(&sweep);
     }
     json_decref(sweep.axes);
+    json_decref(sweep.finished);
     return code;
 }
