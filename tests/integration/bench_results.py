@@ -172,6 +172,11 @@ class Quick(Case):
         Path("old.json").write_text(json.dumps({"bench": "cluster", "machine": "test", "rows": [
             {"name": DETECTION, "n": 5, "value": 2, "unit": "s"}]}))
         self.assertIn("nodes=5  2 s (2..2, n=1)", self.bench("--read failed.json old.json"))
+        save_runs("new.json", [3], parameters={"nodes": "5", "idle": "1"}, settings={})
+        self.assertNotIn("differ in idle", self.bench("--compare old.json new.json"))
+
+    def test_released_abbreviations_still_work(self) -> None:
+        self.assertIn("usage:", self.bench("--b 0 --d 1 --re 1 --se gossip.fanout=3 --h"))
 
     def test_only_complete_results_discard_a_previous_file(self) -> None:
         Path("r.json").write_text("previous")

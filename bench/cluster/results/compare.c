@@ -63,14 +63,16 @@ static bool pair_find(const struct results sides[2], const json_t *pair_out[2]) 
 static void differences_note(json_t *notes, const json_t *const pair[2]) {
     json_t *names = json_pack("{snsnsnsn}", "clock", "commit", "machine", "kernel"), *unused;
     const char *name;
-    json_object_update(names, json_object_get(pair[0], "parameters"));
-    json_object_update(names, json_object_get(pair[1], "parameters"));
-    /* Earlier releases recorded no conditions. */
     if (json_object_get(pair[0], "settings") != NULL &&
         json_object_get(pair[1], "settings") != NULL) {
         json_t *runs = json_pack("[OO]", pair[0], pair[1]);
+        json_object_update_new(names, runs_keys(runs, "parameters"));
         json_object_update_new(names, runs_conditions(runs));
         json_decref(runs);
+    } else {
+        json_put_bool(names, "nodes", true);
+        json_array_append_new(notes, json_string("Options and settings were not compared, because "
+                                                 "earlier releases did not record them."));
     }
     json_object_del(names, "file");
     json_object_del(names, "seed"); /* varies between repetitions */
