@@ -69,6 +69,7 @@ class Quick(Case):
         for path in ("r.json", "r.csv", "r.html"):
             self.assertNotIn(key, Path(path).read_text())
         page = Path("r.html").read_text()
+        self.assertIn(">update phase<", page)
         self.assertNotRegex(page, "src=|href=|<script")
         charts = [ElementTree.fromstring(svg) for svg in re.findall("(?s)<svg.*?</svg>", page)]
         self.assertEqual([chart.get("aria-label") for chart in charts],

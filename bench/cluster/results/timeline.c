@@ -67,8 +67,8 @@ static void markers_add_phases(struct timeline *timeline) {
     size_t i;
     json_array_foreach(json_object_get(timeline->run, "phases"), i, phase) {
         const double x = plot_x(&timeline->plot, json_fraction(phase, "begin_s", 0));
-        json_array_append_new(timeline->markers,
-                              json_pack("{sfss}", "x", x, "text", json_text(phase, "name", "")));
+        json_t *text = json_sprintf("%s phase", json_text(phase, "name", ""));
+        json_array_append_new(timeline->markers, json_pack("{sfso}", "x", x, "text", text));
     }
 }
 
