@@ -192,8 +192,12 @@ bool transactions_is_watching(const struct session *session, struct slice key) {
     return transaction->watched.state != UNWATCHED && slices_are_equal(key, key_of(transaction));
 }
 
-/* A client that ignores the error must not have its block executed without the check. */
+/* A client that ignores the error must not have its block executed without the check. One that
+ * heeds it sends no UNWATCH, so the key is forgotten, or no other could ever be watched. */
 static void refuse_watch(struct session *session, const char *error) {
+    if (session->transaction.state != QUEUING) {
+        transactions_reset(session);
+    }
     fail(&session->transaction, ABORTED("the WATCH before this block has failed"));
     session_reply(session, error);
 }
@@ -207,6 +211,11 @@ static void take_version(struct task *task, enum operation_kind kind, const stru
             (struct watched_key){.state = result->existed ? WATCHED_PRESENT : WATCHED_ABSENT,
                                  .hash = henge_ring_hash(key.bytes, key.size),
                                  .version = *result->version};
+        /* The block may depend on an earlier WATCH that has failed, so the client starts over. */
+        if (transaction->error != NULL) {
+            transaction->error = NULL;
+            transaction->watched.state = WATCHED_CHANGED;
+        }
     }
 }
 

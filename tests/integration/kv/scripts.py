@@ -14,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from commands import LATER, VALUE_MAX, expect, scan  # noqa: E402
 from harness.kv import KvCluster  # noqa: E402
-from harness.resp import Error, encode  # noqa: E402
+from harness.resp import Client, Error, encode  # noqa: E402
 from harness.runaway_scripts import RUNAWAY_SCRIPTS  # noqa: E402
 from harness.waiting import until  # noqa: E402
 
@@ -118,6 +118,13 @@ def watch(client, other):
     assert "watched key" in block(client, "SET other 1") and other("exists", "other") == 0
 
 
+def failed_watch(client: Client) -> None:
+    """A library that sees the error returns the connection to its pool without UNWATCH."""
+    expect(client, ("WATCH abandoned", "OK"), ("WATCH w", Error("one key")), ("WATCH w", "OK"))
+    assert block(client, "SET w 1") is None
+    assert client("watch", "w") == "OK" and block(client, "SET w 1") == ["OK"]
+
+
 def contention(cluster):
     """Each script and block reads and writes, so any interleaving would repeat a number."""
     def count(member):
@@ -201,6 +208,7 @@ def commands(program, directory):
             slow_pipeline(member.ask)
         for member in cluster.members[1:]:
             watch(member.ask, cluster.members[0].ask)
+            failed_watch(member.ask)
         contention(cluster)
         pipelined_blocks(cluster.members[2].ask)
         sweeps(cluster)
