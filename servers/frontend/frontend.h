@@ -421,13 +421,14 @@ struct session {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
         uint64_t deadline_ms;
     } wait;
-    bool needs_password;       /* it may only authenticate or quit */
-    bool is_pipelining;        /* it has sent a command without waiting for the previous reply */
-    bool is_late;              /* the input has waited for longer than delay_ms_max */
-    bool is_gone;              /* replies can no longer be sent */
-    bool wants_other_database; /* its last SELECT was refused */
-    bool drops_unlisted; /* its library fails the commands in flight to a member without slots */
-    bool is_ending;      /* accept no more commands; close after the last reply */
+    bool needs_password;        /* it may only authenticate or quit */
+    bool is_pipelining;         /* it has sent a command without waiting for the previous reply */
+    bool is_late;               /* the input has waited for longer than delay_ms_max */
+    bool is_gone;               /* replies can no longer be sent */
+    bool wants_other_database;  /* its last SELECT was refused */
+    bool is_node_redis;         /* according to CLIENT SETINFO */
+    int64_t library_major;      /* likewise, the first number of the version; 0: unknown */
+    bool is_ending;             /* accept no more commands; close after the last reply */
     uint16_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */
 };
 

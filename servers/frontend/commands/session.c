@@ -123,8 +123,15 @@ void session_hello(struct session *session, const struct command *command) {
 static void note_library(struct session *session, struct slice attribute, struct slice value) {
     static const char name[] = "node-redis"; /* a framework may append its own */
     if (resp_is_word(attribute, "lib-name")) {
-        session->drops_unlisted =
+        session->is_node_redis =
             value.size >= strlen(name) && memcmp(value.bytes, name, strlen(name)) == 0;
+    } else if (resp_is_word(attribute, "lib-ver")) {
+        const char *dot = memchr(value.bytes, '.', value.size);
+        const struct slice major = {value.bytes,
+                                    dot != NULL ? (size_t)(dot - value.bytes) : value.size};
+        if (!resp_parse_integer(major, &session->library_major)) {
+            session->library_major = 0;
+        }
     }
 }
 

@@ -264,7 +264,14 @@ static void write_id(struct layout *layout, struct buffer *out) {
 
 /* After MOVED, node-redis asks the same member for the table. If that lacks the member, it closes
  * the connection, and fails the commands that it has sent meanwhile. An empty range prevents that.
- * Other libraries do not need one, and might reject it. */
+ * Other libraries do not need one, and might reject it.
+ *
+ * Before version 5, node-redis never reconnects to a member that it has asked for the table. It has
+ * to forget this one, or it would fail all commands for it after the restart. */
+static bool needs_empty_range(const struct session *session) {
+    return session->is_node_redis && session->library_major >= 5 && departure_has_begun();
+}
+
 static void list_self_without_slots(struct layout *layout) {
     layout->ranges[layout->count++] =
         (struct range){.first = 1, .last = 0, .member = (uint16_t)henge_view_self(layout->view)};
@@ -291,7 +298,7 @@ static void answer(struct session *session, const struct subcommand *subcommand,
         if (subcommand->is_table) {
             note_table(session, layout);
         }
-        if (subcommand->write == write_slots && session->drops_unlisted && departure_has_begun()) {
+        if (subcommand->write == write_slots && needs_empty_range(session)) {
             list_self_without_slots(layout);
         }
         subcommand->write(layout, out);

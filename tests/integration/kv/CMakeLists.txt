@@ -133,8 +133,10 @@ foreach(scenario credentials clients)
 endforeach()
 henge_integration_test(kv_last_replies TIER ci SANITIZED long
     SCRIPT last_replies.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_kv_variant(kv_held kv_held.c departure_may_stop henge_replica_stop)
+add_dependencies(integration_tests kv_held)
 henge_integration_test(kv_departure TIER ci SANITIZED long
-    SCRIPT departure.py ARGUMENTS $<TARGET_FILE:example_kv>)
+    SCRIPT departure.py ARGUMENTS $<TARGET_FILE:kv_held>)
 henge_waits(10 kv_last_replies kv_departure)
 henge_integration_test(kv_migration TIER ci SANITIZED long
     SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
