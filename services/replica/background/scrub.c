@@ -29,8 +29,7 @@
 
 #define WORK_NS (60 * NS_PER_S)
 #define POSTPONE_NS NS_PER_S
-/* The pause between retries. If one took longer than this to succeed, the pause is as long. */
-#define RETRY_PAUSE_NS (5 * NS_PER_S)
+#define RETRY_PAUSE_NS (5 * NS_PER_S) /* at least: see retry_due_ns */
 /* Periodic passes read values with at most one part in this many of stream_bytes_per_s. */
 enum { BUDGET_PARTS = 10 };
 enum { RANGES_PER_STEP = 1024, ABSENTEES_MAX = 16 };
@@ -61,7 +60,8 @@ struct scrub {
     struct walk retry; /* `next` covers the pieces that have failed since it began */
     struct piece piece;
     struct copy *copy;
-    uint64_t step_began_ns, retry_began_ns;
+    uint64_t step_began_ns;
+    uint64_t retry_began_ns, retry_rested_ns;
     uint64_t worked_ns, read_bytes; /* by the pass, since its last pause */
     uint64_t request;               /* replica->repair_requests when the pass began */
 
@@ -158,8 +158,21 @@ static void retry_advanced(struct henge_shard *shard, bool has_failed) {
     }
     if (is_empty(retry->now)) {
         const uint64_t taken_ns = has_failed ? 0 : shard->now_ns - scrub->retry_began_ns;
-        retry->due_ns = shard->now_ns + max_of(RETRY_PAUSE_NS, taken_ns);
+        retry->due_ns = shard->now_ns + RETRY_PAUSE_NS;
+        scrub->retry_rested_ns = shard->now_ns + taken_ns;
     }
+}
+
+/* After a successful retry, the shard rests for as long as that took. A verification does not wait
+ * for this, because reads are slower until it ends. */
+static uint64_t retry_due_ns(const struct henge_shard *shard) {
+    const struct scrub *scrub = shard->scrub;
+    if (is_empty(scrub->retry.next)) {
+        return TIME_NEVER;
+    }
+    return continuity_is_verified(&shard->continuity)
+               ? time_later(scrub->retry.due_ns, scrub->retry_rested_ns)
+               : scrub->retry.due_ns;
 }
 
 /* Begins what has become due. Returns the walk that takes the next piece, or NULL. */
@@ -173,7 +186,7 @@ static struct walk *due_walk(struct henge_shard *shard) {
     } else if (is_empty(pass->now) && shard->now_ns >= pass->due_ns) {
         pass_begin(shard, random_hash(shard));
     }
-    if (is_empty(retry->now) && !is_empty(retry->next) && shard->now_ns >= retry->due_ns) {
+    if (is_empty(retry->now) && shard->now_ns >= retry_due_ns(shard)) {
         retry->now = retry->next;
         retry->next = NO_HASHES;
         scrub->retry_began_ns = shard->now_ns;
@@ -414,6 +427,7 @@ static void step(struct henge_shard *shard, struct task *task) {
     scrub->copy = NULL;
     scrub->step_began_ns = slice_begin(shard);
     if (must_wait(shard)) {
+        scrub->retry_began_ns = shard->now_ns; /* waiting needs no rest */
         task_schedule(shard, task, shard->now_ns + POSTPONE_NS);
         return;
     }
@@ -470,7 +484,7 @@ void scrub_step(struct henge_shard *shard) {
         return;
     }
     shard_wake_at(shard, scrub->pass.due_ns);
-    shard_wake_at(shard, is_empty(scrub->retry.next) ? TIME_NEVER : scrub->retry.due_ns);
+    shard_wake_at(shard, retry_due_ns(shard));
 }
 
 bool scrub_is_pending(const struct henge_shard *shard) {

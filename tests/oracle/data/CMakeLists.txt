@@ -51,6 +51,9 @@ henge_sim_test(data_oracle_overload_behind TIER ci SANITIZED long
 # The restored member has a co-owner that is the primary of none of its keys.
 henge_sim_test(data_oracle_restores_quiet_owner TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seed 1462)
+# A verification spans a partition of an hour, and then has to be repeated.
+henge_sim_test(data_oracle_repeated_verification TIER ci
+    PROGRAM data_oracle ARGUMENTS --replica --seed 175)
 henge_seeds(seeds 13)
 henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
