@@ -35,6 +35,7 @@ struct fault_detector {
     uint64_t oldest_epoch,
         oldest_ns;          /* of the views that are held, and since when it is outdated */
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
+    uint64_t absences;      /* membership_absences at the last sample */
     uint64_t operations_ns; /* since when the replica's operations have kept failing; 0: not now */
     /* When has_contact in the link table was last cleared, and last cleared before an answer. */
     uint64_t cleared_ns, contact_ns;

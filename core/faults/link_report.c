@@ -165,6 +165,15 @@ static struct link_scan scan_links(struct henge_node *node, struct link_tally *t
     return scan;
 }
 
+/* Returns whether the other members have lost this node since the last call. They do not report
+ * their links to a member that they consider dead, so it has to count those itself. */
+static bool take_unreachability(struct henge_node *node) {
+    const struct membership *membership = node->gossip->membership;
+    const uint64_t before = node->faults.absences;
+    node->faults.absences = membership_absences(membership);
+    return node->faults.absences != before || !membership_is_self_reachable(membership);
+}
+
 /* Returns whether other links have had trouble too, so that the fault may be on this side. */
 static bool has_other_trouble(const struct henge_node *node, const struct link_scan *scan,
                               uint64_t now_ns) {
@@ -214,7 +223,8 @@ void link_report_sample(struct henge_node *node, struct fault_report *report, ui
         detector->cleared_ns = now_ns;
         detector->due_ns = now_ns + FAULT_SAMPLE_NS;
     }
-    if (scan.troubled > 1) {
+    const bool was_unreachable = take_unreachability(node);
+    if (scan.troubled > 1 || was_unreachable) {
         detector->many_links_ns = now_ns + MANY_LINKS_HOLD_NS;
     }
     detector->failing = scan.failing;

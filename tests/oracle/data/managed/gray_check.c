@@ -300,12 +300,20 @@ bool gray_check_firewall(struct firewall *firewall) {
         add_second_fault(&trial, firewall->second_fault);
         await_lasting_service(&trial);
     }
+    if (firewall->cuts_link) {
+        trace(trial.victim, "FAULT cannot connect to %s", trial.third->name);
+        world.severed[trial.victim->index] = set_of(trial.third->index);
+        network_changed();
+        await_lasting_service(&trial);
+        await_lasting_service(&trial);
+    }
     /* A victim that is still up may not have needed a new connection yet. */
     const bool is_up = model_roster_entry(trial.other, trial.victim).status == HENGE_ROSTER_UP;
     check_steady_service(&trial, is_up && rules >= SYN_IN ? FAILOVER_MS : SERVE_MS);
     firewall->has_marked_down =
         model_roster_entry(trial.other, trial.victim).status != HENGE_ROSTER_UP;
     tally("available while it persists", "firewall");
+    world.severed[trial.victim->index] = 0;
     set_firewall(0, 0);
     /* If it has been taken out, flap damping would delay this process's return for minutes. */
     if (model.out_after_ms != UINT32_MAX) {

@@ -25,6 +25,7 @@ struct firewall {
     struct member *victim; /* NULL: any primary */
     bool resets_streams;
     enum second_fault second_fault;
+    bool cuts_link;       /* finally, the victim loses its connections to one member */
     bool has_marked_down; /* a result: the victim was not up at the end */
 };
 

@@ -535,5 +535,6 @@ const struct directed directed_scenarios[] = {
     SCENARIO(returning_victim, 3, 1),
     SCENARIO(firewalled_coordinator, 3, 1),
     SCENARIO(failing_probes, 3, 1),
+    SCENARIO(unreachable_coordinator, 3, 1),
     {.name = NULL},
 };

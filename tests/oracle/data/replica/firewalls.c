@@ -29,3 +29,10 @@ void firewalled_coordinator(void) {
 void failing_probes(void) {
     check((struct firewall){.rules = UDP_OUT | SYN_OUT, .second_fault = SECOND_OTHER_RESTARTS});
 }
+
+void unreachable_coordinator(void) {
+    check((struct firewall){.rules = UDP_IN | SYN_IN,
+                            .victim = &world.members[0],
+                            .resets_streams = true,
+                            .cuts_link = true});
+}

@@ -12,5 +12,7 @@ void returning_victim(void);
 void firewalled_coordinator(void);
 /* Its probes fail too, so the links that it reports say nothing about their other ends. */
 void failing_probes(void);
+/* The others consider the victim dead, and stop reporting it. It must not blame one of them. */
+void unreachable_coordinator(void);
 
 #endif
