@@ -256,6 +256,8 @@ void watch_open(void);
 double now_s(void);                 /* since watch_open */
 uint64_t watch_begin_ns(void);      /* the monotonic clock at watch_open */
 void phase_begin(const char *name); /* ends the previous one */
+/* The same, and progress lines show how much of its length has passed. */
+void phase_begin_timed(const char *name, double length_s);
 void phase_end(void);
 /* Every node tells events of the mask to `hear`, until events_ignore. `observer` is the slot of the
  * node that tells it. */
@@ -290,11 +292,14 @@ void usage_end(struct usage *usage);
  * publish.window_ms. False, with a complaint, if it takes longer than limit_s. */
 enum agreement { MEMBERS, RINGS };
 bool wait_agreed(const char *what, enum agreement on);
+/* Waits for the rings to agree, and returns the time since `begin_s`, or NAN if they do not. */
+double time_to_agree_s(const char *what, double begin_s);
 bool nodes_agree(enum agreement on); /* without waiting; the crew must be done */
 
 /* rows.c */
 /* Rows of the table; a goal is an upper bound. Names are copied. On the slowed clock, a unit of
- * time is marked as slowed, except by row_real, which is for CPU time and wall time. */
+ * time is marked as slowed, except by row_real, which is for CPU time and wall time.
+ * NAN stands for an event that did not happen in time, and omits the row. */
 void row_real(const char *name, double value, const char *unit);
 void row(const char *name, double value, const char *unit);
 void row_goal(const char *name, double value, const char *unit, double goal);
@@ -356,7 +361,10 @@ uint64_t threads_cpu_ns(const char *name);
 double machine_busy_s(void); /* CPU of all programs so far */
 double machine_cpus(void);
 bool any_rank_is_saturated(void); /* see saturation_sample */
-double machine_free_kib(void);    /* memory that programs may still take; 0: unknown */
+/* The memory that all processes may still take, and that ulimit -v and -d leave to this one.
+ * Infinite if unknown or unlimited. */
+double machine_free_kib(void);
+double process_free_kib(void);
 
 /* What the functions above sum over all ranks, or over their machines. */
 struct resource {

@@ -5,6 +5,7 @@
 #include "bench/cluster/slowed_clock.h"
 #include "bench/cluster/saturation.h"
 #include <dirent.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -72,7 +73,22 @@ double machine_free_kib(void) {
             free_kib = limit_kib;
         }
     }
-    return free_kib;
+    return free_kib > 0 ? free_kib : HUGE_VAL;
+}
+
+static double kib_below_limit(const struct rlimit *limit, const char *usage) {
+    char line[LINE_BYTES];
+    const double used_kib = strtod(text_after(usage, "/proc/self/status", line), NULL);
+    return limit->rlim_cur == RLIM_INFINITY ? HUGE_VAL
+                                            : fmax(0, (double)limit->rlim_cur / 1024 - used_kib);
+}
+
+double process_free_kib(void) {
+    struct rlimit space, data;
+    if (getrlimit(RLIMIT_AS, &space) != 0 || getrlimit(RLIMIT_DATA, &data) != 0) {
+        return HUGE_VAL;
+    }
+    return fmin(kib_below_limit(&space, "VmSize:"), kib_below_limit(&data, "VmData:"));
 }
 
 static uint64_t clock_ns(clockid_t clock) {

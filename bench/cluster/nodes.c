@@ -3,6 +3,7 @@
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/slowed_clock.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,16 +26,20 @@ static double memory_needed_kib(double nodes) {
 /* Otherwise the kernel would kill this process minutes later. */
 static bool memory_ensure(void) {
     const uint32_t nodes = cluster.options.nodes;
-    const double free_kib = machine_free_kib() * cluster.ranks / cluster.ranks_on_machine;
+    const double machine_kib = machine_free_kib() / cluster.ranks_on_machine;
+    /* Each daemon has its own address space. */
+    const double process_kib = cluster.options.has_processes ? HUGE_VAL : process_free_kib();
+    const double free_kib = fmin(machine_kib, process_kib) * cluster.ranks;
     uint32_t fitting = nodes;
-    while (free_kib > 0 && fitting > 0 && memory_needed_kib(fitting) > free_kib) {
+    while (fitting > 0 && memory_needed_kib(fitting) > free_kib) {
         fitting--;
     }
     if (fitting < nodes) {
         fprintf(stderr,
                 "henge bench cluster: %u nodes need %.1f GiB of memory, but only %.1f GiB are "
-                "available; use at most --nodes %u\n",
-                nodes, memory_needed_kib(nodes) / KIB_PER_GIB, free_kib / KIB_PER_GIB, fitting);
+                "available%s; use at most --nodes %u\n",
+                nodes, memory_needed_kib(nodes) / KIB_PER_GIB, free_kib / KIB_PER_GIB,
+                process_kib < machine_kib ? " under ulimit -v and -d" : "", fitting);
     }
     return fitting == nodes;
 }
@@ -86,7 +91,9 @@ bool nodes_open(void) {
     for (uint32_t slot = 0; slot < slots; slot++) {
         pthread_mutex_init(&cluster.nodes[slot].lock, NULL);
     }
-    return clock_mode_open() && cluster.kind->open() && crew_open();
+    /* Stacks and packet buffers count against a ulimit even while unused, so check that again. */
+    return clock_mode_open() && cluster.kind->open() && crew_open() &&
+           (isinf(process_free_kib()) || memory_ensure());
 }
 
 void nodes_close(void) {

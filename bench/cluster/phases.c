@@ -141,12 +141,12 @@ void phase_restart(void) {
         cluster.has_failed = true;
     }
     const double joined_s = now_s() - usage.begin_s;
-    (void)wait_agreed("restart of all", RINGS);
+    const double agreed_s = time_to_agree_s("restart of all", usage.begin_s);
     usage_end(&usage);
     (void)mean_of(usage.begin_s, now_s(), &least_agreed);
     row("restart of all: wanted within", cluster.options.restart_s, "s");
     row("restart of all: last join done", joined_s, "s");
-    row("restart of all: all agree", usage.seconds, "s");
+    row("restart of all: all agree", agreed_s, "s");
     row("restart of all: least that agreed", least_agreed * 100, "%");
     row_real("restart of all: CPU", usage.cpu_s, "s");
     row("restart of all: verdicts", (double)usage.totals.verdicts, "in all");
@@ -175,11 +175,11 @@ void phase_kill(void) {
     struct usage usage = usage_begin();
     (void)crew_run(crash, left, killed, 0);
     const double killed_s = now_s() - usage.begin_s;
-    (void)wait_agreed("kill of a tenth", RINGS);
+    const double agreed_s = time_to_agree_s("kill of a tenth", usage.begin_s);
     usage_end(&usage);
     add_ring_versions(rings, left, 1);
     row("kill of a tenth: the killing took", killed_s, "s");
-    row("kill of a tenth: all agree", usage.seconds, "s");
+    row("kill of a tenth: all agree", agreed_s, "s");
     row_samples("kill of a tenth: rings per node", rings, left, "rings", 0); /* sorts them */
     row("kill of a tenth: most rings", rings[left - 1], "rings");
     row("kill of a tenth: bytes sent per node", (double)usage.totals.bytes_sent / left / KIB,
@@ -189,8 +189,7 @@ void phase_kill(void) {
     if (!crew_run(node_start, left, killed, 0)) {
         cluster.has_failed = true;
     }
-    (void)wait_agreed("start of the killed", RINGS);
-    row("kill of a tenth: back, all agree", now_s() - begin_s, "s");
+    row("kill of a tenth: back, all agree", time_to_agree_s("start of the killed", begin_s), "s");
 }
 
 static _Atomic uint32_t churn_changes;
@@ -260,8 +259,7 @@ void phase_churn(void) {
     if (!crew_run(come_back, nodes - changing, changing, 0)) {
         cluster.has_failed = true;
     }
-    (void)wait_agreed("end of the churn", RINGS);
-    const double back_s = now_s() - end_s;
+    const double back_s = time_to_agree_s("end of the churn", end_s);
     wait_s(TIDY_S);
     usage_end(&usage);
     row("churn: joins and leaves", churn_changes, "in all");

@@ -3,6 +3,7 @@
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/saturation.h"
+#include <math.h>
 #include <string.h>
 
 enum { NO_PHASE = -1, PERCENTILES = 100 };
@@ -19,6 +20,11 @@ static void row_add(const char *name, double *samples, size_t count, const char 
                     double goal) {
     if (count == 0) {
         return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (isnan(samples[i])) {
+            return; /* the remaining samples would understate the time */
+        }
     }
     if (table.count == ROWS_MAX) {
         fail(name, "too many results");

@@ -4,6 +4,7 @@
  * Delays come from the wall-clock timestamps of the nodes' events, in whole milliseconds. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +18,7 @@ static struct {
     enum henge_event_type type;
     uint64_t begin_ms;
     double delays_ms[NODES_MAX + SPARE]; /* one per report; sorted by spread_wait */
-    uint32_t heard;
+    uint32_t heard, expected;
     uint32_t suspected, failed; /* events about other members: false alarms */
 } spread;
 
@@ -64,13 +65,22 @@ static void spread_wait(uint32_t count, const char *distribution) {
         cluster.has_failed = true;
     }
     qsort(spread.delays_ms, spread.heard, sizeof(spread.delays_ms[0]), compare);
-    distribution_add(distribution, spread.delays_ms, spread.heard);
+    spread.expected = count;
+    if (spread.heard >= count) {
+        distribution_add(distribution, spread.delays_ms, spread.heard);
+    }
 }
 
-/* The delay of the first (0), median (0.5) or last (1) report. */
+/* The delay of the first (0), median (0.5) or last (1) of `expected` reports, of which only `count`
+ * arrived. NAN if that report is missing. */
+static double quantile(const double *sorted, size_t count, size_t expected, double share) {
+    const size_t all = count > expected ? count : expected;
+    const size_t rank = share < 1 ? (size_t)(share * (double)all) : all - 1;
+    return rank < count ? sorted[rank] : (double)NAN;
+}
+
 static double delay_ms(double share) {
-    const uint32_t at = (uint32_t)(share * spread.heard);
-    return spread.heard == 0 ? 0 : spread.delays_ms[at < spread.heard ? at : spread.heard - 1];
+    return quantile(spread.delays_ms, spread.heard, spread.expected, share);
 }
 
 /* The subjects of a phase; never the seed. They are on rank 0, so that no delay includes the
@@ -111,11 +121,10 @@ void phase_update(void) {
     }
     events_ignore();
     qsort(delays_ms, count, sizeof(*delays_ms), compare);
-    if (count > 0) {
-        row("update: p50", delays_ms[count / 2], "ms");
-        row_goal("update: p99", delays_ms[count * 99 / 100], "ms", 100);
-        row("update: max", delays_ms[count - 1], "ms");
-    }
+    const size_t expected = (size_t)updates * others;
+    row("update: p50", quantile(delays_ms, count, expected, 0.5), "ms");
+    row_goal("update: p99", quantile(delays_ms, count, expected, 0.99), "ms", 100);
+    row("update: max", quantile(delays_ms, count, expected, 1), "ms");
     free(delays_ms);
 }
 
@@ -137,8 +146,7 @@ void phase_crash(void) {
         (void)wait_agreed("crash", RINGS);
         const double begin_s = now_s();
         cluster.has_failed |= !node_start(spread.subject);
-        (void)wait_agreed("restart of the crashed", RINGS);
-        back_s[turn] = now_s() - begin_s;
+        back_s[turn] = time_to_agree_s("restart of the crashed", begin_s);
         events_ignore(); /* the next round also subscribes to the restarted node */
     }
     row_samples("crash: first has it DEAD", first_s, crashes, "s", 0);
@@ -166,7 +174,7 @@ void phase_hint(void) {
         events_ignore();
         first_s[turn] = delay_ms(0) / 1000;
         last_s[turn] = delay_ms(1) / 1000;
-        slowest_s = last_s[turn] > slowest_s ? last_s[turn] : slowest_s;
+        slowest_s = isnan(last_s[turn]) || last_s[turn] > slowest_s ? last_s[turn] : slowest_s;
         cluster.has_failed |= !node_start(spread.subject);
         (void)wait_agreed("restart after a hint", RINGS);
     }
@@ -189,16 +197,14 @@ void phase_join(void) {
         spread_begin(joiner, HENGE_MEMBER_JOINED);
         double begin_s = now_s();
         cluster.has_failed |= !node_start(joiner);
-        (void)wait_agreed("join", RINGS);
-        joined_s[turn] = now_s() - begin_s;
+        joined_s[turn] = time_to_agree_s("join", begin_s);
         spread_wait(others, "Join propagation");
         joined_ms[turn] = delay_ms(1);
 
         spread_begin(joiner, HENGE_MEMBER_LEFT);
         begin_s = now_s();
         node_stop(joiner, true);
-        (void)wait_agreed("leave", RINGS);
-        left_s[turn] = now_s() - begin_s;
+        left_s[turn] = time_to_agree_s("leave", begin_s);
         spread_wait(others, "Leave propagation");
         left_ms[turn] = delay_ms(1);
     }

@@ -4,6 +4,7 @@
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/slowed_clock.h"
 #include "base/clock.h"
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -29,7 +30,8 @@ static struct {
     uint64_t taken_ns, shown_ns; /* in real time, so that progress shows while the clock waits */
     double taken_s;              /* on the nodes' clock */
     uint64_t cpu_ns, saturation_ns;
-    bool was_slowed; /* at saturation_ns */
+    bool was_slowed;       /* at saturation_ns */
+    double phase_length_s; /* 0: unknown */
 } sampling;
 
 static uint64_t begin_ns; /* of the run */
@@ -224,6 +226,18 @@ static void keep(const struct sample *sample) {
     cluster.samples[cluster.samples_count++] = *sample;
 }
 
+static const char *phase_label(void) {
+    static char label[64];
+    const uint32_t phase = cluster.phases_count - 1;
+    if (sampling.phase_length_s <= 0) {
+        return cluster.phase_names[phase];
+    }
+    snprintf(label, sizeof(label), "%s %.0f/%g %s", cluster.phase_names[phase],
+             floor(now_s() - cluster.phase_begins_s[phase]), sampling.phase_length_s,
+             clock_mode_unit("s"));
+    return label;
+}
+
 /* A terminal shows every sample in one line, and a log gets a new line periodically. */
 static void show_progress(const struct sample *sample) {
     if (!cluster.is_terminal && sampling.taken_ns - sampling.shown_ns < PROGRESS_S * NS_PER_S) {
@@ -231,9 +245,8 @@ static void show_progress(const struct sample *sample) {
     }
     sampling.shown_ns = sampling.taken_ns;
     fprintf(stderr, "%s%7.1f %s  %-12s %5.0f up, %5.1f %% agree, CPU %3.0f %%, %.0f MiB%s",
-            cluster.is_terminal ? "\r" : "", sample->at_s, clock_mode_unit("s"),
-            cluster.phase_names[cluster.phases_count - 1], sample->values[UP],
-            sample->values[AGREED] * 100, sample->values[CPU] * 100,
+            cluster.is_terminal ? "\r" : "", sample->at_s, clock_mode_unit("s"), phase_label(),
+            sample->values[UP], sample->values[AGREED] * 100, sample->values[CPU] * 100,
             sample->values[RESIDENT_KIB] / 1024, cluster.is_terminal ? "\033[K" : "\n");
 }
 
@@ -269,7 +282,7 @@ static void check_saturation(void) {
 static void show_phase(void) {
     sampling.shown_ns = real_clock_ns();
     fprintf(stderr, "%s%7.1f %s  %s\n", cluster.is_terminal ? "\r\033[K" : "", now_s(),
-            clock_mode_unit("s"), cluster.phase_names[cluster.phases_count - 1]);
+            clock_mode_unit("s"), phase_label());
 }
 
 /* A sample asks every node, so thousands of them are asked less often. While the slowed clock
@@ -334,6 +347,10 @@ bool wait_agreed(const char *what, enum agreement on) {
     return true;
 }
 
+double time_to_agree_s(const char *what, double begin_s) {
+    return wait_agreed(what, RINGS) ? now_s() - begin_s : (double)NAN;
+}
+
 struct usage usage_begin(void) {
     struct usage usage = {.totals = totals_now()};
     usage.begin_s = now_s();
@@ -359,7 +376,12 @@ void phase_end(void) {
 }
 
 void phase_begin(const char *name) {
+    phase_begin_timed(name, 0);
+}
+
+void phase_begin_timed(const char *name, double length_s) {
     phase_end();
+    sampling.phase_length_s = length_s;
     cluster.phase_begins_s[cluster.phases_count] = now_s();
     cluster.phase_names[cluster.phases_count++] = name;
     cluster.is_in_phase = true;

@@ -33,6 +33,15 @@ refuse "at most --nodes 1601" --nodes 3000
 refuse "at most --nodes 132" --nodes 300 --processes
 refuse "nothing was run" --sweep nodes=3,3000
 refuse "simulated nodes need" --nodes 5000 --scenario crash --simulate
+for limit in -v -d; do
+    (
+        ulimit $limit 200000
+        # Sanitizers cannot start under such a limit.
+        "$henge" bench cluster --help >/dev/null 2>&1 || exit 0
+        refuse "under ulimit" --nodes 1500 --dry-run
+        refuse "simulated nodes need" --nodes 3000 --scenario crash --simulate --dry-run
+    )
+done
 mount -t tmpfs limits /sys/fs
 mkdir /sys/fs/cgroup
 echo $((240000 * 1024)) >/sys/fs/cgroup/memory.max

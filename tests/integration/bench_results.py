@@ -244,6 +244,13 @@ class Quick(Case):
               run["settings"]["gossip.fanout"]) for run in load("s.json")["runs"]],
             [(seed, period, "7") for seed in (42, 43) for period in ("1000", "2000")])
 
+    def test_an_undetected_crash_has_no_detection_time(self) -> None:
+        self.bench("--nodes 6 --idle 1 --phases crash --crashes 1 --limit 2 --clock slowed "
+                   "--set probe.period_ms=60000 --output run.json", 1)
+        names = [row["name"] for row in load("run.json")["rows"]]
+        self.assertIn("crash: others suspected", names)
+        self.assertEqual([name for name in names if name.endswith("it DEAD")], [])
+
     def test_text_is_escaped(self) -> None:
         machine = '<i>"a", b'
         save_runs("a.json", [1], machine=machine)

@@ -3,6 +3,7 @@
 
 The runs use the slowed clock where they can, so that a starved machine changes no result."""
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -60,6 +61,36 @@ def test_crashes_match_the_simulator() -> None:
     assert [(entry["action"], entry["hosts"]) for entry in real["actions"]] == [("crash", 2)], real
     last = real["timeline"][-1]
     assert (last["flagged"], last["flagged_reachable"], last["rings"]) == (2, 0, 1), last
+    # The nodes publish the new ring one after the other, if only microseconds apart.
+    assert min(point["agreement"] for point in real["timeline"]) == 0.5, real
+    assert max(point["rings"] for point in real["timeline"]) == 2 and last["agreement"] == 1, real
+
+
+def test_settings_match_the_simulator() -> None:
+    for pairs, period, timeout in [("probe.period_ms=1000", 1000, 500), ("preset=wan", 2000, 2000),
+                                   ("probe.period_ms=100 preset=wan", 100, 100)]:
+        options = [f"--set={pair}" for pair in pairs.split()]
+        real, simulated = (
+            json.loads(execute([*command, *options], "duration 1\nboot none").stdout)["settings"]
+            for command in (BENCH, [*BENCH[:3], "--json", "--simulate"]))
+        differing = {key for key in real if real[key] != simulated.get(key)}
+        assert differing <= {"label", "threads", "members_max", "key", "ring_salt"}, differing
+        assert int(real["probe.period_ms"]) == period, real
+        assert int(real["probe.timeout_max_ms"]) == timeout, real
+
+
+def test_text_marks_slowed_time() -> None:
+    done = execute([*BENCH[:-1], "--clock", "slowed"], "at 1 crash 7")
+    assert "slowed ms median" in done.stdout, done
+    assert not re.search(r"(?<!slowed) ms\b", done.stdout), done.stdout
+    assert "scenario 0/8 slowed s" in done.stderr, done.stderr
+
+
+def test_outside_files_are_removed() -> None:
+    with tempfile.TemporaryDirectory() as work:
+        done = execute([*BENCH, "--outside", "1", "--outside-dir", work, "--limit", "3",
+                        "--clock", "slowed-bootstrap"], "")
+        assert "bench.conf" in done.stderr and not list(Path(work).iterdir()), done
 
 
 def test_isolation(fault: str, transport: str) -> None:
@@ -114,6 +145,8 @@ def test_outside_member() -> None:
                 [f"{TOOLS}/henged", "--config", str(config), "--name", "mine",
                  "--weight", "0", "--bind", "127.0.0.1:0", "--control", socket]))
             wait_for(sees_partition, "the death of n7")
+            processes[0].terminate()
+            assert processes[0].wait() < 0 and not list(Path(work).glob("bench.*"))
         finally:
             for process in processes:
                 process.kill()
@@ -125,7 +158,8 @@ def main() -> None:
               ("cut not 7 to 7", "auto"), ("pause 7", "auto"), ("loss-out 7 100%", "auto")]
     hints = ["hints on", "at 2 hint 0 6\nat 2 hint 1 7"]
     tests = [test_refusals, test_crashes_match_the_simulator, test_delay, test_lifecycle,
-             test_outside_member]
+             test_outside_member, test_outside_files_are_removed, test_text_marks_slowed_time,
+             test_settings_match_the_simulator]
     with ThreadPoolExecutor(len(faults) + len(hints) + len(tests)) as pool:
         futures = [pool.submit(test) for test in tests]
         futures += [pool.submit(test_isolation, *fault) for fault in faults]

@@ -20,9 +20,9 @@ static void on_signal(int number) {
     errno = error;
 }
 
-void child_catch_signals(void) {
+void catch_termination(void (*handler)(int number)) {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         struct sigaction previous;
         /* A signal that nohup has disabled stays disabled. */
@@ -30,6 +30,10 @@ void child_catch_signals(void) {
             sigaction(numbers[i], &action, NULL);
         }
     }
+}
+
+void child_catch_signals(void) {
+    catch_termination(on_signal);
 }
 
 int child_interruption(void) {

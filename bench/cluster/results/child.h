@@ -14,4 +14,7 @@ int child_interruption(void);
  * killed it. Unless `output_out` is NULL, it receives the output, or NULL if that is not JSON. */
 int child_run(const char *path, const json_t *arguments, json_t **output_out);
 
+/* Installs a handler for those of SIGINT, SIGTERM and SIGHUP that are not ignored. */
+void catch_termination(void (*handler)(int number));
+
 #endif

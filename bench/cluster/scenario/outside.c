@@ -1,9 +1,11 @@
 /* bench/cluster/scenario/outside.c - see outside.h. */
 #include "bench/cluster/scenario/outside.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/results/child.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +23,30 @@ static char directory[PATH_MAX];
 static const char *path_of(const char *name, char path[FILE_PATH_BYTES]) {
     snprintf(path, FILE_PATH_BYTES, "%s/%s", directory, name);
     return path;
+}
+
+/* The files that this run has written. A signal handler reads them. */
+static struct {
+    char path[FILE_PATH_BYTES];
+    ino_t inode;
+} written[2];
+static _Atomic size_t written_count;
+
+void outside_close(void) {
+    struct stat status;
+    for (size_t i = written_count; i-- > 0;) {
+        /* Another run may have replaced the file. */
+        if (lstat(written[i].path, &status) == 0 && status.st_ino == written[i].inode) {
+            (void)unlink(written[i].path);
+        }
+    }
+    written_count = 0;
+}
+
+static void on_signal(int number) {
+    outside_close();
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
 }
 
 bool outside_prepare(void) {
@@ -72,6 +98,12 @@ static bool write_file(const char *name, void (*write_text)(FILE *out)) {
     (void)path_of("bench.XXXXXX", temporary);
     (void)path_of(name, path);
     FILE *out = fdopen(mkostemp(temporary, O_CLOEXEC), "w");
+    struct stat status;
+    if (out != NULL && fstat(fileno(out), &status) == 0) {
+        memcpy(written[written_count].path, path, sizeof(path));
+        written[written_count].inode = status.st_ino;
+        written_count++;
+    }
     if (out != NULL) {
         write_text(out);
     }
@@ -89,6 +121,7 @@ bool outside_wait(void) {
     if (options->outside == 0) {
         return true;
     }
+    catch_termination(on_signal);
     if (!write_file(key_name, write_key) || !write_file(config_name, write_config)) {
         return false;
     }

@@ -1,6 +1,6 @@
 /* bench/cluster/scenario/outside.h - lets the user's own processes join before a scenario starts.
  *
- * Main thread only. Both functions do nothing without --outside, and fail the run if they return
+ * Main thread only. The functions do nothing without --outside, and fail the run if they return
  * false. */
 #ifndef BENCH_CLUSTER_SCENARIO_OUTSIDE_H
 #define BENCH_CLUSTER_SCENARIO_OUTSIDE_H
@@ -11,5 +11,7 @@
 bool outside_prepare(void);
 /* Writes the key file and a configuration file, and waits until all nodes see the new members. */
 bool outside_wait(void);
+/* Removes both files, as SIGINT, SIGTERM and SIGHUP also do. */
+void outside_close(void);
 
 #endif

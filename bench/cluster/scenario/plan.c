@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/plan.c - see plan.h. */
 #include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/cluster.h"
+#include "bench/cluster/results/request.h"
 #include "tools/sim/command.h"
 #include "tools/sim/impact/member_set.h"
 #include <string.h>
@@ -71,15 +72,63 @@ static bool check_scenario(void) {
     return true;
 }
 
-/* Passes on what differs from the library's defaults, so that both kinds of run have the same
- * settings. A preset has already been expanded. */
+bool plan_add_settings(struct command *target) {
+    static const char option[] = "--set=", preset[] = "--set=preset=";
+    json_t *argument;
+    size_t i;
+    for (int pass = 0; pass < 2; pass++) {
+        json_array_foreach(results_request.arguments, i, argument) {
+            const char *text = json_string_value(argument);
+            const bool is_preset = strncmp(text, preset, strlen(preset)) == 0;
+            if (strncmp(text, option, strlen(option)) != 0 || is_preset != (pass == 0)) {
+                continue;
+            }
+            if (target->pairs_count == COMMAND_PAIRS_MAX) {
+                return request_error("too many settings and variables");
+            }
+            text += strlen(option);
+            target->pairs[target->pairs_count++] =
+                (struct command_pair){.text = text, .name_bytes = strcspn(text, "=")};
+        }
+    }
+    return true;
+}
+
+void plan_clamp_timeouts(struct henge_config *config) {
+    config->probe_timeout_max_ms = min_of(config->probe_timeout_max_ms, config->probe_period_ms);
+    config->probe_timeout_min_ms = min_of(config->probe_timeout_min_ms, config->probe_period_ms);
+}
+
+/* command_scenario cannot do this, because it rejects the settings that only real nodes have. */
+static bool apply_settings(const struct command *given, struct henge_config *config) {
+    char key[FLAG_BYTES], reason[HENGE_REASON_BYTES];
+    for (size_t i = 0; i < given->pairs_count; i++) {
+        const struct command_pair *pair = &given->pairs[i];
+        snprintf(key, sizeof(key), "%.*s", (int)pair->name_bytes, pair->text);
+        if (henge_config_set(config, key, pair->text + pair->name_bytes + 1, reason,
+                             sizeof(reason)) != HENGE_OK) {
+            return request_error("--set: %s", reason);
+        }
+    }
+    return true;
+}
+
+/* Applies --set on top of the file, as a simulated run does, and passes on what differs from --set
+ * alone. A preset has already been expanded. */
 static bool pass_settings(const struct sim_settings *defaults,
                           bool (*set)(const char *key, const char *value)) {
     const struct henge_config_key *key;
     struct henge_config base;
     char value[SCENARIO_LINE_BYTES], base_value[SCENARIO_LINE_BYTES];
+    struct command given = {0};
     henge_config_init(&base, HENGE_PRESET_LAN);
     base.members_max = defaults->config.members_max; /* too tight for outside members */
+    if (!plan_add_settings(&given) || !apply_settings(&given, &base) ||
+        !apply_settings(&given, &scenario.settings.config)) {
+        return false;
+    }
+    plan_clamp_timeouts(&scenario.settings.config);
+    cluster.options.config.preset = scenario.settings.config.preset;
     for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
         if (strcmp(key->key, "preset") != 0 &&
             henge_config_get(&scenario.settings.config, key->key, value, sizeof(value)) ==
@@ -131,10 +180,6 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) 
         network->delay_random_ns == defaults.network.delay_random_ns) {
         network->delay_ns = network->delay_random_ns = 0;
     }
-    /* Unlike the simulator, the library rejects a probe timeout that exceeds the period. */
-    struct henge_config *config = &scenario.settings.config;
-    config->probe_timeout_max_ms = min_of(config->probe_timeout_max_ms, config->probe_period_ms);
-    config->probe_timeout_min_ms = min_of(config->probe_timeout_min_ms, config->probe_period_ms);
     options->nodes = scenario.settings.hosts;
     options->configure = configure;
     is_loaded = true;

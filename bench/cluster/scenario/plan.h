@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct command;  /* tools/sim/command.h */
 struct scenario; /* tools/sim/scenario/scenario.h */
 
 /* Takes a --var NAME=VALUE. Returns false if it is malformed, or there are too many. */
@@ -16,6 +17,13 @@ bool plan_add_variable(const char *pair);
  * scenario's node settings to `set`. Returns false, with the reason on stderr, if the scenario is
  * invalid or needs the simulator. */
 bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value));
+
+/* Real and simulated runs share the next two, so that they get the same settings.
+ * Appends each --set, with presets first because they only provide defaults. Returns false, with
+ * the reason on stderr, if there are too many. */
+bool plan_add_settings(struct command *target);
+/* Lowers probe timeouts that exceed the period, which the library would reject. */
+void plan_clamp_timeouts(struct henge_config *config);
 
 /* Returns NULL without a scenario. */
 const struct scenario *plan_scenario(void);

@@ -1,5 +1,6 @@
 /* bench/cluster/scenario/recorder.c - see recorder.h. */
 #include "bench/cluster/scenario/recorder.h"
+#include "base/min_max.h"
 #include "bench/cluster/scenario/faults.h"
 #include "bench/cluster/scenario/plan.h"
 #include "tools/sim/checkers/watch.h"
@@ -23,6 +24,7 @@ static struct {
     struct impact *impact;
     struct detection *detection;
     struct recording recording;
+    struct impact_snapshot worst; /* of the current interval */
     uint64_t now_ns;
     bool is_marked;
     bool is_truth_stale;
@@ -98,12 +100,28 @@ void recorder_close(struct recording *recording_out) {
     free(recorder.hosts);
 }
 
+static void update_worst(void) {
+    struct impact_snapshot now, *worst = &recorder.worst;
+    if (!impact_snapshot(recorder.impact, &now)) {
+        sim_no_memory();
+    }
+    worst->flagged = max_of(worst->flagged, now.flagged);
+    worst->flagged_reachable = max_of(worst->flagged_reachable, now.flagged_reachable);
+    worst->rings = max_of(worst->rings, now.rings);
+    if (worst->observers == 0 ||
+        now.agreeing * worst->observers < worst->agreeing * now.observers) {
+        worst->agreeing = now.agreeing;
+        worst->observers = now.observers;
+    }
+}
+
 void recorder_advance(uint64_t now_ns) {
     if (recorder.is_truth_stale) {
         const struct reach_truth truth = {NULL, state_of, is_owner, delivers};
         impact_truth(recorder.impact, &truth);
         recorder.is_truth_stale = false;
     }
+    update_worst();
     recorder.now_ns = time_later(recorder.now_ns, now_ns);
     impact_advance(recorder.impact, recorder.now_ns);
 }
@@ -225,10 +243,9 @@ bool recorder_considers_alive(uint32_t host, uint32_t subject) {
     return recorder.hosts[host].statuses[subject] == HENGE_ALIVE;
 }
 
-struct impact_snapshot recorder_snapshot(void) {
-    struct impact_snapshot snapshot;
-    if (!impact_snapshot(recorder.impact, &snapshot)) {
-        sim_no_memory();
-    }
-    return snapshot;
+struct impact_snapshot recorder_take_worst(void) {
+    update_worst();
+    const struct impact_snapshot worst = recorder.worst;
+    recorder.worst = (struct impact_snapshot){0};
+    return worst;
 }

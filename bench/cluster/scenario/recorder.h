@@ -27,6 +27,7 @@ void recorder_applied(const struct site_command *commands, size_t count);
 void recorder_observe(const struct observation *observation);
 
 bool recorder_considers_alive(uint32_t host, uint32_t subject);
-struct impact_snapshot recorder_snapshot(void);
+/* Returns the worst value of each field since the previous call, however briefly it lasted. */
+struct impact_snapshot recorder_take_worst(void);
 
 #endif

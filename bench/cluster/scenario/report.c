@@ -132,8 +132,8 @@ static void print_text(const struct recording *recording) {
     if (cluster.options.clock == CLOCK_MODE_SLOWED) {
         puts("  all times are on the slowed clock, and are not real time");
     }
-    report_detection_text(&recording->counts, &recording->figures, stdout);
-    impact_print(&recording->figures.impact, stdout);
+    report_detection_text(&recording->counts, &recording->figures, clock_mode_unit("ms"), stdout);
+    impact_print(&recording->figures.impact, clock_mode_unit("ms"), stdout);
     putchar('\n');
 }
 

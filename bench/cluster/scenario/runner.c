@@ -192,7 +192,7 @@ static void give_hints(uint64_t elapsed_ns) {
 /* The run. */
 
 static void take_snapshot(uint64_t now_ns) {
-    const struct impact_snapshot snapshot = recorder_snapshot();
+    const struct impact_snapshot snapshot = recorder_take_worst();
     scenario_report_snapshot(&snapshot, now_ns);
     runner.snapshot_ns = now_ns;
 }
@@ -277,12 +277,13 @@ bool scenario_run(const struct sites *sites) {
     struct recording recording;
     runner.sites = sites;
     if (!form_cluster()) {
+        outside_close();
         return false;
     }
     prepare(plan_scenario());
     struct usage usage = usage_begin();
     const uint64_t own_cpu_ns = clock_thread_cpu_ns();
-    phase_begin("scenario");
+    phase_begin_timed("scenario", (double)plan_scenario()->duration_ns / NS_PER_S);
     scenario_report_open();
     runner.begin_ns = plan_now_ns();
     play();
@@ -290,7 +291,9 @@ bool scenario_run(const struct sites *sites) {
         settle();
     }
     take_snapshot(observe());
+    take_snapshot(plan_now_ns()); /* an empty interval, which shows the final state */
     calls_close();
+    outside_close();
     usage_end(&usage);
     row_real("scenario: CPU of the nodes", usage.cpu_s, "s");
     row_real("scenario: CPU of the runner", (double)(clock_thread_cpu_ns() - own_cpu_ns) / NS_PER_S,

@@ -5,10 +5,12 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/record.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/scenario/report.h"
 #include "tools/sim/command.h"
 #include "tools/sim/report/report.h"
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 enum { PAIR_BYTES = 40 /* the least memory that each node needs for each other node */ };
@@ -18,22 +20,21 @@ static bool is_option(const char *argument, const char *prefix) {
 }
 
 static bool argument_take(struct command *command, const char *argument) {
-    if (is_option(argument, "--set=") || is_option(argument, "--var=")) {
+    if (is_option(argument, "--var=")) {
         const char *pair = strchr(argument, '=') + 1;
         if (command->pairs_count == COMMAND_PAIRS_MAX) {
             return request_error("--simulate: too many settings and variables");
         }
-        command->pairs[command->pairs_count++] =
-            (struct command_pair){.text = pair,
-                                  .name_bytes = strcspn(pair, "="),
-                                  .is_variable = is_option(argument, "--var=")};
+        command->pairs[command->pairs_count++] = (struct command_pair){
+            .text = pair, .name_bytes = strcspn(pair, "="), .is_variable = true};
     } else if (is_option(argument, "--nodes=")) {
         command->nodes = cluster.options.nodes;
         command->fixed |= SCENARIO_FIXED_NODES;
     } else if (is_option(argument, "--seed=")) {
         command->seed = cluster.options.seed;
         command->fixed |= SCENARIO_FIXED_SEED;
-    } else if (!is_option(argument, "--scenario=") && !is_option(argument, "--simulate")) {
+    } else if (!is_option(argument, "--set=") && !is_option(argument, "--scenario=") &&
+               !is_option(argument, "--simulate")) {
         return request_error("--simulate: %s applies only to real nodes", argument);
     }
     return true;
@@ -50,14 +51,20 @@ static bool scenario_load(struct command *command, struct scenario *scenario) {
             return false;
         }
     }
-    return command_scenario(command, command->seed, scenario) ||
-           request_error("--scenario: %s", scenario->reason);
+    if (!plan_add_settings(command)) {
+        return false;
+    }
+    if (!command_scenario(command, command->seed, scenario)) {
+        return request_error("--scenario: %s", scenario->reason);
+    }
+    plan_clamp_timeouts(&scenario->settings.config);
+    return true;
 }
 
 static bool memory_check(double nodes) {
     const double needed_mib = nodes * nodes * PAIR_BYTES / (1 << 20);
-    const double free_mib = machine_free_kib() / 1024;
-    return free_mib <= 0 || needed_mib <= free_mib ||
+    const double free_mib = fmin(machine_free_kib(), process_free_kib()) / 1024;
+    return needed_mib <= free_mib ||
            request_error(
                "%.0f simulated nodes need at least %.0f MiB of memory, but only %.0f MiB are available",
                nodes, needed_mib, free_mib);

@@ -18,9 +18,12 @@ struct impact *impact_create(uint32_t members, uint32_t zones) {
     impact->sets = calloc(impact->words * members, OBSERVER_SETS * sizeof(uint64_t));
     impact->scratch_set = calloc(impact->words, sizeof(uint64_t));
     impact->zone_rows = calloc((size_t)impact->zones * members, ZONE_ROWS * sizeof(uint32_t));
-    bool ok = impact->members != NULL && impact->sets != NULL && impact->scratch_set != NULL &&
-              impact->zone_rows != NULL && reach_init(&impact->reach, members) &&
-              reach_init(&impact->spare_reach, members);
+    impact->census.entries = calloc(members, sizeof(*impact->census.entries));
+    memory_init(&impact->census.memory, NULL);
+    impact->census.holders = map_of(&impact->census.memory, HENGE_MEMORY_CORE);
+    bool ok = impact->census.entries != NULL && impact->members != NULL && impact->sets != NULL &&
+              impact->scratch_set != NULL && impact->zone_rows != NULL &&
+              reach_init(&impact->reach, members) && reach_init(&impact->spare_reach, members);
     for (uint32_t s = 0; s < SCOPES && ok; s++) {
         ok = distinct_init(&impact->totals[s].rings);
     }
@@ -40,6 +43,8 @@ void impact_destroy(struct impact *impact) {
     }
     reach_deinit(&impact->reach);
     reach_deinit(&impact->spare_reach);
+    map_deinit(&impact->census.holders);
+    free(impact->census.entries);
     free(impact->members);
     free(impact->sets);
     free(impact->scratch_set);
@@ -79,6 +84,7 @@ void impact_truth(struct impact *impact, const struct reach_truth *truth) {
     impact_absences_truth(impact, &next);
     impact->spare_reach = impact->reach;
     impact->reach = next;
+    impact->census.is_valid = false;
     impact->truth_ns = impact->now_ns;
     impact->is_agreement_stale = true;
     for (uint32_t s = 0; s < SCOPES; s++) {
@@ -106,6 +112,7 @@ void impact_mark(struct impact *impact) {
 
 void impact_start(struct impact *impact, uint32_t observer, const uint64_t *owners) {
     const size_t bytes = impact->words * sizeof(*owners);
+    impact_census_flags(impact, observer, -1);
     memset(impact_set(impact, observer, SET_FLAGGED), 0, bytes);
     memcpy(impact_set(impact, observer, SET_NECESSARY_RING), owners, bytes);
     impact_rings_replace(impact, observer, owners);

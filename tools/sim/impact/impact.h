@@ -45,7 +45,7 @@ struct impact_snapshot {
     uint32_t rings;             /* different ones */
     uint32_t agreeing;          /* observers with the most common ring */
 };
-/* Returns false if out of memory. */
+/* Takes constant time unless the faults have changed. Returns false if out of memory. */
 bool impact_snapshot(struct impact *impact, struct impact_snapshot *snapshot_out);
 
 /* Call this once, at the end. */

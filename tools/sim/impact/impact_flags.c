@@ -70,6 +70,7 @@ void impact_flag(struct impact *impact, uint32_t observer, uint32_t subject, boo
     }
     member_set_put(flagged, subject, is_down);
     count_flag(impact, observer, subject, is_down ? 1 : -1);
+    impact_census_flag(impact, observer, subject, is_down ? 1 : -1);
     update_lookups(impact, observer);
     if (is_down) {
         impact_note(impact, observer, subject, impact->members[subject].tally.was_flagged);

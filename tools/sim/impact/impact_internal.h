@@ -8,8 +8,9 @@
 #ifndef TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
 #define TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
 
+#include "base/map.h"
 #include "tools/sim/impact/distinct.h"
-#include "tools/sim/impact/impact_result.h"
+#include "tools/sim/impact/impact.h"
 #include <stddef.h>
 
 enum observer_set {
@@ -41,6 +42,19 @@ struct impact_member {
     } tally;
 };
 
+/* The counters behind impact_snapshot. They cover the working observers, and are maintained from a
+ * snapshot until the faults next change. */
+struct impact_census {
+    bool is_valid;
+    struct impact_snapshot snapshot;
+    struct memory memory;
+    struct map holders; /* the number of observers, by ring hash */
+    struct census_entry {
+        uint32_t flags, reachable_flags; /* on member i */
+        uint32_t rings;                  /* that have more than i holders */
+    } * entries;
+};
+
 struct impact {
     uint32_t count, zones;
     size_t words;                       /* of a set */
@@ -57,6 +71,7 @@ struct impact {
         bool disagrees;
         struct distinct rings;
     } totals[SCOPES];
+    struct impact_census census;
     struct impact_result result; /* its durations and peaks so far */
 };
 
@@ -87,6 +102,12 @@ bool impact_rings_is_wrong(const struct impact *impact, uint32_t observer);
 
 /* impact_flags.c: call this after the observer's ring or the faults have changed. */
 void impact_flags_recount(struct impact *impact, uint32_t observer);
+
+/* impact_snapshot.c: these add (step 1) or remove (step -1) one flag of an observer, all of its
+ * flags, or its ring. */
+void impact_census_flag(struct impact *impact, uint32_t observer, uint32_t subject, int step);
+void impact_census_flags(struct impact *impact, uint32_t observer, int step);
+void impact_census_ring(struct impact *impact, uint32_t observer, int step);
 
 /* impact_absences.c */
 void impact_absences_truth(struct impact *impact, const struct reach *next);

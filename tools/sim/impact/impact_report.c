@@ -2,6 +2,7 @@
 #include "tools/sim/impact/impact_report.h"
 #include "base/clock.h"
 #include <inttypes.h>
+#include <string.h>
 
 enum { ROWS = 12 };
 
@@ -20,17 +21,16 @@ static struct row row_of(const struct impact_scope *scope, size_t index) {
     const struct row rows[ROWS] = {
         {"members", "members at the end", scope->members, false},
         {"flagged", "members flagged as down", scope->flagged, false},
-        {"flagged_ms", "time with such flags, ms", (double)ms_of(scope->flagged_ns), false},
+        {"flagged_ms", "time with such flags", (double)ms_of(scope->flagged_ns), false},
         {"dead", "members considered dead", scope->dead, false},
         {"left_ring", "members that left a ring", scope->left_ring, false},
         {"rings", "different rings", (double)scope->rings, false},
         {"rings_per_node", "rings of one node, max", scope->rings_per_node, false},
-        {"disagreement_ms", "time in disagreement, ms", (double)ms_of(scope->disagreement_ns),
-         false},
+        {"disagreement_ms", "time in disagreement", (double)ms_of(scope->disagreement_ns), false},
         {"keys_moved", "keys moved", scope->keys_moved, true},
         {"keys_necessary", "keys that had to move", scope->keys_necessary, true},
         {"ownerless_peak", "lookups without an owner, peak", scope->ownerless_peak, true},
-        {"ownerless_ms", "time with such lookups, ms", (double)ms_of(scope->ownerless_ns), false},
+        {"ownerless_ms", "time with such lookups", (double)ms_of(scope->ownerless_ns), false},
     };
     return rows[index];
 }
@@ -66,12 +66,21 @@ json_t *impact_json(const struct impact_result *result) {
     return object;
 }
 
-void impact_print(const struct impact_result *result, FILE *out) {
+/* `unit` may be NULL. */
+static void print_label(const char *label, const char *unit, FILE *out) {
+    char text[64];
+    snprintf(text, sizeof(text), "%s%s%s", label, unit != NULL ? ", " : "",
+             unit != NULL ? unit : "");
+    fprintf(out, "    %-36s", text);
+}
+
+void impact_print(const struct impact_result *result, const char *ms, FILE *out) {
     const struct impact_absences *absences = &result->absences;
     fprintf(out, "  %-38s %10s %10s %10s\n", "impact on a storage engine", "majority", "same side",
             "reachable");
     for (size_t i = 0; i < ROWS; i++) {
-        fprintf(out, "    %-36s", row_of(result->scopes, i).label);
+        const struct row first = row_of(result->scopes, i);
+        print_label(first.label, strstr(first.key, "_ms") != NULL ? ms : NULL, out);
         for (uint32_t s = 0; s < SCOPES; s++) {
             const struct row row = row_of(&result->scopes[s], i);
             if (row.is_share) {
@@ -90,7 +99,7 @@ void impact_print(const struct impact_result *result, FILE *out) {
         fprintf(out, "    %-36s %10" PRIu32 "\n", "nodes with a wrong ring at the end",
                 result->wrong_rings);
     } else {
-        fprintf(out, "    %-36s %10" PRIu64 "\n", "time to the final ring, ms",
-                ms_of(result->settled_ns));
+        print_label("time to the final ring", ms, out);
+        fprintf(out, " %10" PRIu64 "\n", ms_of(result->settled_ns));
     }
 }

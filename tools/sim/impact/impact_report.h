@@ -8,6 +8,7 @@
 
 /* Returns NULL if out of memory. docs/simulator.md describes the fields. */
 json_t *impact_json(const struct impact_result *result);
-void impact_print(const struct impact_result *result, FILE *out);
+/* `ms` is the name of the unit of time. */
+void impact_print(const struct impact_result *result, const char *ms, FILE *out);
 
 #endif

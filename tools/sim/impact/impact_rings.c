@@ -19,7 +19,9 @@ void impact_rings_replace(struct impact *impact, uint32_t observer, const uint64
         }
         ring[word] = owners[word];
     }
+    impact_census_ring(impact, observer, -1);
     member->ring_hash = hash64_seeded(ring, impact->words * sizeof(*ring), 0);
+    impact_census_ring(impact, observer, 1);
     impact->is_agreement_stale = true;
     impact_flags_recount(impact, observer);
 }

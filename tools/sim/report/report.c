@@ -156,12 +156,12 @@ static void row(FILE *out, const char *what, uint64_t value) {
     fprintf(out, "  %-34s %14" PRIu64 "\n", what, value);
 }
 
-static void row_spread(FILE *out, const char *what, const struct spread *spread) {
+static void row_spread(FILE *out, const char *what, const struct spread *spread, const char *ms) {
     if (spread->count > 0) {
         fprintf(out,
-                "  %-34s %11" PRIu64 " ms median, %" PRIu64 " ms p99, %" PRIu64 " ms max (%zu)\n",
-                what, spread->median_ns / NS_PER_MS, spread->p99_ns / NS_PER_MS,
-                spread->max_ns / NS_PER_MS, spread->count);
+                "  %-34s %11" PRIu64 " %s median, %" PRIu64 " %s p99, %" PRIu64 " %s max (%zu)\n",
+                what, spread->median_ns / NS_PER_MS, ms, spread->p99_ns / NS_PER_MS, ms,
+                spread->max_ns / NS_PER_MS, ms, spread->count);
     }
 }
 
@@ -185,7 +185,7 @@ void report_violations(const struct report_head *head, const struct run_result *
 static void text_broadcasts(const struct run_result *result, uint32_t nodes, FILE *out) {
     const struct broadcast_counts *broadcasts = &result->figures.broadcasts;
     if (broadcasts->sent > 0) {
-        row_spread(out, "broadcast latency, per node", &result->figures.broadcast);
+        row_spread(out, "broadcast latency, per node", &result->figures.broadcast, "ms");
         row(out, "missed (broadcast, node)",
             broadcasts->expected > broadcasts->received
                 ? broadcasts->expected - broadcasts->received
@@ -204,7 +204,7 @@ static void text_topology(const struct figures *figures, uint32_t nodes, FILE *o
     row(out, "down marks", topology->down_marks);
     fprintf(out, "  %-34s %14" PRIu64 " (on healthy members: %" PRIu64 ")\n", "wrong down marks",
             topology->wrong_marks, topology->wrong_marks_on_healthy);
-    row_spread(out, "epoch latency, 99% of the nodes", &figures->epoch_reach);
+    row_spread(out, "epoch latency, 99% of the nodes", &figures->epoch_reach, "ms");
     fprintf(out, "  %-34s %14" PRIu64 " (per node: %" PRIu64 ")\n", "bytes per epoch",
             topology->bytes_per_epoch, topology->bytes_per_epoch / nodes);
     row(out, "topology record, bytes", topology->record_bytes);
@@ -214,22 +214,22 @@ static void text_topology(const struct figures *figures, uint32_t nodes, FILE *o
 }
 
 void report_detection_text(const struct checkers_counts *counts, const struct figures *figures,
-                           FILE *out) {
+                           const char *ms, FILE *out) {
     row(out, "false positives (FP)", counts->false_positives);
     row(out, "among healthy nodes (FP-)", counts->false_positives_healthy);
     row(out, "faulty nodes declared dead", counts->verdicts_about_faulty);
     row(out, "healthy nodes seen dead, all views", figures->dead_seen_healthy);
     row(out, "down nodes declared dead", counts->verdicts_about_down);
-    row_spread(out, "crash flagged in routes, last node", &figures->flag_all);
-    row_spread(out, "crash detection, per node", &figures->detect);
-    row_spread(out, "crash detection, first node", &figures->detect_first);
-    row_spread(out, "crash detection, last node", &figures->detect_all);
+    row_spread(out, "crash flagged in routes, last node", &figures->flag_all, ms);
+    row_spread(out, "crash detection, per node", &figures->detect, ms);
+    row_spread(out, "crash detection, first node", &figures->detect_first, ms);
+    row_spread(out, "crash detection, last node", &figures->detect_all, ms);
     if (figures->undetected > 0) {
         row(out, "undetected (crash, node)", figures->undetected);
     }
-    row_spread(out, "outage detection, per node", &figures->outage);
-    row_spread(out, "outage detection, first node", &figures->outage_first);
-    row_spread(out, "update latency, per node", &figures->dissemination);
+    row_spread(out, "outage detection, per node", &figures->outage, ms);
+    row_spread(out, "outage detection, first node", &figures->outage_first, ms);
+    row_spread(out, "update latency, per node", &figures->dissemination, ms);
     if (figures->updates > 0) {
         if (figures->update_bytes != UINT64_MAX) {
             row(out, "bytes per update", figures->update_bytes);
@@ -277,14 +277,14 @@ void report_text(const struct report_head *head, const struct run_result *result
     if (result->liveness_unjudged != NULL) {
         fprintf(out, "  liveness: not evaluated: %s\n", result->liveness_unjudged);
     }
-    report_detection_text(&result->counts, &result->figures, out);
+    report_detection_text(&result->counts, &result->figures, "ms", out);
     text_results(&result->figures, out);
     text_broadcasts(result, settings->hosts, out);
     if (settings->topology_stores > 0) {
         text_topology(&result->figures, settings->hosts, out);
     }
     if (result->figures.has_impact) {
-        impact_print(&result->figures.impact, out);
+        impact_print(&result->figures.impact, "ms", out);
     }
     row(out, "violations", result->violations_count);
 }

@@ -80,8 +80,9 @@ void report_text(const struct report_head *head, const struct run_result *result
 /* The deaths and detection times alone, which a run on real nodes reports too. */
 void report_detection_json(json_t *object, const struct checkers_counts *counts,
                            const struct figures *figures);
+/* `ms` is the name of the unit of time. */
 void report_detection_text(const struct checkers_counts *counts, const struct figures *figures,
-                           FILE *out);
+                           const char *ms, FILE *out);
 /* One line per seed, and its headings. */
 void report_line_head(FILE *out);
 void report_line(const struct report_head *head, const struct run_result *result, FILE *out);
