@@ -124,6 +124,13 @@ def test_lifecycle() -> None:
     assert report["impact"]["wrong_rings"] == 0 and report["crashes"] == 0, report
 
 
+def test_actions_in_quick_succession() -> None:
+    """Each action sees the previous one, although starting or stopping a node takes time."""
+    for text in "at 1 restart 3\nat 1+1us crash 3", "at 1 crash 3\nat 1 crash 3":
+        report = run(text)
+        assert (report["crashes"], report["detect_ms"]["count"]) == (1, 7), (text, report)
+
+
 def test_outside_member() -> None:
     """It is on the side of host 0, so it sees the other side die."""
     with tempfile.TemporaryDirectory() as work:
@@ -159,7 +166,7 @@ def main() -> None:
     hints = ["hints on", "at 2 hint 0 6\nat 2 hint 1 7"]
     tests = [test_refusals, test_crashes_match_the_simulator, test_delay, test_lifecycle,
              test_outside_member, test_outside_files_are_removed, test_text_marks_slowed_time,
-             test_settings_match_the_simulator]
+             test_settings_match_the_simulator, test_actions_in_quick_succession]
     with ThreadPoolExecutor(len(faults) + len(hints) + len(tests)) as pool:
         futures = [pool.submit(test) for test in tests]
         futures += [pool.submit(test_isolation, *fault) for fault in faults]

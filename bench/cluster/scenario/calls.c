@@ -108,6 +108,10 @@ bool calls_add(enum call_kind kind, uint32_t host, uint32_t seed) {
     return true;
 }
 
+bool calls_has_node(uint32_t host) {
+    return hosts[host].has_node;
+}
+
 static void complete_batch(void) {
     for (uint32_t i = 0; i < calls.batch_count; i++) {
         struct called_host *self = &hosts[calls.batch[i]];

@@ -18,6 +18,8 @@ void calls_close(void);
 /* Queues a call. `seed` is the host to join through. Returns false, and does nothing, if the host
  * has no node, or already has one for CALL_CREATE. */
 bool calls_add(enum call_kind kind, uint32_t host, uint32_t seed);
+/* Whether the host will have a node once its queued calls have run. */
+bool calls_has_node(uint32_t host);
 /* Completes and starts calls, without blocking. Returns false once there is nothing to do. */
 bool calls_step(void);
 

@@ -1,6 +1,7 @@
 /* bench/cluster/scenario/recorder.c - see recorder.h. */
 #include "bench/cluster/scenario/recorder.h"
 #include "base/min_max.h"
+#include "bench/cluster/scenario/calls.h"
 #include "bench/cluster/scenario/faults.h"
 #include "bench/cluster/scenario/plan.h"
 #include "tools/sim/checkers/watch.h"
@@ -51,9 +52,10 @@ static bool delivers(const void *context, uint32_t from, uint32_t to) {
     return faults_delivers(from, to);
 }
 
+/* As in the simulator, the next action already sees a start or a crash, however long that takes. */
 static bool is_up(const void *context, uint32_t host) {
     (void)context;
-    return faults_is_up(host);
+    return calls_has_node(host);
 }
 
 static bool was_faulty(const void *context, uint32_t host) {
@@ -162,14 +164,16 @@ void recorder_action(const struct sim_action *action, bool is_end) {
     }
 }
 
+void recorder_boot(uint32_t host, bool is_end) {
+    if (!is_end) {
+        recorder.hosts[host].is_leaving = false;
+    }
+    detection_boot(recorder.detection, host, is_end);
+}
+
 void recorder_applied(const struct site_command *commands, size_t count) {
     for (size_t i = 0; i < count; i++) {
-        const enum site_command_kind kind = commands[i].kind;
-        recorder.is_truth_stale |= kind != SITE_HINT;
-        if (kind == SITE_HOST_UP || kind == SITE_PROCESS_DOWN || kind == SITE_MACHINE_DOWN) {
-            recorder.hosts[commands[i].host].is_leaving = false;
-            detection_boot(recorder.detection, commands[i].host, kind != SITE_HOST_UP);
-        }
+        recorder.is_truth_stale |= commands[i].kind != SITE_HINT;
     }
 }
 

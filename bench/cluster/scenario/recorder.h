@@ -22,6 +22,8 @@ void recorder_advance(uint64_t now_ns);
 void recorder_mark(void);
 /* An action is about to take effect, or a fault is about to end. */
 void recorder_action(const struct sim_action *action, bool is_end);
+/* An action has started or stopped the host's node. The call itself may still be queued. */
+void recorder_boot(uint32_t host, bool is_end);
 /* These commands have been applied to the fault table. */
 void recorder_applied(const struct site_command *commands, size_t count);
 void recorder_observe(const struct observation *observation);

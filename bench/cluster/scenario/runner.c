@@ -53,6 +53,7 @@ static void on_created(uint32_t host) {
 /* The command stops the node, so crashes are simultaneous however long the destruction takes. */
 static void crash(uint32_t host, bool is_only_process) {
     if (calls_add(CALL_DESTROY, host, 0)) {
+        recorder_boot(host, true);
         const bool is_silent = !is_only_process && random_below(&runner.random, 2) == 0;
         add_command((struct site_command){.kind = is_silent ? SITE_MACHINE_DOWN : SITE_PROCESS_DOWN,
                                           .host = host});
@@ -88,6 +89,7 @@ static void join(uint32_t host, int64_t through) {
 
 static void start(uint32_t host, int64_t through) {
     if (calls_add(CALL_CREATE, host, 0)) {
+        recorder_boot(host, false);
         join(host, through);
     }
 }
