@@ -251,6 +251,9 @@ class Quick(Case):
         self.assertIn("crash: others suspected", names)
         self.assertEqual([name for name in names if name.endswith("it DEAD")], [])
 
+    def test_a_preset_fits_a_shorter_period(self) -> None:
+        self.bench("--set probe.period_ms=100 --set preset=wan --dry-run")
+
     def test_text_is_escaped(self) -> None:
         machine = '<i>"a", b'
         save_runs("a.json", [1], machine=machine)

@@ -83,7 +83,7 @@ static const char results_help[] =
     "                   or all (the headline results)\n";
 
 static bool has_threads; /* --threads or --set threads was given */
-static bool has_members_max, has_phases, has_nodes;
+static bool has_members_max, has_phases, has_nodes, has_preset;
 
 static bool refuse(const char *name, const char *text) {
     fprintf(stderr, "henge bench cluster: --%s: invalid value '%s'; see --help\n", name, text);
@@ -142,6 +142,7 @@ static bool take_setting(const char *name, const char *value) {
         return false;
     }
     has_threads |= strcmp(name, "threads") == 0;
+    has_preset |= strcmp(name, "preset") == 0;
     has_members_max |= strcmp(name, "members_max") == 0;
     return add_flag(name, value);
 }
@@ -331,8 +332,8 @@ static bool set_defaults(void) {
     return take_random_key() && take_setting("ring_salt", salt) && take_setting("label", "bench");
 }
 
-/* As in the simulator, --set overrides the scenario. */
-static bool take_scenario_setting(const char *name, const char *value) {
+/* Applies a setting unless --set has given it. */
+static bool take_default(const char *name, const char *value) {
     char prefix[FLAG_BYTES];
     const size_t length = (size_t)format_flag(prefix, name, "");
     for (uint32_t i = 0; i < cluster.options.flags_count; i++) {
@@ -341,6 +342,23 @@ static bool take_scenario_setting(const char *name, const char *value) {
         }
     }
     return take_setting(name, value);
+}
+
+static bool lower_default(const char *name, uint32_t value, uint32_t limit) {
+    char text[16];
+    snprintf(text, sizeof(text), "%u", limit);
+    return value <= limit || take_default(name, text);
+}
+
+/* --set overrides a preset, so the preset's other values must not exceed what it has given. */
+static bool fit_preset(void) {
+    const struct henge_config *config = &cluster.options.config;
+    return lower_default("probe.timeout_max_ms", config->probe_timeout_max_ms,
+                         config->probe_period_ms) &&
+           lower_default("probe.timeout_min_ms", config->probe_timeout_min_ms,
+                         config->probe_timeout_max_ms) &&
+           lower_default("publish.window_ms", config->publish_window_ms,
+                         config->publish_window_max_ms);
 }
 
 static bool load_scenario(void) {
@@ -361,8 +379,10 @@ static bool load_scenario(void) {
         }
         memset(options->has_phase, 0, sizeof(options->has_phase));
         has_phases = true;
+    } else if (has_preset && !fit_preset()) {
+        return false;
     }
-    return plan_load(has_nodes, take_scenario_setting);
+    return plan_load(has_nodes, take_default);
 }
 
 static bool check_network(void) {
