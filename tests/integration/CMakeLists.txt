@@ -159,7 +159,7 @@ henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py AR
 if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
     henge_integration_test(bench_ranks TIER ci SCRIPT bench_ranks.py)
     henge_integration_test(bench_ranks_slow TIER long SCRIPT bench_ranks.py
-        ARGUMENTS all_phases stalled_rank TIMEOUT 900)
+        ARGUMENTS all_phases stalled_rank stalled_launcher TIMEOUT 900)
     henge_waits(30 bench_ranks bench_ranks_slow)
 endif()
 henge_integration_test(bench_store_scenarios TIER long SCRIPT bench_store.sh)

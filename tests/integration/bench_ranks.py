@@ -6,6 +6,7 @@
 Prints each report. Without --nodes, the cluster is small and its timers are short.
 Tier: long for the cases in LONG, which run only if they are named."""
 import argparse
+import contextlib
 import json
 import os
 import re
@@ -120,7 +121,7 @@ def start_long_run(nodes: int) -> Job:
 def kill(nodes: int, rank: int) -> None:
     job = start_long_run(nodes)
     job.signal_once_formed(rank, signal.SIGKILL)
-    job.expect_failure(f"RUNNING AT host{rank}|rank {rank} has not responded")
+    job.expect_failure(f"RUNNING AT host{rank}|rank {rank} has not responded|has lost contact")
     print(job.text())
 
 
@@ -138,6 +139,15 @@ def bad_usage(nodes: int) -> None:
     job = Job(nodes, *BIND, "--clock", "slowed")
     job.expect_failure("several ranks")
     assert job.text().count("several ranks") == 1, job.text()
+
+
+def different_scenarios(nodes: int) -> None:
+    for rank in range(2):
+        Path(f"copy{rank}").write_text(f"duration 1\nloss {rank}%\n")
+    bench = ["-n", "1", *BENCH, "--nodes", str(nodes), "--idle", "1", "--scenario"]
+    done = subprocess.run(["mpirun", *bench, "copy0", ":", *bench, "copy1"], capture_output=True,
+                          text=True, stdin=subprocess.DEVNULL, timeout=PATIENCE_S)
+    assert done.returncode != 0 and "its scenario differs" in done.stderr, done
 
 
 def without_mpich(nodes: int) -> None:
@@ -168,8 +178,25 @@ def stalled_rank(nodes: int) -> None:
         job.expect_failure(f"rank {rank} has not responded")
 
 
-SHORT = [report, scenario, killed_worker, killed_rank_0, bad_usage, without_mpich]
-LONG = [all_phases, stalled_rank]
+def stalled_launcher(nodes: int) -> None:
+    """The ranks must exit even if mpirun neither notices the kill nor answers MPI_Abort."""
+    job = start_long_run(nodes)
+    job.signal_once_formed(0, 0)
+    launchers = [int(line.split()[0]) for line in survivors() if re.search("mpirun|hydra", line)]
+    for pid in launchers:
+        os.kill(pid, signal.SIGSTOP)
+    job.signal_once_formed(0, signal.SIGKILL)
+    ranks = re.findall(r"is process (\d+)", job.text())
+    until(lambda: [line for line in survivors() if line.split()[0] in ranks])
+    for pid in launchers:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGCONT)
+    job.expect_failure("RUNNING AT host|has not responded|has lost contact")
+
+
+SHORT = [report, scenario, killed_worker, killed_rank_0, bad_usage, different_scenarios,
+         without_mpich]
+LONG = [all_phases, stalled_rank, stalled_launcher]
 
 
 def create_hosts() -> None:

@@ -42,6 +42,7 @@ struct rank_identity {
 /* What rank 0 decides for all, so that the report's settings hold on every host. */
 struct rank_setup {
     struct henge_config config;
+    uint64_t scenario; /* plan_hash */
     uint32_t nodes, runtimes, ranks_on_machine;
     bool has_seed_runtime;
 };

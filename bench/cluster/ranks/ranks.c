@@ -5,6 +5,7 @@
 #include "bench/cluster/ranks/protocol.h"
 #include "bench/cluster/ranks/rpc.h"
 #include "bench/cluster/ranks/world.h"
+#include "bench/cluster/scenario/plan.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -122,6 +123,7 @@ static bool check_rank(uint32_t rank) {
 static bool open_worker(uint32_t rank) {
     const struct options *options = &cluster.options;
     const struct rank_setup setup = {.config = options->config,
+                                     .scenario = plan_hash(),
                                      .nodes = options->nodes,
                                      .runtimes = options->runtimes,
                                      .ranks_on_machine = count_on_machine(rank, cluster.ranks),

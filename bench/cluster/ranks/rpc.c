@@ -5,10 +5,16 @@
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/ranks/world.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-enum { PAUSE_MIN_US = 50, PAUSE_MAX_US = 2000, SILENCE_MAX_S = 30 };
+enum { PAUSE_MIN_US = 50, PAUSE_MAX_US = 2000, SILENCE_MAX_S = 30, ABORT_MAX_S = 5 };
+
+/* For how long the quietest peer has been silent. The polling thread sets it, and the watchdog
+ * keeps it counting while that thread is blocked. */
+static _Atomic uint64_t silence_s;
+static _Atomic bool is_polling;
 
 static struct {
     pthread_mutex_t lock; /* protects all that follows */
@@ -144,7 +150,9 @@ static bool pause_polling(uint64_t active_ns) {
 static void abort_if_silent(const uint64_t *heard_ns) {
     const uint64_t now_ns = clock_monotonic_ns();
     const uint32_t first = cluster.rank == 0 ? 1 : 0, end = cluster.rank == 0 ? cluster.ranks : 1;
+    uint64_t oldest_ns = now_ns;
     for (uint32_t rank = first; rank < end; rank++) {
+        oldest_ns = min_of(oldest_ns, heard_ns[rank]);
         if (now_ns - heard_ns[rank] > SILENCE_MAX_S * NS_PER_S) {
             fprintf(stderr,
                     "henge bench cluster: rank %u has not responded to rank %u for %d s; aborting "
@@ -154,12 +162,33 @@ static void abort_if_silent(const uint64_t *heard_ns) {
             world_abort();
         }
     }
+    silence_s = (now_ns - oldest_ns) / NS_PER_S;
+}
+
+/* MPI_Abort, and any MPI call that fails, wait for the launcher, which may never answer. */
+static void *run_watchdog(void *unused) {
+    while (is_polling) {
+        if (++silence_s > SILENCE_MAX_S + ABORT_MAX_S) {
+            fprintf(
+                stderr,
+                "henge bench cluster: rank %u has lost contact with another rank, and the launcher has not stopped it; exiting\n",
+                cluster.rank);
+            _Exit(1);
+        }
+        daemon_sleep_ms(1000);
+    }
+    return unused;
 }
 
 void rpc_run(void (*serve)(struct parcel *request)) {
     uint64_t heard_ns[RANKS_MAX], active_ns = clock_monotonic_ns();
     for (uint32_t rank = 0; rank < RANKS_MAX; rank++) {
         heard_ns[rank] = active_ns;
+    }
+    is_polling = true;
+    if (!detached_thread_start(run_watchdog, NULL)) {
+        (void)complain("rank", cluster.rank, "cannot start a thread");
+        world_abort();
     }
     do {
         if (flush()) {
@@ -172,4 +201,5 @@ void rpc_run(void (*serve)(struct parcel *request)) {
         }
         abort_if_silent(heard_ns);
     } while (pause_polling(active_ns));
+    is_polling = false;
 }

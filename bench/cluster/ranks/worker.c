@@ -4,6 +4,7 @@
 #include "bench/cluster/ranks/protocol.h"
 #include "bench/cluster/ranks/rpc.h"
 #include "bench/cluster/ranks/world.h"
+#include "bench/cluster/scenario/plan.h"
 #include "bench/cluster/scenario/site.h"
 
 static struct {
@@ -20,6 +21,11 @@ static bool open_nodes(const struct rank_setup *setup) {
     }
     if (options->nodes != setup->nodes) {
         return complain("rank", cluster.rank, "its number of nodes differs from that of rank 0");
+    }
+    if (plan_hash() != setup->scenario) {
+        return complain(
+            "rank", cluster.rank,
+            "its scenario differs from that of rank 0; copy the same file to every host");
     }
     options->config = setup->config;
     options->runtimes = setup->runtimes;

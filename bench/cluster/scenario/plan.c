@@ -1,9 +1,12 @@
 /* bench/cluster/scenario/plan.c - see plan.h. */
 #include "bench/cluster/scenario/plan.h"
+#include "base/hash.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/results/request.h"
 #include "tools/sim/command.h"
+#include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/impact/member_set.h"
+#include <stdlib.h>
 #include <string.h>
 
 static const bool is_supported[SIM_ACTION_KINDS] = {
@@ -73,23 +76,20 @@ static bool check_scenario(void) {
 }
 
 bool plan_add_settings(struct command *target) {
-    static const char option[] = "--set=", preset[] = "--set=preset=";
+    static const char option[] = "--set=";
     json_t *argument;
     size_t i;
-    for (int pass = 0; pass < 2; pass++) {
-        json_array_foreach(results_request.arguments, i, argument) {
-            const char *text = json_string_value(argument);
-            const bool is_preset = strncmp(text, preset, strlen(preset)) == 0;
-            if (strncmp(text, option, strlen(option)) != 0 || is_preset != (pass == 0)) {
-                continue;
-            }
-            if (target->pairs_count == COMMAND_PAIRS_MAX) {
-                return request_error("too many settings and variables");
-            }
-            text += strlen(option);
-            target->pairs[target->pairs_count++] =
-                (struct command_pair){.text = text, .name_bytes = strcspn(text, "=")};
+    json_array_foreach(results_request.arguments, i, argument) {
+        const char *text = json_string_value(argument);
+        if (strncmp(text, option, strlen(option)) != 0) {
+            continue;
         }
+        if (target->pairs_count == COMMAND_PAIRS_MAX) {
+            return request_error("too many settings and variables");
+        }
+        text += strlen(option);
+        target->pairs[target->pairs_count++] =
+            (struct command_pair){.text = text, .name_bytes = strcspn(text, "=")};
     }
     return true;
 }
@@ -188,6 +188,25 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) 
 
 const struct scenario *plan_scenario(void) {
     return is_loaded ? &scenario : NULL;
+}
+
+uint64_t plan_hash(void) {
+    char *text = NULL;
+    size_t bytes = 0;
+    if (!is_loaded) {
+        return 0;
+    }
+    FILE *out = open_memstream(&text, &bytes);
+    if (out == NULL) {
+        sim_no_memory();
+    }
+    scenario_write(&scenario, out);
+    if (fclose(out) != 0) {
+        sim_no_memory();
+    }
+    const uint64_t hash = hash64_seeded(text, bytes, 0);
+    free(text);
+    return hash;
 }
 
 bool plan_needs_bootstrap(void) {

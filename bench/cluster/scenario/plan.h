@@ -19,14 +19,15 @@ bool plan_add_variable(const char *pair);
 bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value));
 
 /* Real and simulated runs share the next two, so that they get the same settings.
- * Appends each --set, with presets first because they only provide defaults. Returns false, with
- * the reason on stderr, if there are too many. */
+ * Appends each --set. Returns false, with the reason on stderr, if there are too many. */
 bool plan_add_settings(struct command *target);
 /* Lowers probe timeouts that exceed the period, which the library would reject. */
 void plan_clamp_timeouts(struct henge_config *config);
 
 /* Returns NULL without a scenario. */
 const struct scenario *plan_scenario(void);
+/* A hash of the settings and actions, or 0 without a scenario. */
+uint64_t plan_hash(void);
 /* Returns true if the scenario starts from a formed cluster, and false if it starts the nodes. */
 bool plan_needs_bootstrap(void);
 bool plan_is_owner(uint32_t host);
