@@ -110,7 +110,9 @@ HENGE_PUBLIC void henge_update_reject(struct henge_update *update);
 
 /* Likewise cancels the effects, but the function is called again a few milliseconds later, unless
  * the operation has timed out. Later operations on the key wait for it, and other keys do not. Use
- * it to spread slow updates over several polls. [non-blocking] */
+ * it to spread slow updates over several polls. Earlier operations that share its round of
+ * replication wait too, for up to a quarter of their timeout, and now_ms does not advance
+ * meanwhile. [non-blocking] */
 HENGE_PUBLIC void henge_update_postpone(struct henge_update *update);
 
 /* Sets the key's expiry time, or clears it with 0. Without this call the key keeps the one that it

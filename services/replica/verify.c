@@ -24,6 +24,7 @@ static void verify_queue(const struct key_queue *queue, struct census *census) {
     ASSERT((queue->forward != NULL) == (state == QUEUE_FORWARDING));
     ASSERT(queue->load == NULL || state == QUEUE_LOADING);
     ASSERT(queue->round == NULL || state == QUEUE_READING || state == QUEUE_WRITING);
+    ASSERT(state != QUEUE_SUSPENDED || (queue->progress != NULL && !queue->is_in_doubt));
     /* Only a part of a scan can wait for something else. */
     ASSERT(state < QUEUE_LOADING || queue->load != NULL || queue->round != NULL || queue->is_part);
     ASSERT(list_is_empty(&queue->pending) == (state > QUEUE_BLOCKED));

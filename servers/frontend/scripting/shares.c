@@ -1,11 +1,10 @@
 /* shares.c - see shares.h. */
 #include "servers/frontend/scripting/shares.h"
 
-enum { QUANTUM_NS = 5 * 1000 * 1000, BATCH_NS = 5 * QUANTUM_NS, ITERATION_NS = 10 * QUANTUM_NS };
+enum { QUANTUM_NS = 5 * 1000 * 1000, ITERATION_NS = 10 * QUANTUM_NS };
 
 static _Thread_local struct {
     uint64_t round, iteration_ns;
-    uint64_t last_key; /* of this iteration */
     struct share {
         uint64_t round, used_ns;
     } of[UINT8_MAX + 1];
@@ -23,17 +22,13 @@ void shares_begin_iteration(void) {
     /* An iteration with time to spare has turned away no client that had any of its quantum. */
     shares.round += shares.iteration_ns < ITERATION_NS;
     shares.iteration_ns = 0;
-    shares.last_key = SHARES_NO_KEY;
 }
 
-bool shares_admit(uint8_t tag, uint64_t key_hash) {
-    const bool continues_batch = key_hash != SHARES_NO_KEY && key_hash == shares.last_key;
-    return shares.iteration_ns < ITERATION_NS &&
-           share_of(tag)->used_ns < (continues_batch ? BATCH_NS : QUANTUM_NS);
+bool shares_admit(uint8_t tag) {
+    return shares.iteration_ns < ITERATION_NS && share_of(tag)->used_ns < QUANTUM_NS;
 }
 
-void shares_charge(uint8_t tag, uint64_t key_hash, uint64_t ns) {
-    shares.last_key = key_hash;
+void shares_charge(uint8_t tag, uint64_t ns) {
     share_of(tag)->used_ns += ns;
     shares.iteration_ns += ns;
 }

@@ -9,13 +9,11 @@
 #include "servers/frontend/updates/key_commands.h"
 
 #include <endian.h>
-#include <henge/henge.h>
 #include <stdio.h>
 #include <string.h>
 
 struct block {
     struct draft *draft; /* NULL if it has no key */
-    uint64_t key_hash;   /* or SHARES_NO_KEY */
     uint64_t now_ms;     /* without a draft; 0: unknown */
     bool hides_key;      /* from the running script: see block_run_locally */
     bool is_read_only;   /* the running script is */
@@ -45,7 +43,7 @@ static uint8_t tag_of(struct slice encoded) {
 }
 
 bool block_may_run(struct slice encoded) {
-    return shares_admit(tag_of(encoded), SHARES_NO_KEY);
+    return shares_admit(tag_of(encoded));
 }
 
 /* --- Commands on the key --- */
@@ -310,7 +308,7 @@ static const char *run(struct block *block, struct slice encoded, struct buffer 
         block,
         (struct slice){encoded.bytes + BLOCK_HEADER_BYTES, encoded.size - BLOCK_HEADER_BYTES},
         &count, out);
-    shares_charge(tag_of(encoded), block->key_hash, budget_end());
+    shares_charge(tag_of(encoded), budget_end());
     out->begin = RESP_FRAME_MAX;
     if (failure == NULL && (flags & BLOCK_IS_ARRAY) != 0) {
         char header[RESP_FRAME_MAX];
@@ -324,15 +322,13 @@ static const char *run(struct block *block, struct slice encoded, struct buffer 
 enum update_code block_update(struct henge_update *update) {
     static _Thread_local struct buffer reply;
     const struct slice encoded = {update->argument, update->argument_bytes};
-    const uint64_t key_hash = henge_ring_hash(update->key, update->key_bytes);
-    if (!shares_admit(tag_of(encoded), key_hash)) {
+    if (!block_may_run(encoded)) {
         henge_update_postpone(update);
         return CODE_OK;
     }
     struct draft draft;
     draft_open(&draft, update);
-    const char *failure =
-        run(&(struct block){.draft = &draft, .key_hash = key_hash}, encoded, &reply);
+    const char *failure = run(&(struct block){.draft = &draft}, encoded, &reply);
     if (failure == NULL) {
         draft_commit(&draft);
     } else {

@@ -26,7 +26,7 @@ enum {
 };
 
 void block_write_header(struct buffer *out, unsigned flags, size_t client_id);
-bool block_may_run(struct slice encoded); /* without a key; false: wait for a later iteration */
+bool block_may_run(struct slice encoded); /* otherwise it has to wait for a later loop iteration */
 static inline bool block_only_reads(const void *block) {
     return (*(const uint8_t *)block & BLOCK_ONLY_READS) != 0;
 }

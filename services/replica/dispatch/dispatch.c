@@ -241,7 +241,9 @@ static void review(struct henge_shard *shard, struct key_queue *queue) {
     const uint64_t waited_ns = shard->now_ns - time_earlier(shard->now_ns, queue->since_ns);
     queue_review_at(shard, queue,
                     time_earlier(shard->now_ns + waited_ns / REVIEW_DIVISOR, queue->expiry_ns));
-    if (queue->state > QUEUE_WAITING) {
+    if (queue->state == QUEUE_SUSPENDED) {
+        primary_resume(shard, queue);
+    } else if (queue->state > QUEUE_WAITING) {
         review_attempt(shard, queue);
     } else if (queue->state == QUEUE_WAITING || queue->epoch != shard->epoch) {
         queue->state = QUEUE_SCHEDULED;

@@ -5,7 +5,10 @@
  * So no result shows an expiry that a primary with a slower clock could undo.
  *
  * Only a batch that meets or sets an expiry time, or shows the time, depends on the clocks
- * (clocks.h). */
+ * (clocks.h).
+ *
+ * A postponed update suspends its batch. Ending the batch there instead would cost a round of
+ * replication, and another of forwarding, for each postponement. */
 #include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 #include "services/replica/storage/call_handler.h"
@@ -14,6 +17,8 @@
 enum { RESULTS_BYTES = 1 << 20 };
 /* Likewise for the values that its updates are shown, since each may read all of it. */
 enum { SHOWN_BYTES = 32 << 20 };
+/* A batch may stay suspended for this fraction of the time until its first cutoff. */
+enum { SUSPENSION_DIVISOR = 4 };
 
 /* A key that a quorum lacks may need one too: see delete_unknown in primary.c. */
 static bool needs_tombstone(const struct key_queue *queue, const struct value *value) {
@@ -370,70 +375,100 @@ static void shorten_batch(struct key_queue *queue, struct operation *last) {
 }
 
 /* This wait is no outage, so the key's reviews must not become rarer. */
-static enum effect retry_soon(struct henge_shard *shard, struct key_queue *queue) {
+static void review_next_tick(struct henge_shard *shard, struct key_queue *queue) {
     queue->since_ns = shard->now_ns;
     if (queue->review_tick != 0) { /* otherwise it is due already */
         queue_review_at(shard, queue, 0);
     }
-    return EFFECT_RETRY;
+}
+
+/* Saves the progress. Returns false if the operations so far have to be committed instead. A batch
+ * that has had to start over is not suspended again, or it might never complete any operation. */
+static bool suspend(struct henge_shard *shard, struct key_queue *queue, struct progress progress) {
+    if (!queue->was_suspended) {
+        queue->was_suspended = true;
+        queue->progress = blocks_alloc(&shard->blocks, sizeof(progress));
+        progress.until_ns =
+            shard->now_ns + queue_remaining_ms(shard, queue, true) * NS_PER_MS / SUSPENSION_DIVISOR;
+    }
+    if (queue->progress == NULL || shard->now_ns >= progress.until_ns) {
+        return false;
+    }
+    *queue->progress = progress;
+    return true;
+}
+
+static void note_applied(struct progress *progress, struct operation *operation) {
+    progress->last = operation;
+    progress->changes |= operation->changes;
+    progress->rewrites |= operation->duty == DUTY_REWRITE && !operation->is_completed;
+    /* Consecutive gets of one value share its bytes. */
+    if (operation->result.value != NULL && operation->result.value != progress->returned) {
+        progress->results_bytes += operation->result.value_bytes;
+        progress->returned = operation->result.value;
+    }
+    progress->results_bytes += operation->value.size;
+    progress->arguments_bytes += operation->argument_bytes;
+}
+
+static bool is_full(const struct henge_shard *shard, const struct progress *progress) {
+    return progress->results_bytes >= RESULTS_BYTES || progress->shown_bytes >= SHOWN_BYTES ||
+           progress->arguments_bytes >= shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
 }
 
 SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_queue *queue,
                                        struct value *value_out) {
-    struct application batch = {.shard = shard, .queue = queue, .value = value_in(&queue->base)};
-    const bool expires = has_expired(&batch, batch.value.expires_ms);
-    if (expires) {
+    struct progress progress = queue->state == QUEUE_SUSPENDED
+                                   ? *queue->progress
+                                   : (struct progress){.value = value_in(&queue->base)};
+    struct application batch = {.shard = shard,
+                                .queue = queue,
+                                .value = progress.value,
+                                .has_time = progress.has_time,
+                                .time = progress.time};
+    if (has_expired(&batch, batch.value.expires_ms)) {
         batch.value = (struct value){0};
+        progress.rewrites |= !MUTANT(EXPIRY_NOT_REPLICATED);
     }
-    const void *returned = NULL;
-    struct operation *previous = NULL;
-    const uint64_t arguments_bytes_max = shard->budgets.of[BUDGET_ATTEMPTS].shared / 2;
-    size_t results_bytes = 0, arguments_bytes = 0, shown_bytes = 0;
-    bool changes = false, has_existed = batch.value.bytes != NULL;
-    bool rewrites = expires && !MUTANT(EXPIRY_NOT_REPLICATED);
-    BATCH_FOR_EACH(operation, queue) {
+    progress.has_existed |= batch.value.bytes != NULL;
+    while (progress.last != queue->batch_last) {
+        struct operation *operation = progress.last != NULL ? progress.last->next : queue->first;
+        const size_t shown_bytes = operation->kind == HENGE_OP_UPDATE ? batch.value.size : 0;
         operation->changes = false;
         operation->result = (struct henge_result){.existed = batch.value.bytes != NULL};
-        shown_bytes += operation->kind == HENGE_OP_UPDATE ? batch.value.size : 0;
         const enum henge_status status =
             operation->is_completed ? HENGE_OK : apply_one(&batch, operation);
         if (status == HENGE_NO_MEMORY || batch.lacks_time) {
             return EFFECT_RETRY;
         }
-        if (batch.is_postponed && previous == NULL) {
-            return retry_soon(shard, queue);
-        }
         if (batch.is_postponed) {
-            shorten_batch(queue, previous);
+            progress.value = batch.value;
+            progress.has_time = batch.has_time;
+            progress.time = batch.time;
+            if (progress.last == NULL || suspend(shard, queue, progress)) {
+                review_next_tick(shard, queue);
+                return progress.last == NULL ? EFFECT_RETRY : EFFECT_SUSPENDED;
+            }
+            shorten_batch(queue, progress.last);
             break;
         }
-        previous = operation;
         if (status != HENGE_OK) {
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
         }
-        changes |= operation->changes;
-        rewrites |= operation->duty == DUTY_REWRITE && !operation->is_completed;
-        has_existed |= batch.value.bytes != NULL;
-        /* Consecutive gets of one value share its bytes. */
-        if (operation->result.value != NULL && operation->result.value != returned) {
-            results_bytes += operation->result.value_bytes;
-            returned = operation->result.value;
-        }
-        results_bytes += operation->value.size;
-        arguments_bytes += operation->argument_bytes;
-        if (operation != queue->batch_last &&
-            (results_bytes >= RESULTS_BYTES || arguments_bytes >= arguments_bytes_max ||
-             shown_bytes >= SHOWN_BYTES) &&
-            !(operation_is_read(operation->next) && batch.value.bytes == returned)) {
+        note_applied(&progress, operation);
+        progress.shown_bytes += shown_bytes;
+        progress.has_existed |= batch.value.bytes != NULL;
+        if (operation != queue->batch_last && is_full(shard, &progress) &&
+            !(operation_is_read(operation->next) && batch.value.bytes == progress.returned)) {
             shorten_batch(queue, operation);
             break;
         }
     }
     *value_out = batch.value;
-    return changes && has_existed ? EFFECT_CHANGES
-           : rewrites             ? EFFECT_REWRITE
-           : changes              ? EFFECT_TOMBSTONE
-                                  : EFFECT_NONE;
+    return progress.changes && progress.has_existed ? EFFECT_CHANGES
+           : progress.rewrites                      ? EFFECT_REWRITE
+           : progress.changes                       ? EFFECT_TOMBSTONE
+                                                    : EFFECT_NONE;
 }
 
 /* The most common batch is a single get of a value that does not expire. */

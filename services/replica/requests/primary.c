@@ -11,7 +11,11 @@
  *
  * A batch that changes nothing needs only a barrier or a lease (leases.h) if its base is trusted.
  * Any other base is rewritten under a new version, so that no failed write can supersede it later.
- * All rounds of one attempt use the same token. */
+ * All rounds of one attempt use the same token.
+ *
+ * A suspended attempt (apply.c) keeps its base, as it does during a slow round: no other batch can
+ * change the key on this primary, and a later primary fences its write off. No operation joins the
+ * batch meanwhile, so the base is still one that was read after all of them had arrived. */
 #include "base/min_max.h"
 #include "services/replica/requests/requests.h"
 
@@ -272,22 +276,21 @@ static void delete_unknown(struct henge_shard *shard, struct key_queue *queue) {
                                .ended = all_read_ended});
 }
 
-static void read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct key_queue *queue = owner;
+SLOW_PATH static void await_resumption(struct henge_shard *shard, struct key_queue *queue,
+                                       enum base_kind base_kind) {
+    if (reserve(shard, queue, held_bytes(queue))) {
+        queue->state = QUEUE_SUSPENDED;
+        queue->base_kind = (uint8_t)base_kind;
+    }
+}
+
+static void execute_on_newest(struct henge_shard *shard, struct key_queue *queue, bool is_final) {
     struct value value;
-    if (!take_result(shard, queue, result)) {
-        return;
-    }
-    if (result->newer.size > 0) {
-        byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
-    }
     const enum effect effect = batch_apply(shard, queue, &value);
-    /* If a whole quorum lacks the key, it has never had a visible value. */
-    const bool is_final =
-        result->is_same &&
-        (queue->base.size == 0 || (result->is_own_same && is_base_trusted(shard, queue)));
     if (effect == EFFECT_RETRY || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
+    } else if (effect == EFFECT_SUSPENDED) {
+        await_resumption(shard, queue, is_final ? BASE_FINAL : BASE_NEWEST);
     } else if (effect == EFFECT_NONE && (is_final || MUTANT(RECOVERY_NOT_WRITTEN))) {
         complete(shard, queue);
     } else if (effect == EFFECT_TOMBSTONE && is_final) {
@@ -295,6 +298,21 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     } else {
         write_version(shard, queue, value, effect == EFFECT_CHANGES);
     }
+}
+
+static void read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct key_queue *queue = owner;
+    if (!take_result(shard, queue, result)) {
+        return;
+    }
+    if (result->newer.size > 0) {
+        byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
+    }
+    /* If a whole quorum lacks the key, it has never had a visible value. */
+    const bool is_final =
+        result->is_same &&
+        (queue->base.size == 0 || (result->is_own_same && is_base_trusted(shard, queue)));
+    execute_on_newest(shard, queue, is_final);
 }
 
 /* A barrier also fails because of an epoch that does not affect this key, whereas a READ ignores
@@ -318,6 +336,8 @@ static void execute_on_own_copy(struct henge_shard *shard, struct key_queue *que
     const enum effect effect = batch_apply(shard, queue, &value);
     if (effect == EFFECT_RETRY) {
         queue_retry(shard, queue);
+    } else if (effect == EFFECT_SUSPENDED) {
+        await_resumption(shard, queue, is_trusted ? BASE_TRUSTED : BASE_OWN);
     } else if ((MUTANT(READ_UNCONFIRMED) && effect == EFFECT_NONE) ||
                (MUTANT(EXPIRY_SKIPPED_BY_LEASE) && effect == EFFECT_REWRITE &&
                 value.bytes == NULL && !record_in(&queue->base).is_deleted &&
@@ -461,5 +481,30 @@ HOT_PATH void primary_begin(struct henge_shard *shard, struct key_queue *queue) 
         if (queue->load == NULL) {
             queue_retry(shard, queue);
         }
+    }
+}
+
+/* --- Resuming an attempt --- */
+
+/* A write that was cancelled or has timed out was reported as not executed, so neither its value
+ * nor any result that follows from it may be used. */
+static bool has_withdrawn_change(const struct key_queue *queue) {
+    for (const struct operation *operation = queue->first; operation != queue->progress->last->next;
+         operation = operation->next) {
+        if (operation->is_completed && operation->changes) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void primary_resume(struct henge_shard *shard, struct key_queue *queue) {
+    if (queue->epoch != shard->epoch || !shard->is_open || shard->is_stopping ||
+        has_withdrawn_change(queue)) {
+        queue_retry(shard, queue);
+    } else if (queue->base_kind == BASE_OWN || queue->base_kind == BASE_TRUSTED) {
+        execute_on_own_copy(shard, queue, queue->base_kind == BASE_TRUSTED);
+    } else {
+        execute_on_newest(shard, queue, queue->base_kind == BASE_FINAL);
     }
 }

@@ -368,6 +368,10 @@ void queue_release(struct henge_shard *shard, struct key_queue *queue) {
         queue->part->release(shard, queue->part);
         queue->part = NULL;
     }
+    if (queue->progress != NULL) {
+        blocks_release(&shard->blocks, queue->progress, sizeof(*queue->progress));
+        queue->progress = NULL;
+    }
     byte_buffer_free(&shard->blocks, &queue->base);
     byte_buffer_free(&shard->blocks, &queue->write);
     byte_buffer_free(&shard->blocks, &queue->question);
@@ -409,6 +413,7 @@ HOT_PATH void queue_advance(struct henge_shard *shard, struct key_queue *queue) 
         queue->wanted_bytes = queue->awaited.bytes = 0;
         queue->since_ns = shard->now_ns;
         queue->lead_ns = 0;
+        queue->was_suspended = false;
         list_remove(&queue->pending);
         list_insert_last(&shard->queues.scheduled, &queue->pending);
         review_soon(shard, queue);

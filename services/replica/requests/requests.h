@@ -156,9 +156,18 @@ enum queue_state {
     QUEUE_BLOCKED, /* until a budget admits it */
     QUEUE_WAITING, /* until its next review */
     QUEUE_FORWARDING,
-    QUEUE_LOADING, /* the local copy */
-    QUEUE_READING, /* a READ or a BARRIER round */
+    QUEUE_SUSPENDED, /* partly applied, until its next review */
+    QUEUE_LOADING,   /* the local copy */
+    QUEUE_READING,   /* a READ or a BARRIER round */
     QUEUE_WRITING
+};
+
+/* What is known about the base of a batch. */
+enum base_kind {
+    BASE_OWN,     /* a local copy that may not have committed, or none if the batch needs none */
+    BASE_TRUSTED, /* a trusted local copy */
+    BASE_NEWEST,  /* the newest version on a quorum */
+    BASE_FINAL    /* the same, and it needs no rewrite */
 };
 
 /* The start of a struct part (read_part.c), which the queue releases with its attempt. */
@@ -185,6 +194,7 @@ struct key_queue {
     uint64_t since_ns;     /* when it arrived, or when the epoch last changed */
     uint64_t lead_ns;      /* a write is sent only if its cutoff is at least this far away */
     struct charge awaited; /* what it has last waited for */
+    bool was_suspended;
 
     /* The attempt in progress. At most one of the three pointers is set. */
     uint32_t primary;
@@ -200,6 +210,7 @@ struct key_queue {
     /* These fields are used on the primary. */
     struct henge_quorum quorum;
     struct part_handle *part;
+    struct progress *progress;   /* NULL unless the attempt has been suspended */
     struct byte_buffer base;     /* the record to which the batch is applied; empty: none */
     struct byte_buffer write;    /* the result */
     struct byte_buffer question; /* the key and version that a READ asks about */
@@ -208,6 +219,7 @@ struct key_queue {
     uint32_t stalls;   /* requests of this batch that were abandoned on a failing link */
     bool has_expiry;   /* the quorum's epoch has enabled expiry */
     bool is_in_doubt;  /* `write` changes the value, and has been sent */
+    uint8_t base_kind; /* enum base_kind, while it is suspended */
 
     size_t key_bytes;
     uint8_t key[];
@@ -366,12 +378,26 @@ static inline struct value value_in(const struct byte_buffer *buffer) {
                           version_public(record.version), false};
 }
 
+/* How far a batch has been applied. */
+struct progress {
+    struct operation *last; /* NULL: no operation has been applied */
+    struct value value;     /* after that operation; set when the batch is suspended */
+    uint64_t until_ns;      /* from then on, a postponed update ends the batch */
+    const void *returned;   /* the last value in a result */
+    size_t results_bytes, arguments_bytes, shown_bytes;
+    bool changes, has_existed, rewrites;
+    /* A batch takes effect at one instant, so it keeps the time once it has read it. */
+    bool has_time;
+    struct judged_time time;
+};
+
 enum effect {
     EFFECT_NONE,
     EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
     EFFECT_REWRITE,   /* its operations change nothing, but the key needs a new version */
     EFFECT_CHANGES,
-    EFFECT_RETRY /* there is no memory, or the batch needs a time that is not known yet */
+    EFFECT_SUSPENDED, /* an update was postponed, and the next call continues with it */
+    EFFECT_RETRY      /* there is no memory, or the batch needs a time that is not known yet */
 };
 
 /* Returns a version for the key that is newer than all that this shard has assigned. */
@@ -388,5 +414,7 @@ enum effect batch_apply(struct henge_shard *shard, struct key_queue *queue,
 
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct key_queue *queue);
+/* Continues a suspended attempt, or ends it if its results are no longer valid. */
+void primary_resume(struct henge_shard *shard, struct key_queue *queue);
 
 #endif

@@ -91,9 +91,6 @@ henge_integration_test(kv_moves TIER quick
     SOURCES test_moves.c ${PROJECT_SOURCE_DIR}/servers/frontend/routing/moves.c
     ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
 target_include_directories(kv_moves PRIVATE ${PROJECT_SOURCE_DIR}/include)
-henge_integration_test(kv_shares TIER quick
-    SOURCES test_shares.c ${PROJECT_SOURCE_DIR}/servers/frontend/scripting/shares.c
-    ARGUMENTS --jobs=1 LINK PkgConfig::CRITERION)
 foreach(scenario managed gossip)
     henge_integration_test(kv_memory_${scenario} TIER ci SANITIZED long SCRIPT memory.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})

@@ -46,6 +46,7 @@ static bool example_of(enum henge_operation_kind kind, struct example *example_o
 
 static const char key[] = "key";
 static uint32_t primary, other, updates, in_flight, results_count;
+static uint32_t quota; /* of updates that run although `postpones` is set */
 static struct henge_result results[RESULTS_MAX];
 static char values[RESULTS_MAX][TEXT_BYTES];
 static bool is_disk_full, postpones, holds_stop;
@@ -98,7 +99,9 @@ static uint32_t update(void *context, struct henge_update *input) {
     updates++;
     henge_update_set(input, "updated", strlen("updated"));
     henge_update_reply(input, input->argument, input->argument_bytes);
-    if (postpones) {
+    if (quota > 0) {
+        quota--;
+    } else if (postpones) {
         henge_update_postpone(input);
     }
     return input->command;
@@ -282,6 +285,68 @@ Test(operations, a_postponed_update_keeps_its_place) {
         await_results();
         cr_expect(results[1].outcome == HENGE_DONE && is_text(results[2].value, "updated"));
     }
+}
+
+Test(operations, postponed_updates_share_one_round) {
+    form_cluster();
+    postpones = true;
+    const uint64_t rounds = replicas_stats(primary).write_rounds;
+    for (uint32_t i = 0; i < RESULTS_MAX; i++) {
+        submit(other, HENGE_OP_UPDATE, "arg");
+    }
+    for (uint32_t i = 0; i < RESULTS_MAX; i++) {
+        quota = 1;
+        replicas_run(50);
+    }
+    cr_assert_eq(in_flight, 0);
+    cr_expect_eq(results[RESULTS_MAX - 1].outcome, HENGE_DONE);
+    cr_expect_eq(forwarded.count, 1);
+    cr_expect_eq(replicas_stats(primary).write_rounds, rounds + 1);
+}
+
+/* Leaves a put and a get applied, in front of a postponed update. Returns the put's ticket. */
+static struct henge_ticket *suspend_batch(uint32_t member, uint32_t put_timeout_ms) {
+    struct henge_ticket *ticket;
+    struct henge_operation put = operation_of(HENGE_OP_PUT, "new");
+    put.ticket_out = &ticket;
+    put.timeout_ms = put_timeout_ms;
+    cr_assert_eq(henge_shard_submit(shard_of(member), &put), HENGE_OK);
+    in_flight++;
+    submit(member, HENGE_OP_GET, "");
+    submit(member, HENGE_OP_UPDATE, "arg");
+    postpones = true;
+    replicas_run(20);
+    cr_assert_eq(in_flight, 3);
+    postpones = false;
+    return ticket;
+}
+
+Test(operations, a_write_that_is_cancelled_in_a_suspended_batch_has_no_effect) {
+    form_cluster();
+    henge_shard_cancel(shard_of(primary), suspend_batch(primary, TIMEOUT_MS));
+    await_results();
+    cr_expect(results[0].outcome == HENGE_NOT_EXECUTED && is_text(results[1].value, "old"));
+}
+
+Test(operations, a_write_that_times_out_in_a_suspended_batch_has_no_effect) {
+    form_cluster();
+    (void)suspend_batch(primary, 200);
+    replicas.members[primary].is_blocked = true;
+    replicas_run(200);
+    replicas.members[primary].is_blocked = false;
+    await_results();
+    cr_expect(results[0].outcome == HENGE_NOT_EXECUTED && is_text(results[1].value, "old"));
+}
+
+Test(operations, a_suspended_batch_survives_a_graceful_stop) {
+    form_cluster();
+    (void)suspend_batch(other, TIMEOUT_MS);
+    holds_stop = postpones = true;
+    henge_replica_stop(replicas.members[primary].replica, TIMEOUT_MS);
+    REPLICAS_AWAIT(replicas_primary(key, sizeof(key)) != primary);
+    postpones = false;
+    await_results();
+    cr_expect(is_text(results[1].value, "new") && results[2].outcome == HENGE_DONE);
 }
 
 Test(operations, an_update_that_is_always_postponed_times_out_without_effect) {
