@@ -68,6 +68,7 @@ endforeach()
 henge_seeds(seeds 10)
 henge_sim_test(data_oracle_leases TIER ci PROGRAM data_oracle ARGUMENTS --leases --seeds ${seeds})
 henge_sim_test(data_oracle_damage TIER ci PROGRAM data_oracle ARGUMENTS --damage --seeds ${seeds})
+henge_sim_test(data_oracle_postpone TIER ci PROGRAM data_oracle ARGUMENTS --postpone --seeds ${seeds})
 henge_seeds(seeds 20)
 henge_sim_test(data_oracle_walks TIER ci
     PROGRAM data_oracle ARGUMENTS --directed random_walk --seed 101 --seeds ${seeds})

@@ -35,6 +35,7 @@ static const char usage[] =
     "                 (the default for even seeds, without --directed, --only or --older)\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
+    "  --postpone     like --replica, with postponed updates and stops; may follow --leases\n"
     "  --older LIB    like --replica, with upgrades from and downgrades to this libhenge.so\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
@@ -91,15 +92,23 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {
-    {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-    {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
-    {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
-    {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
-    {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
-    {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
-    {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
-    {"older", required_argument, NULL, 'u'},  {NULL, 0, NULL, 0}};
+static const struct option known[] = {{"seed", required_argument, NULL, 's'},
+                                      {"seeds", required_argument, NULL, 'n'},
+                                      {"stop", no_argument, NULL, 'x'},
+                                      {"verbose", no_argument, NULL, 'v'},
+                                      {"key", required_argument, NULL, 'k'},
+                                      {"debug", no_argument, NULL, 'd'},
+                                      {"mutant", required_argument, NULL, 'm'},
+                                      {"managed", no_argument, NULL, 't'},
+                                      {"replica", no_argument, NULL, 'r'},
+                                      {"directed", required_argument, NULL, 'e'},
+                                      {"only", required_argument, NULL, 'o'},
+                                      {"partitions", no_argument, NULL, 'p'},
+                                      {"leases", no_argument, NULL, 'l'},
+                                      {"damage", no_argument, NULL, 'g'},
+                                      {"older", required_argument, NULL, 'u'},
+                                      {"postpone", no_argument, NULL, 'w'},
+                                      {NULL, 0, NULL, 0}};
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
@@ -122,6 +131,10 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, option == 'l' ? " --leases" : " --damage");
             (option == 'l' ? replica_scenario_use_leases : replica_scenario_use_damage)();
+        } else if (option == 'w') {
+            options->run = replica_scenario_run;
+            text_append(&options->mode, " --postpone");
+            replica_scenario_use_postponement();
         } else if (option == 'u') {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --older %s", optarg);

@@ -78,6 +78,23 @@ static void on_event(void *member, const struct henge_topology_event *event) {
     }
 }
 
+static uint32_t update_or_postpone(void *member, struct henge_update *update) {
+    if (draw_chance(DICE_APPLICATION, 40)) {
+        tally("postponed", "updates");
+        henge_update_postpone(update);
+    }
+    return clients_update(member, update);
+}
+
+static bool may_stop(void *member) {
+    (void)member;
+    const bool agrees = draw_chance(DICE_APPLICATION, 3);
+    if (agrees) {
+        tally("postponed", "stops");
+    }
+    return agrees;
+}
+
 static bool open_replica(struct member *member) {
     struct process *process = process_of(member);
     struct henge_storage storages[SHARDS_MAX];
@@ -93,13 +110,15 @@ static bool open_replica(struct member *member) {
                                                     .fetches_max = world.parameters.fetches_max,
                                                     .keep_ms = world.parameters.keep_ms,
                                                     .wants_primaries = true};
+    const bool postpones = replica_settings.postpones && !member->is_older;
     const struct henge_replica_options options = {
         .size_bytes = sizeof(options),
         .storages = storages,
         .shards = process_shards(member),
         .topology = &topology,
         .context = member,
-        .update = clients_update,
+        .update = postpones ? update_or_postpone : clients_update,
+        .may_stop = postpones ? may_stop : NULL,
         .value_bytes_max = VALUE_BYTES_MAX,
         .memory_bytes_max = shape.memory_bytes_max,
         .stream_bytes_per_s = replica_settings.stream_bytes_per_s,

@@ -26,6 +26,7 @@ struct replica_settings {
     uint32_t tombstone_age_s, repair_interval_s;
     uint32_t tombstones_max; /* see inspect_limit_tombstones */
     uint64_t stream_bytes_per_s;
+    bool postpones; /* updates and stops, at random */
 };
 
 extern struct replica_settings replica_settings;

@@ -110,6 +110,10 @@ void replica_scenario_use_damage(void) {
     has_damage = true;
 }
 
+void replica_scenario_use_postponement(void) {
+    replica_settings.postpones = true;
+}
+
 static enum shape_load choose_load(void) {
     const uint32_t kind = roll(16);
     return only_selects("overload", kind == 0) ? SHAPE_OVERLOADED

@@ -16,6 +16,8 @@ bool replica_scenario_direct(const char *name);
 void replica_scenario_use_leases(void);
 /* Makes every seed damage some copies (damage.h), instead of a third of them. */
 void replica_scenario_use_damage(void);
+/* Makes the members use henge_update_postpone and may_stop. */
+void replica_scenario_use_postponement(void);
 /* Records what fails in `failures` (trace.h). */
 void replica_scenario_run(void);
 
