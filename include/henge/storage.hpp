@@ -293,6 +293,9 @@ class update {
     void reply(std::string_view text) {
         henge_update_reply(self, detail::bytes(text), text.size());
     }
+    void postpone() {
+        henge_update_postpone(self);
+    }
 
   private:
     henge_update *self;

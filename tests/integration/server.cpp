@@ -235,7 +235,14 @@ static void run_cluster(const std::string &root, counting_allocator &memory) {
                        &memory};
     options.replica.shards = 2;
     options.replica.timeout_ms = 120000;
-    options.update = increment;
+    options.update = [](henge::update &update) {
+        static std::atomic<bool> has_run;
+        if (!has_run.exchange(true)) {
+            update.postpone();
+            return uint32_t{0};
+        }
+        return increment(update);
+    };
     options.config.emplace().set("bind", "127.0.0.1:0").set("insecure", "yes");
     options.config->set("topology.store", "file://" + root + "/topology");
     options.config->set("topology.init_members", "3").set("topology.stall_ms", "60000");

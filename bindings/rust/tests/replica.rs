@@ -182,6 +182,23 @@ fn a_sync_completes_on_another_thread_and_a_failed_one_stops_writes() -> Outcome
 }
 
 #[test]
+fn a_postponed_update_runs_again() -> Outcome {
+    let has_run = AtomicBool::new(false);
+    let (_cluster, server) = alone(&Arc::default(), |all| {
+        all.update(move |update| {
+            if has_run.swap(true, SeqCst) {
+                update.set("second");
+            } else {
+                update.set("first").postpone();
+            }
+        })
+    });
+    server.client().update("k", 0, "").wait()?;
+    assert_eq!(server.client().get("k").wait()?, some("second"));
+    Ok(())
+}
+
+#[test]
 fn a_panic_in_the_update_function_changes_nothing() -> Outcome {
     let inner = Arc::new(Mutex::new(None::<Client>));
     let shared = inner.clone();

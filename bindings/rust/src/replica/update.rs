@@ -56,6 +56,13 @@ impl Update<'_> {
         self
     }
 
+    /// Cancels all effects, also later ones. The function is called again a few milliseconds later,
+    /// unless the operation has timed out. Other keys are served meanwhile.
+    pub fn postpone(&mut self) -> &mut Self {
+        unsafe { henge_update_postpone(self.raw) }
+        self
+    }
+
     /// Sets or clears the key's expiry time. Derive it from the `now` of [`info`](Self::info).
     pub fn expire_at(&mut self, time: Option<SystemTime>) -> &mut Self {
         unsafe { henge_update_expire(self.raw, time.map_or(0, convert::unix_ms)) }
