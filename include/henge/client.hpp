@@ -100,7 +100,8 @@ inline std::optional<henge_terms> terms_of(const operation &given, henge_key_inf
                        given.if_version.value_or(version{}),
                        given.ttl_ms,
                        given.expires_ms,
-                       info_out};
+                       info_out,
+                       false};
 }
 
 /* Running out of memory here is reported as by henge_replica_execute. */

@@ -399,6 +399,11 @@ struct henge_terms {
     /* Receives the key's state after the operation, just before `done` is called. It is all zeros
      * if the operation has failed with another status than HENGE_STALE. */
     struct henge_key_info *info_out;
+    /* If the key is absent, info_out receives a version for this absence instead of zero. A
+     * condition on it fails if the key has existed since, even if it is absent again. The primary
+     * keeps only a few thousand of these per shard, in memory, so the condition also fails after an
+     * eviction, a failover or a move. Such a version is not a fencing token. */
+    bool tracks_absence;
 };
 
 /* Like henge_shard_submit, and copies the terms too. If the primary's release lacks this function,

@@ -141,9 +141,10 @@ enum { UPDATE_ARGUMENT_MAX = RESP_VALUE_MAX + 4096 };
 enum operation_kind {
     GET = 0,
     EXISTS,
-    GET_EXPIRY, /* EXISTS, and also the times and the version */
-    SCAN,       /* see scans.h */
-    LIST,       /* a page of keys; the value is a struct henge_scan without a callback */
+    GET_EXPIRY,  /* EXISTS, and also the times */
+    GET_VERSION, /* for a WATCHED_BLOCK; an absent key has one too */
+    SCAN,        /* see scans.h */
+    LIST,        /* a page of keys; the value is a struct henge_scan without a callback */
     SET,
     DELETE,
     SET_NX,
@@ -185,7 +186,7 @@ struct result {
     };
     struct buffer *read_ahead;   /* SCAN: further replies, which the callback may take; or NULL */
     uint64_t expires_ms, now_ms; /* GET_EXPIRY: in Unix time, or 0 for never; the primary's clock */
-    const struct henge_record_version *version; /* GET_EXPIRY; valid only during the callback */
+    const struct henge_record_version *version; /* GET_VERSION; valid only during the callback */
 };
 
 /* An operation in flight. The caller embeds it in its own struct. */
@@ -382,8 +383,7 @@ struct transaction {
     bool is_atomic;    /* it can run as one update */
     const char *error; /* with which EXEC will fail, or NULL */
     struct watched_key {
-        enum { UNWATCHED = 0, WATCHED_PRESENT, WATCHED_ABSENT, WATCHED_CHANGED } state;
-        uint64_t hash;
+        enum { UNWATCHED = 0, WATCHED, WATCHED_CHANGED } state;
         struct henge_record_version version;
     } watched; /* it is `key` */
 };

@@ -67,8 +67,8 @@ enum admission cluster_execute(struct cluster *cluster, struct submission *submi
                    ? replicated_execute(cluster->shard, submission, key, value, limits)
                    : MUST_WAIT;
     }
-    if (submission->kind >= SET_NX || submission->kind == GET_EXPIRY || submission->kind == SCAN ||
-        submission->kind == LIST) {
+    if (submission->kind >= SET_NX || submission->kind == GET_EXPIRY ||
+        submission->kind == GET_VERSION || submission->kind == SCAN || submission->kind == LIST) {
         submission->done(submission, &(struct result){.outcome = NEEDS_TOPOLOGY});
     } else {
         quorum_begin(cluster, submission, key, value, limits.timeout_ms);

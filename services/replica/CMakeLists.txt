@@ -22,6 +22,7 @@ henge_room(replica
         recovery/track.c recovery/trust.c recovery/watch.c
         recovery/announcement_check.c recovery/announcements.c
         recovery/issuer.c recovery/receipt_file.c recovery/removals.c recovery/witness.c
+        requests/absences.c
         requests/apply.c requests/background_turns.c requests/clocks.c requests/findings.c
         requests/handover.c requests/lag.c requests/lease.c requests/operation_terms.c
         requests/primary.c requests/queue.c requests/round.c requests/serve.c requests/waiting.c

@@ -12,6 +12,7 @@
 #include "services/replica/recovery/missed.h"
 #include "services/replica/recovery/receipts.h"
 #include "services/replica/recovery/watch.h"
+#include "services/replica/requests/absences.h"
 #include "services/replica/scans/gather.h"
 #include "services/replica/scans/read_part.h"
 #include "services/replica/scans/survey.h"
@@ -152,6 +153,7 @@ void shard_destroy(struct henge_shard *shard) {
     surveyed_free(shard);
     forward_free(shard);
     relay_free(shard);
+    absences_free(shard);
     handover_free(shard);
     rounds_free(shard);
     serve_free(shard);

@@ -11,10 +11,10 @@
  * result then has to be kept, and may exceed the budget of its client. The same goes for the values
  * that MGET, SCAN, blocks and writes such as GETDEL return. */
 #include "servers/frontend/commands/read_ahead.h"
-#include "servers/frontend/commands/transactions.h"
 #include "servers/frontend/commands/window.h"
 
 #include <henge/henge.h>
+#include <stdlib.h>
 
 enum {
     HELD_BYTES_MAX = 2 * WINDOW_BYTES,
@@ -178,7 +178,6 @@ static void part_completed(struct submission *submission, const struct result *r
     }
     session->replies.in_flight -= part->charge;
     reply->charge -= part->charge;
-    transactions_note_result(session, part->key_hash, result);
     if (reply->kind == ENCODED) {
         window_block_completed(session, reply->started_ms);
     }

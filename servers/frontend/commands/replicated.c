@@ -59,7 +59,7 @@ static void completed(void *context, const struct henge_result *result) {
     finish(submission, &own);
 }
 
-/* --- Expiry --- */
+/* --- Expiry times and versions --- */
 struct expiry_read {
     struct submission *submission;
     struct henge_key_info info;
@@ -77,8 +77,10 @@ static void expiry_read_completed(void *context, const struct henge_result *resu
 
 static enum henge_status read_expiry(struct henge_shard *shard, struct henge_operation *operation) {
     struct expiry_read *read = allocate(sizeof(*read));
-    const struct henge_terms terms = {.size_bytes = sizeof(terms), .info_out = &read->info};
     read->submission = operation->context;
+    const struct henge_terms terms = {.size_bytes = sizeof(terms),
+                                      .info_out = &read->info,
+                                      .tracks_absence = read->submission->kind == GET_VERSION};
     operation->done = expiry_read_completed;
     operation->context = read;
     const enum henge_status status = henge_shard_submit_with(shard, operation, &terms);
@@ -233,6 +235,7 @@ static enum henge_status submit(struct henge_shard *shard, enum operation_kind k
                                 struct henge_operation *operation) {
     switch (kind) {
     case GET_EXPIRY:
+    case GET_VERSION:
         return read_expiry(shard, operation);
     case SCAN:
         return read_page(shard, operation);
@@ -250,11 +253,10 @@ static enum henge_status submit(struct henge_shard *shard, enum operation_kind k
 
 enum admission replicated_execute(struct henge_shard *shard, struct submission *submission,
                                   struct slice key, struct slice value, struct time_limits limits) {
-    static const enum henge_operation_kind kinds[] = {[GET] = HENGE_OP_GET,
-                                                      [EXISTS] = HENGE_OP_EXISTS,
-                                                      [GET_EXPIRY] = HENGE_OP_EXISTS,
-                                                      [SET] = HENGE_OP_PUT,
-                                                      [DELETE] = HENGE_OP_DELETE};
+    static const enum henge_operation_kind kinds[] = {
+        [GET] = HENGE_OP_GET,           [EXISTS] = HENGE_OP_EXISTS,
+        [GET_EXPIRY] = HENGE_OP_EXISTS, [GET_VERSION] = HENGE_OP_EXISTS,
+        [SET] = HENGE_OP_PUT,           [DELETE] = HENGE_OP_DELETE};
     const bool is_update = submission->kind >= SET_NX;
     struct henge_operation operation = {.size_bytes = sizeof(operation),
                                         .kind =

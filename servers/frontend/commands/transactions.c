@@ -6,8 +6,6 @@
 #include "servers/frontend/routing/routing.h"
 #include "servers/frontend/updates/block.h"
 
-#include <henge/henge.h>
-
 enum { QUEUED_BYTES_MAX = 64 * 1024 * 1024 };
 
 #define ABORTED(why) "-EXECABORT " why "; nothing was changed"
@@ -133,12 +131,6 @@ static void execute(struct session *session) {
     transactions_reset(session);
 }
 
-static bool step_exec(struct task *task, struct session *session) {
-    (void)task;
-    execute(session);
-    return true;
-}
-
 /* A watched block would be unconditional on another connection. */
 static bool redirect(struct session *session) {
     const struct transaction *transaction = &session->transaction;
@@ -148,15 +140,11 @@ static bool redirect(struct session *session) {
 }
 
 void transactions_exec(struct session *session, const struct command *command) {
-    static const struct task_kind kind = {.step = step_exec};
     (void)command;
     if (session->transaction.state != QUEUING) {
         session_reply(session, "-ERR EXEC without MULTI");
     } else if (redirect(session)) {
         transactions_reset(session);
-    } else if (session->transaction.watched.state == WATCHED_ABSENT) {
-        /* Wait for the earlier commands, which may yet see the key. */
-        task_begin(session, allocate(sizeof(struct task)), &kind);
     } else {
         execute(session);
     }
@@ -206,11 +194,7 @@ static void take_version(struct task *task, enum operation_kind kind, const stru
     (void)kind;
     if (task->session != NULL) {
         struct transaction *transaction = &task->session->transaction;
-        const struct slice key = key_of(transaction);
-        transaction->watched =
-            (struct watched_key){.state = result->existed ? WATCHED_PRESENT : WATCHED_ABSENT,
-                                 .hash = henge_ring_hash(key.bytes, key.size),
-                                 .version = *result->version};
+        transaction->watched = (struct watched_key){WATCHED, *result->version};
         /* The block may depend on an earlier WATCH that has failed, so the client starts over. */
         if (transaction->error != NULL) {
             transaction->error = NULL;
@@ -226,7 +210,7 @@ static bool step_watch(struct task *task, struct session *session) {
     } else if (session->transaction.watched.state != UNWATCHED) {
         session_reply(session, "+OK");
     } else {
-        (void)task_execute(task, GET_EXPIRY, key_of(&session->transaction), (struct slice){0});
+        (void)task_execute(task, GET_VERSION, key_of(&session->transaction), (struct slice){0});
         return false;
     }
     return true;

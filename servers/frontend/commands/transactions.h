@@ -8,7 +8,7 @@
  * accepted up to its EXEC, or the rest of its commands would run on their own.
  *
  * WATCH reads the key's version, and the block is conditional on it. No version is ever reused, and
- * the primary keeps no state for a watch, so it survives a failover. */
+ * an absent key has one too (henge_terms.tracks_absence), so no change goes unnoticed. */
 #ifndef SERVERS_FRONTEND_COMMANDS_TRANSACTIONS_H
 #define SERVERS_FRONTEND_COMMANDS_TRANSACTIONS_H
 
@@ -29,15 +29,6 @@ void transactions_queue_script(struct session *session, const struct slice *key,
 void transactions_note_error(struct session *session);
 
 bool transactions_is_watching(const struct session *session, struct slice key);
-/* All absences of a key have the same version. A block must not depend on a value that the client
- * has seen between two of them, so call this with the result of each of its operations. */
-static inline void transactions_note_result(struct session *session, uint64_t key_hash,
-                                            const struct result *result) {
-    struct watched_key *watched = &session->transaction.watched;
-    if (watched->state == WATCHED_ABSENT && watched->hash == key_hash && result->existed) {
-        watched->state = WATCHED_CHANGED;
-    }
-}
 
 /* While REPLAYING, returns the next command, which is valid until the next call, or false. */
 bool transactions_next(struct session *session, struct command *command_out);

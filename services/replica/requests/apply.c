@@ -10,7 +10,7 @@
  * A postponed update suspends its batch. Ending the batch there instead would cost a round of
  * replication, and another of forwarding, for each postponement. */
 #include "base/min_max.h"
-#include "services/replica/requests/requests.h"
+#include "services/replica/requests/absences.h"
 #include "services/replica/storage/call_handler.h"
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
@@ -66,11 +66,23 @@ static struct henge_key_info info_of(struct application *batch) {
     return (struct henge_key_info){version_of(batch), batch->value.expires_ms, now_ms_of(batch)};
 }
 
+static struct henge_record_version track_absence(const struct application *batch) {
+    struct henge_record_version version = absence_find(batch->shard, batch->queue);
+    if (version.high == 0) {
+        version = version_assign(batch->shard, batch->queue);
+    }
+    absence_remember(batch->shard, batch->queue, version);
+    return version;
+}
+
 /* While the time is disputed, a read shows how long the key will live if it stays so. A write shows
  * only what is certain, since the holder of a lock relies on that. */
 static struct henge_key_info result_info_of(struct application *batch,
                                             const struct operation *operation) {
     struct henge_key_info info = info_of(batch);
+    if (operation->terms->given.tracks_absence && batch->value.bytes == NULL) {
+        info.version = track_absence(batch);
+    }
     if (!operation->changes) {
         info.now_ms = time_of(batch)->earliest_ms;
     } else if (info.expires_ms != 0) {
@@ -99,6 +111,10 @@ static enum henge_status change(struct application *batch, struct operation *ope
         return HENGE_INVALID;
     }
     if (next.bytes == NULL || has_expired(batch, next.expires_ms)) {
+        /* A put or an update may have both created and deleted the key. */
+        if (batch->value.bytes != NULL || operation->kind != HENGE_OP_DELETE) {
+            absence_forget(batch->shard, batch->queue);
+        }
         operation->changes = needs_tombstone(batch->queue, &batch->value);
         batch->value = (struct value){0};
         return HENGE_OK;
@@ -344,7 +360,10 @@ static bool meets_condition(struct application *batch, const struct terms *terms
     if (terms == NULL || !terms->given.is_conditional) {
         return true;
     }
-    const struct henge_record_version version = version_of(batch);
+    const struct henge_record_version version =
+        batch->value.bytes == NULL && terms->given.if_version.high != 0
+            ? absence_find(batch->shard, batch->queue)
+            : version_of(batch);
     return version.high == terms->given.if_version.high &&
            version.low == terms->given.if_version.low;
 }
@@ -427,6 +446,7 @@ SLOW_PATH static enum effect apply_all(struct henge_shard *shard, struct key_que
                                 .has_time = progress.has_time,
                                 .time = progress.time};
     if (has_expired(&batch, batch.value.expires_ms)) {
+        absence_forget(shard, queue);
         batch.value = (struct value){0};
         progress.rewrites |= !MUTANT(EXPIRY_NOT_REPLICATED);
     }

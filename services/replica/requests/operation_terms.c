@@ -3,9 +3,12 @@
 
 /* --- The wire format --- */
 
+enum { TERM_IS_CONDITIONAL = 1, TERM_TRACKS_ABSENCE = 2, TERM_FLAGS_END = 4 };
+
 void terms_write(const struct henge_terms *terms, uint8_t bytes_out[TERMS_BYTES]) {
     struct bytes_writer writer = bytes_writer_of(bytes_out, TERMS_BYTES);
-    bytes_put_u64(&writer, terms->is_conditional);
+    bytes_put_u64(&writer, (terms->is_conditional ? TERM_IS_CONDITIONAL : 0u) |
+                               (terms->tracks_absence ? TERM_TRACKS_ABSENCE : 0u));
     bytes_put_u64(&writer, terms->if_version.high);
     bytes_put_u64(&writer, terms->if_version.low);
     bytes_put_u64(&writer, terms->ttl_ms);
@@ -28,13 +31,14 @@ static struct bytes_reader take_tail(struct henge_record *record, size_t bytes) 
 
 bool terms_take(struct henge_record *record, struct henge_terms *terms_out) {
     struct bytes_reader reader = take_tail(record, TERMS_BYTES);
-    const uint64_t is_conditional = bytes_get_u64(&reader);
-    terms_out->is_conditional = is_conditional != 0;
+    const uint64_t flags = bytes_get_u64(&reader);
+    terms_out->is_conditional = (flags & TERM_IS_CONDITIONAL) != 0;
+    terms_out->tracks_absence = (flags & TERM_TRACKS_ABSENCE) != 0;
     terms_out->if_version.high = bytes_get_u64(&reader);
     terms_out->if_version.low = bytes_get_u64(&reader);
     terms_out->ttl_ms = bytes_get_u64(&reader);
     terms_out->expires_ms = bytes_get_u64(&reader);
-    return !reader.failed && is_conditional <= 1; /* a later release may have other conditions */
+    return !reader.failed && flags < TERM_FLAGS_END; /* a later release may have others */
 }
 
 bool info_take(struct henge_record *record, struct henge_key_info *info_out) {

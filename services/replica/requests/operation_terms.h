@@ -3,9 +3,11 @@
  *
  * A forwarded operation's terms follow its argument, and its `info` follows the result's value:
  *
- *     terms   u64 is_conditional, u64 if_version.high, u64 if_version.low, u64 ttl_ms,
- *             u64 expires_ms
- *     info    u64 version.high, u64 version.low, u64 expires_ms, u64 now_ms */
+ *     terms   u64 flags, u64 if_version.high, u64 if_version.low, u64 ttl_ms, u64 expires_ms
+ *     info    u64 version.high, u64 version.low, u64 expires_ms, u64 now_ms
+ *
+ * The flags are 1 for is_conditional and 2 for tracks_absence. An operation with a flag that its
+ * primary does not know fails with HENGE_UNSUPPORTED. */
 #ifndef SERVICES_REPLICA_REQUESTS_OPERATION_TERMS_H
 #define SERVICES_REPLICA_REQUESTS_OPERATION_TERMS_H
 

@@ -46,6 +46,7 @@
  *                 lease.c             lets a primary read without a round
  *                 clocks.c            compares the wall clock with those of other owners
  *                 operation_terms.c   conditions and expiry times of operations
+ *                 absences.c          versions for absent keys
  *                 queue.c             the operations on one key
  *                 waiting.c           keys that wait for memory or for a retry
  *                 background_turns.c  lets background work use a key's queue
@@ -229,6 +230,7 @@ struct queues {
     struct list_link blocked[BUDGETS_AWAITED * BUDGET_USERS]; /* each in order of arrival */
     uint32_t blocked_cursor;                                  /* the list that is served first */
     struct key_queue *buckets[QUEUE_BUCKETS];
+    struct absences *absences; /* NULL until one is tracked */
 };
 
 /* A walk over the damaged ranges. */

@@ -103,7 +103,9 @@ def watch(client, other):
             (1, [(other, "INCR w"), (client, "MULTI"), (client, "DISCARD")], True),
             (None, [(client, "GET w"), (other, "DEL w")], True),
             (None, [(other, "SET w 1")], False),
-            (None, [(other, "SET w 1"), (client, "GET w"), (other, "DEL w")], False)):
+            (None, [(other, "WATCH w"), (other, "UNWATCH"), (other, "GETDEL w")], True),
+            (None, [(other, "SET w 1"), (other, "PEXPIREAT w 1")], False),
+            (None, [(other, "SET w 1"), (other, "DEL w")], False)):
         other(*(["set", "w", value] if value else ["del", "w"]))
         assert client("watch", "w") == "OK"
         for sender, line in meanwhile:

@@ -326,3 +326,75 @@ Test(expiry, malformed_and_unknown_terms_are_rejected) {
     cr_assert_eq(henge_shard_submit_with(shard, &read, &none), HENGE_INVALID);
     cr_assert_eq(henge_shard_submit_with(shard, &read, NULL), HENGE_INVALID);
 }
+
+/* --- Tracked absences --- */
+
+static const struct henge_operation exists = {.kind = HENGE_OP_EXISTS};
+static const struct henge_operation deletion = {.kind = HENGE_OP_DELETE};
+static const struct henge_terms tracking = {.tracks_absence = true};
+
+/* As a second client would, this tracks the current absence first. */
+static enum henge_status check_absence(struct reply tracked) {
+    cr_assert_not(execute(exists, tracking).result.existed);
+    return execute(exists, if_version(tracked.info.version)).result.status;
+}
+
+Test(expiry, a_tracked_absence_ends_even_if_no_record_remains) {
+    form(MEMBERS);
+    for (uint64_t ttl_ms = 0; ttl_ms <= 100; ttl_ms += 100) {
+        const struct reply tracked = execute(exists, tracking);
+        (void)execute(deletion, none);
+        cr_expect_eq(check_absence(tracked), HENGE_OK);
+        cr_expect(is_same(get().info.version, none.if_version));
+        const struct henge_terms if_absent = {.is_conditional = true, .ttl_ms = ttl_ms};
+        cr_assert_eq(put("a", if_absent).result.status, HENGE_OK);
+        cr_expect_eq(put("b", if_version(tracked.info.version)).result.status, HENGE_STALE);
+        if (ttl_ms == 0) {
+            (void)execute(deletion, none);
+        }
+        REPLICAS_AWAIT(records() == 0);
+        cr_expect_eq(check_absence(tracked), HENGE_STALE);
+    }
+}
+
+Test(expiry, a_tracked_absence_ends_within_a_batch) {
+    struct reply replies[4];
+    form(0);
+    submit(0, exists, tracking, &replies[0]);
+    submit(0, put_of("a"), none, &replies[1]);
+    submit(0, deletion, none, &replies[2]);
+    submit(0, exists, tracking, &replies[3]);
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect_eq(check_absence(replies[0]), HENGE_STALE);
+    cr_expect_eq(check_absence(replies[3]), HENGE_OK);
+}
+
+Test(expiry, a_tracked_absence_ends_while_its_primary_is_away) {
+    struct reply replies[2];
+    form(0);
+    const struct reply tracked = execute(exists, tracking);
+    const uint32_t primary = replicas_primary(&key, sizeof(key));
+    replicas.members[primary].is_blocked = true;
+    REPLICAS_AWAIT(replicas_primary(&key, sizeof(key)) != primary);
+    replicas_run(1000);
+    submit((primary + 1) % MEMBERS, put_of("a"), none, &replies[0]);
+    submit((primary + 1) % MEMBERS, deletion, none, &replies[1]);
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_assert(replies[1].result.existed);
+    replicas.members[primary].is_blocked = false;
+    REPLICAS_AWAIT(replicas_primary(&key, sizeof(key)) == primary && records() == 0);
+    cr_expect_eq(check_absence(tracked), HENGE_STALE);
+}
+
+Test(expiry, a_tracked_absence_survives_traffic_on_other_keys) {
+    struct reply ignored;
+    form(0);
+    const struct reply tracked = execute(exists, tracking);
+    for (uint32_t other = key + 1; other <= 5000; other++) {
+        submit(0, (struct henge_operation){.kind = HENGE_OP_PUT, .key = &other}, none, &ignored);
+        submit(0, (struct henge_operation){.kind = HENGE_OP_DELETE, .key = &other}, tracking,
+               &ignored);
+        REPLICAS_AWAIT(other % 100 != 0 || in_flight == 0);
+    }
+    cr_expect_eq(put("a", if_version(tracked.info.version)).result.status, HENGE_OK);
+}

@@ -175,6 +175,7 @@ fn start<T: Output>(client: &Client, arguments: &Arguments) -> Pending<T> {
             ttl_ms: arguments.ttl_ms,
             expires_ms: arguments.expires_ms,
             info_out,
+            tracks_absence: false,
         };
         // SAFETY: as above, and `info_out` is valid until `done` is called.
         unsafe { henge_replica_submit_with(replica, &operation, &terms) }
