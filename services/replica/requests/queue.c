@@ -269,6 +269,17 @@ SLOW_PATH static void share_timeout(struct henge_shard *shard, const struct oper
     }
 }
 
+/* Such a key times out under any load. Taking that for overload would hold back the other keys of
+ * its primary. */
+SLOW_PATH static bool lacks_quorum(const struct henge_shard *shard, const struct key_queue *queue) {
+    const struct henge_route route = current_owners(shard->view, queue->hash);
+    uint32_t down = 0;
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        down += roster_is_down(shard->view, route.owners[i].slot);
+    }
+    return down > 0 && 2 * down >= route.owners_count;
+}
+
 static void report(struct henge_shard *shard, struct operation *operation,
                    const struct henge_result *result) {
     if (operation->is_completed) {
@@ -292,7 +303,8 @@ static void report(struct henge_shard *shard, struct operation *operation,
     }
     measure(shard, operation, result);
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
-    if (operation->charge.budget == BUDGET_SUBMITTED) {
+    if (operation->charge.budget == BUDGET_SUBMITTED &&
+        !(result->status == HENGE_TIMEOUT && lacks_quorum(shard, operation->queue))) {
         const bool had_whole_timeout =
             !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns;
         flow_note_end(&shard->flows, &shard->budgets, shard->now_ns, operation->charge,

@@ -54,6 +54,9 @@ henge_sim_test(data_oracle_restores_quiet_owner TIER ci
 # A verification spans a partition of an hour, and then has to be repeated.
 henge_sim_test(data_oracle_repeated_verification TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --seed 175)
+# Keys without a quorum time out, and share their primary with healthy keys.
+henge_sim_test(data_oracle_outage_is_no_overload TIER ci
+    PROGRAM data_oracle ARGUMENTS --replica --seed 432)
 henge_seeds(seeds 13)
 henge_sim_test(data_oracle_firewalls TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only firewall_check --seeds ${seeds})
