@@ -37,14 +37,6 @@ void impact_death(struct impact *impact, uint32_t observer, uint32_t subject);
 /* The member has reported an absence to its application. */
 void impact_absence(struct impact *impact, uint32_t member);
 
-/* What the working members see at one moment. */
-struct impact_snapshot {
-    uint32_t observers;
-    uint32_t flagged;           /* members that any observer flags as down */
-    uint32_t flagged_reachable; /* those flagged by an observer on their own side */
-    uint32_t rings;             /* different ones */
-    uint32_t agreeing;          /* observers with the most common ring */
-};
 /* Takes constant time unless the faults have changed. Returns false if out of memory. */
 bool impact_snapshot(struct impact *impact, struct impact_snapshot *snapshot_out);
 

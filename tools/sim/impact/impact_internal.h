@@ -10,7 +10,7 @@
 
 #include "base/map.h"
 #include "tools/sim/impact/distinct.h"
-#include "tools/sim/impact/impact.h"
+#include "tools/sim/impact/impact_result.h"
 #include <stddef.h>
 
 enum observer_set {

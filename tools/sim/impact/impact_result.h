@@ -44,4 +44,13 @@ struct impact_result {
     uint64_t settled_ns;
 };
 
+/* What the working members see at one moment. */
+struct impact_snapshot {
+    uint32_t observers;
+    uint32_t flagged;           /* members that any observer flags as down */
+    uint32_t flagged_reachable; /* those flagged by an observer on their own side */
+    uint32_t rings;             /* different ones */
+    uint32_t agreeing;          /* observers with the most common ring */
+};
+
 #endif
