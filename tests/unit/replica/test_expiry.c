@@ -398,3 +398,38 @@ Test(expiry, a_tracked_absence_survives_traffic_on_other_keys) {
     }
     cr_expect_eq(put("a", if_version(tracked.info.version)).result.status, HENGE_OK);
 }
+
+static void change_member(enum henge_change_kind kind, uint32_t index) {
+    const struct henge_change change = {.size_bytes = sizeof(change),
+                                        .kind = kind,
+                                        .name = henge_node_name(replicas.members[index].node)};
+    struct henge_topology *topology = henge_replica_topology(replicas.members[index].replica);
+    uint64_t id;
+    cr_assert_eq(henge_topology_change(topology, 0, &change, 1, 0, &id, NULL, 0), HENGE_OK);
+}
+
+Test(expiry, a_tracked_absence_ends_while_its_key_has_moved_away) {
+    replicas.options.tombstone_age_s = 2;
+    replicas_form(MEMBERS + 1, (uint32_t[]){1, 2, 1, 1});
+    const struct reply tracked = execute(exists, tracking);
+    const uint32_t primary = replicas_primary(&key, sizeof(key));
+    change_member(HENGE_CHANGE_DRAIN, primary);
+    REPLICAS_AWAIT(replicas_primary(&key, sizeof(key)) != primary);
+    cr_assert_eq(put("a", none).result.status, HENGE_OK);
+    cr_assert(execute(deletion, none).result.existed);
+    REPLICAS_AWAIT(records() + replicas_count(MEMBERS) == 0);
+    cr_expect_eq(check_absence(tracked), HENGE_STALE);
+    change_member(HENGE_CHANGE_JOIN, primary);
+    REPLICAS_AWAIT(replicas_primary(&key, sizeof(key)) == primary);
+    cr_expect_eq(check_absence(tracked), HENGE_STALE);
+    cr_expect_eq(check_absence(execute(exists, tracking)), HENGE_OK);
+}
+
+Test(expiry, a_tracked_absence_survives_the_collection_of_an_earlier_tombstone) {
+    form(0);
+    (void)put("a", none);
+    const struct reply tracked = execute(deletion, tracking);
+    cr_assert_gt(records(), 0);
+    REPLICAS_AWAIT(records() == 0);
+    cr_expect_eq(check_absence(tracked), HENGE_OK);
+}
