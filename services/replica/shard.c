@@ -330,6 +330,15 @@ static uint64_t exchange(struct henge_shard *shard) {
 
 /* --- Polling --- */
 
+static bool has_down_member(const struct henge_view *view) {
+    for (uint32_t i = 0; view->topology != NULL && i < view->topology->record.members_count; i++) {
+        if (view->topology->record.members[i].status == TOPOLOGY_DOWN) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void follow_view(struct henge_shard *shard) {
     const struct henge_view *view = fence_next_view(shard);
     shard->is_open = atomic_load_explicit(&shard->replica->is_open, memory_order_relaxed) &&
@@ -344,6 +353,7 @@ static void follow_view(struct henge_shard *shard) {
         collect_end_epoch(shard);
         outage_end_epoch(shard, view);
         dispatch_wake_all(shard); /* operations may be waiting for a new primary */
+        shard->has_down_member = has_down_member(view);
     }
     fence_switch(shard, view);
 }

@@ -147,7 +147,8 @@ void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket) 
     if (operation == NULL || operation->is_completed || operation->is_cancelled) {
         return;
     }
-    if (operation->charge.budget == BUDGET_SUBMITTED) { /* or holding would justify itself */
+    if (operation->charge.budget == BUDGET_SUBMITTED && /* or holding would justify itself */
+        !key_lacks_quorum(shard, operation->queue->hash)) {
         flow_note_cancellation(&shard->flows, env_now_ns(shard->replica->env), operation->charge,
                                operation->submitted_ns);
     }

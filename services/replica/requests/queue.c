@@ -269,10 +269,8 @@ SLOW_PATH static void share_timeout(struct henge_shard *shard, const struct oper
     }
 }
 
-/* Such a key times out under any load. Taking that for overload would hold back the other keys of
- * its primary. */
-SLOW_PATH static bool lacks_quorum(const struct henge_shard *shard, const struct key_queue *queue) {
-    const struct henge_route route = current_owners(shard->view, queue->hash);
+SLOW_PATH bool are_half_of_owners_down(const struct henge_shard *shard, uint64_t hash) {
+    const struct henge_route route = current_owners(shard->view, hash);
     uint32_t down = 0;
     for (uint32_t i = 0; i < route.owners_count; i++) {
         down += roster_is_down(shard->view, route.owners[i].slot);
@@ -304,7 +302,7 @@ static void report(struct henge_shard *shard, struct operation *operation,
     measure(shard, operation, result);
     lag_note_operation(&shard->lag, operation->argument_bytes + result->value_bytes);
     if (operation->charge.budget == BUDGET_SUBMITTED &&
-        !(result->status == HENGE_TIMEOUT && lacks_quorum(shard, operation->queue))) {
+        !(result->status == HENGE_TIMEOUT && key_lacks_quorum(shard, operation->queue->hash))) {
         const bool had_whole_timeout =
             !operation->is_cancelled && operation->submitted_ns <= operation->arrived_ns;
         flow_note_end(&shard->flows, &shard->budgets, shard->now_ns, operation->charge,

@@ -284,6 +284,12 @@ bool queue_put_record(struct henge_shard *shard, const struct key_queue *queue,
                       uint64_t expires_ms);
 /* Returns whether the key has operations. */
 bool queue_exists(struct henge_shard *shard, const struct henge_record *key);
+bool are_half_of_owners_down(const struct henge_shard *shard, uint64_t hash);
+/* Operations on such a key fail under any load. Taking that for overload would hold back the other
+ * keys of its primary. */
+static inline bool key_lacks_quorum(const struct henge_shard *shard, uint64_t hash) {
+    return shard->has_down_member && are_half_of_owners_down(shard, hash);
+}
 /* Calls `done`, unless it has already been called. */
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result);

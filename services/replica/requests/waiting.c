@@ -56,6 +56,10 @@ bool queue_reserve(struct henge_shard *shard, struct key_queue *queue, struct ch
 }
 
 struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_write, size_t bytes) {
+    const size_t charged_bytes = max_of(bytes, shard->flows.unit_bytes);
+    if (key_lacks_quorum(shard, hash)) {
+        return flow_without_quorum(charged_bytes);
+    }
     const uint32_t slot =
         shard->view != NULL ? henge_view_primary(shard->view, hash, NULL) : HENGE_NO_SLOT;
     const uint32_t index =
@@ -64,7 +68,7 @@ struct charge flow_charge(struct henge_shard *shard, uint64_t hash, bool may_wri
                            !may_write            ? WORK_READ
                            : bytes < LARGE_BYTES ? WORK_SMALL
                                                  : WORK_LARGE,
-                           max_of(bytes, shard->flows.unit_bytes));
+                           charged_bytes);
 }
 
 static struct charge flow_of(struct henge_shard *shard, const struct operation *operation) {

@@ -31,7 +31,7 @@ enum budget_kind {
 };
 
 /* Each ID has separate users for these, so that small work never waits for large work. */
-enum work_class { WORK_SMALL = 0, WORK_LARGE, WORK_READ, WORK_CLASSES = 4 };
+enum work_class { WORK_SMALL = 0, WORK_LARGE, WORK_READ, WORK_NO_QUORUM, WORK_CLASSES };
 enum { BUDGET_IDS = 64, BUDGET_USERS = BUDGET_IDS * WORK_CLASSES, LARGE_BYTES = 64 << 10 };
 enum { LOADS_MIN = 4 };
 

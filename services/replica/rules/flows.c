@@ -115,6 +115,14 @@ static bool is_flow_over(const struct flows *flows, uint64_t now_ns, const struc
                    limit_ns);
 }
 
+/* Returns the outstanding work of this flow and of those with which it competes. */
+static uint64_t shard_work(const struct flows *flows, const struct budgets *budgets,
+                           const struct flow *flow) {
+    const struct charge waiting = flow_without_quorum(0);
+    return budgets->of[BUDGET_SUBMITTED].used -
+           (flow != &flows->of[waiting.user] ? budget_held(budgets, waiting) : 0);
+}
+
 /* Applies to a flow that has recently exceeded the limit, even if it has drained since. */
 static bool is_shard_over(const struct flows *flows, const struct budgets *budgets, uint64_t now_ns,
                           const struct flow *flow, uint64_t outstanding, uint64_t limit_ns) {
@@ -122,7 +130,7 @@ static bool is_shard_over(const struct flows *flows, const struct budgets *budge
         return false;
     }
     const uint64_t burst = is_shedding(flow, now_ns, limit_ns) ? 0 : burst_of(flow, outstanding);
-    return exceeds(flows, now_ns, &flows->all, budgets->of[BUDGET_SUBMITTED].used - burst,
+    return exceeds(flows, now_ns, &flows->all, shard_work(flows, budgets, flow) - burst,
                    flows->spare_operations, limit_ns);
 }
 
@@ -190,7 +198,7 @@ enum henge_status flow_check(struct flows *flows, const struct budgets *budgets,
         return HENGE_FULL;
     }
     admit(flow, now_ns, outstanding);
-    admit(&flows->all, now_ns, budgets->of[BUDGET_SUBMITTED].used);
+    admit(&flows->all, now_ns, shard_work(flows, budgets, flow));
     return HENGE_OK;
 }
 
@@ -262,7 +270,7 @@ HOT_PATH void flow_note_end(struct flows *flows, const struct budgets *budgets, 
     note_end(flow, now_ns, submitted_ns, charge.bytes, status,
              budget_held(budgets, charge) == charge.bytes);
     note_end(&flows->all, now_ns, submitted_ns, charge.bytes, status,
-             budgets->of[BUDGET_SUBMITTED].used == charge.bytes);
+             shard_work(flows, budgets, flow) == charge.bytes);
 }
 
 void flow_share_timeout(struct flows *flows, uint64_t now_ns, struct charge charge,

@@ -57,6 +57,12 @@ void flows_init(struct flows *flows, uint64_t unit_bytes, uint32_t shards);
 /* A charge of BUDGET_SUBMITTED identifies its flow, and `budgets` has the outstanding work.
  * Operations that are checked with the same now_ns form a burst. */
 
+/* All keys without a quorum share one flow. Their operations wait without using any capacity, so
+ * they do not count as work that is ahead of other flows. */
+static inline struct charge flow_without_quorum(size_t bytes) {
+    return charge_of_class(BUDGET_SUBMITTED, 0, WORK_NO_QUORUM, bytes);
+}
+
 /* Returns the latency up to which the flow takes an operation that has waited this long already.
  * It may be TIME_NEVER. */
 uint64_t flow_limit_ns(const struct flows *flows, uint64_t now_ns, struct charge charge,

@@ -276,6 +276,7 @@ struct henge_shard {
     uint64_t epoch;                /* of the view */
     uint32_t self;                 /* this member's slot */
     bool is_open;                  /* the storages have saved the disk's identity */
+    bool has_down_member;          /* in that epoch */
 
     struct tasks tasks;
     struct throttle throttle;

@@ -3,7 +3,7 @@
 #include "tests/unit/replica/members.h"
 #include "tests/unit/replica/traffic.h"
 
-enum { LARGE_BYTES = 128 * KIB };
+enum { LARGE_BYTES = 128 * KIB, FILLED_KEYS = 256 };
 
 static void begin_with_little_memory(void) {
     replicas_begin();
@@ -185,4 +185,56 @@ Test(isolation, expired_operations_do_not_pile_up_in_stuck_batches) {
         traffic_run(600); /* until the flow may try again */
     }
     cr_expect_lt(replicas_stats(0).memory_bytes, LEAST_MEMORY_BYTES / 2);
+}
+
+/* Returns the client, limited to the keys of member 0 that do or do not have owners 1 and 2. */
+static struct client with_keys(struct client client, bool have_both) {
+    static uint32_t lists[2][FILLED_KEYS];
+    for (uint32_t i = 0; i < FILLED_KEYS; i++) {
+        const uint32_t *key = traffic_key(0, i);
+        if ((replicas_find(1, key, sizeof(*key)) != NULL &&
+             replicas_find(2, key, sizeof(*key)) != NULL) == have_both) {
+            lists[have_both][client.keys++] = *key;
+        }
+    }
+    cr_assert_gt(client.keys, 0);
+    client.key_list = lists[have_both];
+    return client;
+}
+
+/* The outage begins under load, so some operations fail before any owner is marked down. */
+static void expect_only_keys_without_a_quorum_to_fail(struct client client) {
+    traffic_form(6);
+    traffic_fill(0, FILLED_KEYS, 8);
+    client.kind = HENGE_OP_PUT;
+    const struct client *healthy = traffic_add(with_keys(client, false));
+    client.per_s = 200;
+    const struct client *stuck = traffic_add(with_keys(client, true));
+    traffic_run(1000);
+    replicas.members[1].is_blocked = replicas.members[2].is_blocked = true;
+    TRAFFIC_AWAIT(status_of(0).down == 2);
+    traffic_run(client.timeouts_ms[0] + 1000);
+    (void)traffic_measure(3000);
+    cr_expect_eq(stuck->counts.done, 0);
+    expect_unaffected(healthy);
+    replicas.members[1].is_blocked = replicas.members[2].is_blocked = false;
+    TRAFFIC_AWAIT(replicas_are_settled());
+    traffic_run(client.timeouts_ms[0]);
+    (void)traffic_measure(1000);
+    expect_unaffected(stuck);
+}
+
+Test(isolation, cancellations_without_a_quorum_do_not_hold_back_other_keys) {
+    expect_only_keys_without_a_quorum_to_fail(
+        (struct client){.per_s = 20, .timeouts_ms = {5000}, .patience_ms = 1000});
+}
+
+Test(isolation, cancellations_without_a_quorum_do_not_count_toward_the_delay_of_other_keys) {
+    expect_only_keys_without_a_quorum_to_fail((struct client){
+        .member = 3, .per_s = 20, .timeouts_ms = {5000}, .patience_ms = 200, .delay_ms_max = 100});
+}
+
+Test(isolation, early_timeouts_without_a_quorum_do_not_hold_back_other_keys) {
+    expect_only_keys_without_a_quorum_to_fail(
+        (struct client){.member = 3, .per_s = 20, .timeouts_ms = {300}});
 }

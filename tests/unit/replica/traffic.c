@@ -159,7 +159,8 @@ static void submit(struct client *client, uint32_t retries) {
     const struct henge_operation operation = {
         .size_bytes = sizeof(operation),
         .kind = client->kind,
-        .key = traffic_key(client->primary, index),
+        .key = client->key_list != NULL ? &client->key_list[index]
+                                        : traffic_key(client->primary, index),
         .key_bytes = sizeof(uint32_t),
         .value = zeros,
         .value_bytes = client->value_bytes,

@@ -20,9 +20,10 @@ struct counts {
 };
 
 struct client {
-    uint32_t member;  /* it submits to this member's first shard */
-    uint32_t primary; /* of its keys, when the cluster was formed */
-    uint32_t keys;    /* how many of them it uses in turn; 0: all */
+    uint32_t member;          /* it submits to this member's first shard */
+    uint32_t primary;         /* of its keys, when the cluster was formed */
+    uint32_t keys;            /* how many of them it uses in turn; 0: all */
+    const uint32_t *key_list; /* if not NULL, it uses `keys` of these instead */
     enum henge_operation_kind kind;
     uint32_t value_bytes;
     uint32_t per_s;
