@@ -279,7 +279,7 @@ struct reply {
     uint64_t started_ms;
     enum reply_kind kind;
     enum outcome outcome; /* the last error */
-    bool writes, is_in_doubt;
+    bool writes, is_in_doubt, is_watched;
     bool is_resp3; /* when the command was received: a later HELLO does not affect this reply */
     struct part parts[];
 };
@@ -421,12 +421,20 @@ struct session {
         enum { FOR_NOTHING = 0, FOR_ENGINE, FOR_MEMORY } cause;
         uint64_t deadline_ms;
     } wait;
+    /* Commands that have arrived together: see routing.c. */
+    struct command_batches {
+        bool is_preceded, is_followed; /* the current command, within its batch */
+        bool mix_slots;                /* one of them has had keys in different slots */
+        uint32_t last_slot;
+        uint64_t redirected_until_ms;
+    } batches;
     bool needs_password;        /* it may only authenticate or quit */
     bool is_pipelining;         /* it has sent a command without waiting for the previous reply */
     bool is_late;               /* the input has waited for longer than delay_ms_max */
     bool is_gone;               /* replies can no longer be sent */
     bool wants_other_database;  /* its last SELECT was refused */
     bool is_node_redis;         /* according to CLIENT SETINFO */
+    bool is_ioredis;            /* likewise */
     int64_t library_major;      /* likewise, the first number of the version; 0: unknown */
     bool is_ending;             /* accept no more commands; close after the last reply */
     uint16_t gets[GET_BUCKETS]; /* in flight, by the hash of their keys */

@@ -339,6 +339,7 @@ static void add_reply(struct session *session) {
     job->reply->clients = session->clients;
     job->reply->started_ms = session->clients->now_ms;
     job->reply->writes = job->writes;
+    job->reply->is_watched = job->operation == WATCHED_BLOCK;
     for (size_t i = 0; i < job->count; i++) {
         const struct slice key = job->keys[i * key_step(job)];
         job->reply->parts[i].key_hash = henge_ring_hash(key.bytes, key.size);

@@ -120,11 +120,15 @@ void session_hello(struct session *session, const struct command *command) {
     }
 }
 
+/* A framework may append its own name. */
+static bool names_library(struct slice value, const char *name) {
+    return value.size >= strlen(name) && memcmp(value.bytes, name, strlen(name)) == 0;
+}
+
 static void note_library(struct session *session, struct slice attribute, struct slice value) {
-    static const char name[] = "node-redis"; /* a framework may append its own */
     if (resp_is_word(attribute, "lib-name")) {
-        session->is_node_redis =
-            value.size >= strlen(name) && memcmp(value.bytes, name, strlen(name)) == 0;
+        session->is_node_redis = names_library(value, "node-redis");
+        session->is_ioredis = names_library(value, "ioredis");
     } else if (resp_is_word(attribute, "lib-ver")) {
         const char *dot = memchr(value.bytes, '.', value.size);
         const struct slice major = {value.bytes,

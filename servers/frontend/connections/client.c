@@ -113,7 +113,9 @@ static bool run_commands(struct client *client) {
             return !session->is_ending;
         }
         client->used = (size_t)used;
-        session->is_pipelining |= client->used < buffer_size(in) || client->has_input;
+        session->batches.is_preceded = session->batches.is_followed;
+        session->batches.is_followed = client->used < buffer_size(in);
+        session->is_pipelining |= session->batches.is_followed || client->has_input;
         if (command.count > 0) {
             statistics_count_command(session->clients);
             command_run(session, &command);

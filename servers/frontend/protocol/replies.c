@@ -136,12 +136,24 @@ static bool fits_output(const struct replies *replies, size_t size) {
            (size <= COPY_MAX && total <= OUTPUT_MAX && total <= buffers_share());
 }
 
+/* EXEC has ended the watch, so a block that the client resent would run unchecked. After null it
+ * starts over from WATCH instead, which could go on forever if the storage has failed. */
+static void write_watched_failure(const struct reply *reply, struct buffer *text) {
+    if (reply->outcome == STORAGE_FAILED) {
+        resp_write_text(text, "-EXECABORT " STORAGE_FAILURE);
+    } else {
+        resp_write_null_array(text, reply->is_resp3);
+    }
+}
+
 static void write_error(const struct reply *reply, struct buffer *text) {
     /* A DEL or MSET that fails has changed something if any of its other parts has. */
     const bool is_in_doubt = reply->is_in_doubt || (reply->writes && reply->sum > 0);
     const bool is_unavailable = reply->outcome == UNAVAILABLE || reply->outcome == STOPPING ||
                                 reply->outcome == STORAGE_FAILED;
-    if (is_unavailable && !is_in_doubt && reply->queue->is_cluster_port) {
+    if (is_unavailable && !is_in_doubt && reply->is_watched) {
+        write_watched_failure(reply, text);
+    } else if (is_unavailable && !is_in_doubt && reply->queue->is_cluster_port) {
         /* After this error, a cluster client refreshes its table and retries. */
         resp_write_text(text, reply->outcome == STOPPING
                                   ? "-CLUSTERDOWN this member is stopping; nothing was changed"

@@ -15,6 +15,7 @@
  * - Any slot's primary or owners changed in the last second or two, so other members might redirect
  *   the client back. A member that is stopping cannot wait that long: see departure.h.
  * - It is on a watched key, or in a MULTI block. A stopping member redirects a whole block.
+ * - It is in a batch that the client could not resend: see can_follow.
  *
  * When a member is killed, redis-py and ioredis retry and refresh their tables, and report an error
  * if they run out of retries before the failover ends. `redis-cli -c` reports a connection error
@@ -42,6 +43,8 @@
  * slot's primary has changed, commands are forwarded instead. That includes those for other slots,
  * so that a stopping member is the first to redirect its clients (see layout.c). */
 enum { SPREAD_NS = 1000 * 1000000 };
+
+enum { RELOAD_MS = 1000 }; /* allowed for a client to reload its table after MOVED */
 
 /* Commands on the cluster port for another member's keys, on all threads. */
 static atomic_uint_fast64_t redirected, forwarded;
@@ -116,10 +119,26 @@ void routing_turn(struct routing *routing, uint64_t now_ms) {
     }
 }
 
+/* ioredis 5 follows MOVED in a batch only if all errors name the same slot, and no write has
+ * succeeded. Otherwise it fails those commands and keeps its table, so later batches fail too. */
+static bool can_follow(struct session *session, uint32_t slot) {
+    struct command_batches *batches = &session->batches;
+    if (!session->is_ioredis || session->library_major > 5 ||
+        session->transaction.state == QUEUING) {
+        return true;
+    }
+    batches->mix_slots |= batches->is_preceded && slot != batches->last_slot;
+    batches->last_slot = slot;
+    return !batches->mix_slots || !(batches->is_preceded || batches->is_followed);
+}
+
 bool routing_redirect(struct session *session, const struct slice *keys, size_t count,
                       size_t step) {
     struct routing *routing = session->clients->routing;
     const uint32_t slot = slot_of(keys[0]);
+    const bool follows = can_follow(session, slot);
+    /* A forwarded command must not overtake an earlier one that has been redirected. */
+    const bool is_resending = session->clients->now_ms < session->batches.redirected_until_ms;
     const struct henge_view *view;
     struct endpoint target;
     departure_note_command(session->clients->now_ms);
@@ -134,7 +153,7 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
     }
     /* Each key is a separate operation, so keys of several slots can be forwarded. */
     const bool redirects =
-        !is_local && is_one_slot &&
+        !is_local && is_one_slot && (follows || is_resending) &&
         (moves_observe(view, session->clients->now_ms) <= routing->stable_epoch ||
          departure_has_begun()) &&
         endpoint_find(view, member, &target);
@@ -146,6 +165,9 @@ bool routing_redirect(struct session *session, const struct slice *keys, size_t 
         char text[ENDPOINT_HOST_BYTES + 32];
         snprintf(text, sizeof(text), "-MOVED %u %s:%u", slot, target.host, target.cluster_port);
         resp_write_text(replies_now(&session->replies), text);
+    }
+    if (redirects && follows) {
+        session->batches.redirected_until_ms = session->clients->now_ms + RELOAD_MS;
     }
     return redirects;
 }

@@ -13,8 +13,9 @@ import threading
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from harness.kv import KvCluster  # noqa: E402
+from harness.kv import KvCluster, Member  # noqa: E402
 from harness.redis_servers import SLOTS  # noqa: E402
+from harness.resp import Client  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 KEYS = [f"key{number}" for number in range(200)] + [f"{{tag}}{number}" for number in range(100)]
@@ -93,6 +94,19 @@ def await_redirections(cluster):
     until(problem)
 
 
+def check_ioredis_batches(member: Member) -> None:
+    """Those on several slots are forwarded, unless they would overtake a redirected command."""
+    keys = [key for key in KEYS if member.ask("primary", key) != member.name][:3]
+    batch, values = [("get", key) for key in keys], [VALUES[key] for key in keys]
+    with Client(member.cluster_port) as client:
+        client("client", "setinfo", "lib-name", "ioredis(framework)")
+        client("client", "setinfo", "lib-ver", "5.8.0")
+        assert all(reply.startswith("-MOVED") for reply in client.pipeline([batch[0]] * 2))
+        until(lambda: client.pipeline(batch) != values and "batches are redirected")
+        until(lambda: [reply for reply in (client(*batch[0]), *client.pipeline(batch))
+                       if not reply.startswith("-MOVED")])
+
+
 def protocol(program, directory):
     with RoutingCluster(program, directory) as cluster:
         first, second, _ = cluster.members
@@ -108,6 +122,7 @@ def protocol(program, directory):
         for member in cluster.members:
             member.ask.check(VALUES)  # even on a connection that has fetched the slots
             assert member.direct("exists", *KEYS) == len(KEYS)
+        check_ioredis_batches(first)
 
         done = first.henge("lookup", "key0")
         assert done.returncode != 0 and "its own function" in done.stderr, done
@@ -124,6 +139,10 @@ def protocol(program, directory):
         # Without a quorum, a cluster client is told to retry.
         first.kill()
         first.start(KV_TIMEOUT_MS="300")
+        watchers = [Client(first.port), Client(first.cluster_port)]
+        for watcher in watchers:
+            until(lambda: not any(watcher.pipeline([("unwatch",), ("watch", key)]) == ["OK"] * 2
+                                  for key in KEYS[:20]) and "no key can be watched")
         for member in cluster.members[1:3]:
             member.kill()
         until(lambda: not (got := first.direct("get", "key0")).startswith("-CLUSTERDOWN") and got)
@@ -133,6 +152,10 @@ def protocol(program, directory):
         until(lambda: "cluster_state:fail" not in first.ask("cluster", "info") and "still ok")
         for table in ("slots", "shards", "nodes"):
             assert first.direct("cluster", table).startswith("-CLUSTERDOWN"), table
+
+        # A client that resent a watched block, as it does after those errors, would skip the check.
+        for watcher in watchers:
+            assert (got := watcher.pipeline([("multi",), ("ping",), ("exec",)])[-1]) is None, got
 
 
 def ring(program, directory):
