@@ -8,6 +8,9 @@ enum {
     COMMAND_BYTES = 2048, /* allowed for the bookkeeping of a command, on all of its owners */
     /* At this rate a worker is limited by its CPU, which a deeper pipeline would not help. */
     COMMANDS_PER_MS = 128,
+    /* Syncs and CPU time alone can make a pipeline take this long. To cover that part of its
+     * latency too would gain little, and would delay every other client. */
+    PROCESSING_MS = 16,
     LATENCY_PERCENT = 150 /* of the base, at which the window stops growing */
 };
 
@@ -44,7 +47,8 @@ static void take_sample(struct window *window, const struct window_sample *sampl
     /* If the network gets slower, the window shrinks to its minimum, and finds the new base. */
     window->base_ms = sample->is_minimal ? latency_ms : min_of(window->base_ms, latency_ms);
     const size_t wanted = sample->commands * window->base_ms * LATENCY_PERCENT / (100 * latency_ms);
-    const size_t most = min_of(window->base_ms * COMMANDS_PER_MS, WINDOW_BYTES / COMMAND_BYTES);
+    const uint64_t network_ms = window->base_ms - min_of(window->base_ms, PROCESSING_MS);
+    const size_t most = min_of(network_ms * COMMANDS_PER_MS, WINDOW_BYTES / COMMAND_BYTES);
     window->commands = min_of(wanted, most);
 }
 

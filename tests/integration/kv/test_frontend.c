@@ -86,6 +86,13 @@ Test(frontend, a_pipeline_deepens_only_while_its_latency_stays_the_same) {
     cr_assert_eq(round_trip(&peer, 1, 400), 384, "the network itself has become slower");
 }
 
+Test(frontend, a_pipeline_between_nearby_members_keeps_its_depth) {
+    struct peer *peer = peer_open();
+    for (int i = 0; i < 4; i++) {
+        cr_assert_eq(round_trip(&peer, 1, 10), 256);
+    }
+}
+
 Test(frontend, deep_pipelines_share_the_window_equally) {
     struct peer *peers[] = {peer_open(), peer_open()};
     for (int i = 0; i < 3; i++) {
