@@ -413,7 +413,8 @@ struct session {
         struct window_sample {
             size_t commands; /* the worker's window; 0: no sample is being taken */
             bool is_minimal;
-            uint64_t last_reply, began_ms;
+            uint64_t last_reply, latency_ms;
+            uint64_t oldest_ms; /* when the oldest command that is still pending started */
         } sample;
     } window;
     /* What the client waits for after its turn, other than its socket and its own operations. */

@@ -1,4 +1,5 @@
-/* window.c - see window.h. A sample is the time in which a full pipeline is answered. */
+/* window.c - see window.h. A sample is the latency of the slowest command of a full pipeline. That
+ * of any single command would depend on whether its key has to be forwarded. */
 #include "servers/frontend/commands/window.h"
 
 #include "base/min_max.h"
@@ -55,8 +56,9 @@ static void take_sample(struct window *window, const struct window_sample *sampl
 void window_begin_turn(struct session *session) {
     struct window_sample *sample = &session->window.sample;
     struct clients *clients = session->clients;
+    sample->latency_ms = max_of(sample->latency_ms, clients->now_ms - sample->oldest_ms);
     if (sample->commands > 0 && session->replies.flushed >= sample->last_reply) {
-        take_sample(&clients->window, sample, max_of(clients->now_ms - sample->began_ms, 1));
+        take_sample(&clients->window, sample, max_of(sample->latency_ms, 1));
         sample->commands = 0;
     }
 }
@@ -74,9 +76,11 @@ void window_end_turn(struct session *session) {
         session->window.sample =
             (struct window_sample){.commands = max_of(window->commands, window->users * WINDOW_MIN),
                                    .is_minimal = replies->count == WINDOW_MIN,
-                                   .last_reply = replies->flushed + replies->count,
-                                   .began_ms = session->clients->now_ms};
+                                   .last_reply = replies->flushed + replies->count};
     }
+    const struct reply *oldest = replies->first;
+    session->window.sample.oldest_ms =
+        oldest != NULL && oldest->started_ms != 0 ? oldest->started_ms : session->clients->now_ms;
 }
 
 void window_close(struct session *session) {

@@ -93,6 +93,16 @@ Test(frontend, a_pipeline_between_nearby_members_keeps_its_depth) {
     }
 }
 
+Test(frontend, a_pipeline_is_as_slow_as_its_slowest_command) {
+    struct peer *peer = peer_open();
+    mock.hangs[1] = true;
+    peer_send(peer, "+OK", "set 1 8:1");
+    RIG_UNTIL(mock.pending == 1);
+    rig_advance_clock(79);
+    cr_assert_eq(round_trip(&peer, 1, 1), 256);
+    cr_assert_eq(round_trip(&peer, 1, 80), 384);
+}
+
 Test(frontend, deep_pipelines_share_the_window_equally) {
     struct peer *peers[] = {peer_open(), peer_open()};
     for (int i = 0; i < 3; i++) {
