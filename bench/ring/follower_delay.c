@@ -256,9 +256,10 @@ bool follower_delay_measure(const char *path, size_t followers, size_t changes,
     rows_out[1] = (struct report_row){.name = "longest of n delays", .n = changes, .unit = "ms"};
     rows_out[2] = (struct report_row){.name = "kills of the publisher", .n = 1, .unit = ""};
     rows_out[3] = (struct report_row){.name = "wrong routes of n", .n = shared->routes, .unit = ""};
+    double kills = (double)shared->kills, wrong_routes = (double)shared->wrong_routes;
     report_set_samples(&rows_out[0], delays, changes);
     report_set_samples(&rows_out[1], &delays[changes - 1], 1);
-    report_set_samples(&rows_out[2], &(double){(double)shared->kills}, 1);
-    report_set_samples(&rows_out[3], &(double){(double)shared->wrong_routes}, 1);
+    report_set_samples(&rows_out[2], &kills, 1);
+    report_set_samples(&rows_out[3], &wrong_routes, 1);
     return shared->wrong_routes == 0;
 }

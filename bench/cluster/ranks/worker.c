@@ -67,9 +67,11 @@ static void serve(struct parcel *request) {
         parcel_append(reply, &identity, sizeof(identity));
         break;
     }
-    case RANK_OPEN:
-        parcel_append(reply, &(bool){open_nodes(request->data)}, sizeof(bool));
+    case RANK_OPEN: {
+        const bool is_open = open_nodes(request->data);
+        parcel_append(reply, &is_open, sizeof(is_open));
         break;
+    }
     case RANK_CLOSE:
         nodes_close();
         break;
@@ -82,9 +84,11 @@ static void serve(struct parcel *request) {
     case RANK_EVENTS:
         events_drain(reply, add_event);
         break;
-    case RANK_RESOURCE:
-        parcel_append(reply, &(double){resource_read(request->data)}, sizeof(double));
+    case RANK_RESOURCE: {
+        const double value = resource_read(request->data);
+        parcel_append(reply, &value, sizeof(value));
         break;
+    }
     case RANK_OWN_CPU:
         parcel_append(reply, &(uint64_t){clock_thread_cpu_ns()}, sizeof(uint64_t));
         break;

@@ -53,5 +53,8 @@ struct receipt receipt_get(struct bytes_reader *reader) {
     receipt.number = bytes_get_u64(reader);
     receipt.run = bytes_get_u64(reader);
     receipt.serial = bytes_get_u64(reader);
-    return reader->failed ? (struct receipt){0} : receipt;
+    if (reader->failed) {
+        return (struct receipt){0};
+    }
+    return receipt;
 }

@@ -38,7 +38,7 @@ static struct sim_hosts draw_group(struct drawing *drawing) {
 /* Applies the action between a group and all other hosts, usually in both directions. */
 static void add_links(struct drawing *drawing, struct sim_action action) {
     const struct sim_hosts group = draw_group(drawing);
-    const bool is_two_way = chance(drawing, 70);
+    const int ways = chance(drawing, 70) ? 2 : 1;
     const bool is_outbound = chance(drawing, 50);
     struct host_list others;
     for (others.count = 0; others.count < group.count; others.count++) {
@@ -47,7 +47,7 @@ static void add_links(struct drawing *drawing, struct sim_action action) {
     scenario_hosts_complement(&drawing->scenario->settings, &others);
     for (uint32_t at = 0; at < others.count;) {
         const struct sim_hosts run = scenario_hosts_run(&others, at);
-        for (int way = 0; way <= is_two_way; way++) {
+        for (int way = 0; way < ways; way++) {
             action.who = way != is_outbound ? group : run;
             action.other = way != is_outbound ? run : group;
             (void)scenario_add(drawing->scenario, &action);
