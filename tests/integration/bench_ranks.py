@@ -81,12 +81,14 @@ class Job:
         assert self.wait() != 0 and re.search(message, self.text()), self.text()
         assert "whole run" not in self.text(), self.text()
 
-    def signal_once_formed(self, rank: int, number: int) -> None:
+    def pid_once_formed(self, rank: int) -> int:
         wait_for(lambda: " s  update" in self.text() or self.mpirun.poll() is not None,
                  "the bootstrap", self.patience_s)
         assert self.mpirun.poll() is None, self.text()
-        pid = int(re.findall(rf"rank {rank} is process (\d+) on host{rank}", self.text())[0])
-        os.kill(pid, number)
+        return int(re.findall(rf"rank {rank} is process (\d+) on host{rank}", self.text())[0])
+
+    def signal_once_formed(self, rank: int, number: int) -> None:
+        os.kill(self.pid_once_formed(rank), number)
 
 
 def survivors() -> list[str]:
@@ -131,6 +133,21 @@ def killed_worker(nodes: int) -> None:
 
 def killed_rank_0(nodes: int) -> None:
     kill(nodes, 0)
+
+
+def unreported_kill(nodes: int) -> None:
+    """The launcher on the victim's host is stalled, so rank 0 is the first to notice."""
+    job = start_long_run(nodes)
+    victim = job.pid_once_formed(2)
+    launcher = int(subprocess.check_output(["ps", "-o", "ppid=", str(victim)]))
+    os.kill(launcher, signal.SIGSTOP)
+    os.kill(victim, signal.SIGKILL)
+    message = "rank 0 has lost contact with rank 2|rank 2 has not responded"
+    wait_for(lambda: re.search(f"{message}|Abort", job.text()), "the run to abort", job.patience_s)
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(launcher, signal.SIGCONT)
+    job.expect_failure(message)
+    print(job.text())
 
 
 def bad_usage(nodes: int) -> None:
@@ -181,7 +198,7 @@ def stalled_rank(nodes: int) -> None:
 def stalled_launcher(nodes: int) -> None:
     """The ranks must exit even if mpirun neither notices the kill nor answers MPI_Abort."""
     job = start_long_run(nodes)
-    job.signal_once_formed(0, 0)
+    job.pid_once_formed(0)
     launchers = [int(line.split()[0]) for line in survivors() if re.search("mpirun|hydra", line)]
     for pid in launchers:
         os.kill(pid, signal.SIGSTOP)
@@ -194,8 +211,8 @@ def stalled_launcher(nodes: int) -> None:
     job.expect_failure("RUNNING AT host|has not responded|has lost contact")
 
 
-SHORT = [report, scenario, killed_worker, killed_rank_0, bad_usage, different_scenarios,
-         without_mpich]
+SHORT = [report, scenario, killed_worker, killed_rank_0, unreported_kill, bad_usage,
+         different_scenarios, without_mpich]
 LONG = [all_phases, stalled_rank, stalled_launcher]
 
 

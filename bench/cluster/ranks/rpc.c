@@ -158,14 +158,13 @@ static void abort_if_silent(const uint64_t *heard_ns) {
                     "henge bench cluster: rank %u has not responded to rank %u for %d s; aborting "
                     "the run\n",
                     rank, cluster.rank, SILENCE_MAX_S);
-            daemon_sleep_ms(500); /* for the launcher to forward the message */
             world_abort();
         }
     }
     silence_s = (now_ns - oldest_ns) / NS_PER_S;
 }
 
-/* MPI_Abort, and any MPI call that fails, wait for the launcher, which may never answer. */
+/* MPI_Abort waits for the launcher, which may never answer. */
 static void *run_watchdog(void *unused) {
     while (is_polling) {
         if (++silence_s > SILENCE_MAX_S + ABORT_MAX_S) {

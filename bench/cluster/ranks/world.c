@@ -12,13 +12,15 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FINALIZE_PAUSE_US = 300000, FINALIZE_TIMEOUT_S = 10 };
+enum { FORWARD_PAUSE_US = 500000, FINALIZE_PAUSE_US = 300000, FINALIZE_TIMEOUT_S = 10 };
 
 /* In MPICH's ABI, handles such as MPI_COMM_WORLD are constants, so only functions are needed. */
 static struct {
     __typeof__(MPI_Init_thread) *init_thread;
     __typeof__(MPI_Comm_rank) *comm_rank;
     __typeof__(MPI_Comm_size) *comm_size;
+    __typeof__(MPI_Comm_set_errhandler) *comm_set_errhandler;
+    __typeof__(MPI_Error_string) *error_string;
     __typeof__(MPI_Isend) *isend;
     __typeof__(MPI_Iprobe) *iprobe;
     __typeof__(MPI_Get_count) *get_count;
@@ -38,6 +40,8 @@ static bool load(const char *file) {
     } functions[] = {{"MPI_Init_thread", &mpi.init_thread},
                      {"MPI_Comm_rank", &mpi.comm_rank},
                      {"MPI_Comm_size", &mpi.comm_size},
+                     {"MPI_Comm_set_errhandler", &mpi.comm_set_errhandler},
+                     {"MPI_Error_string", &mpi.error_string},
                      {"MPI_Isend", &mpi.isend},
                      {"MPI_Iprobe", &mpi.iprobe},
                      {"MPI_Get_count", &mpi.get_count},
@@ -68,6 +72,8 @@ const char *world_open(uint32_t *rank_out, uint32_t *ranks_out) {
     }
     mpi.comm_rank(MPI_COMM_WORLD, &rank);
     mpi.comm_size(MPI_COMM_WORLD, &ranks);
+    /* The default handler would abort without saying which rank is lost. */
+    mpi.comm_set_errhandler(MPI_COMM_WORLD, MPI_ERRORS_RETURN);
     *rank_out = (uint32_t)rank;
     *ranks_out = (uint32_t)ranks;
     return NULL;
@@ -108,13 +114,34 @@ void world_close(void) {
 }
 
 void world_abort(void) {
+    usleep(FORWARD_PAUSE_US);
     mpi.abort(MPI_COMM_WORLD, 1);
     _Exit(1);
 }
 
+/* Aborts the job if an MPI call has failed. `parcel` is NULL for a call that has no single peer. */
+static void check_result(int result, const struct parcel *parcel) {
+    if (result == MPI_SUCCESS) {
+        return;
+    }
+    char peer[32] = "another rank", reason[MPI_MAX_ERROR_STRING] = "";
+    int rank, length;
+    if (parcel != NULL) {
+        snprintf(peer, sizeof(peer), "rank %u", parcel->rank);
+    }
+    mpi.comm_rank(MPI_COMM_WORLD, &rank);
+    mpi.error_string(result, reason, &length);
+    fprintf(stderr,
+            "henge bench cluster: rank %d has lost contact with %s; aborting the run\n"
+            "MPICH reports: %s\n",
+            rank, peer, reason);
+    world_abort();
+}
+
 void world_send(struct parcel *parcel) {
-    mpi.isend(parcel->data, (int)parcel->bytes, MPI_BYTE, (int)parcel->rank, parcel->tag,
-              MPI_COMM_WORLD, &parcel->transfer);
+    const int result = mpi.isend(parcel->data, (int)parcel->bytes, MPI_BYTE, (int)parcel->rank,
+                                 parcel->tag, MPI_COMM_WORLD, &parcel->transfer);
+    check_result(result, parcel);
     parcel->next = transfers;
     transfers = parcel;
 }
@@ -124,15 +151,18 @@ static void start_receiving(void) {
     int has_arrived = 0, bytes;
     /* A probe may read a message from the network and leave it to the next probe to report. */
     for (int probe = 0; probe < 2 && !has_arrived; probe++) {
-        mpi.iprobe(MPI_ANY_SOURCE, MPI_ANY_TAG, MPI_COMM_WORLD, &has_arrived, &status);
+        check_result(mpi.iprobe(MPI_ANY_SOURCE, MPI_ANY_TAG, MPI_COMM_WORLD, &has_arrived, &status),
+                     NULL);
     }
     if (!has_arrived) {
         return;
     }
     struct parcel *parcel = parcel_create((uint32_t)status.MPI_SOURCE, status.MPI_TAG);
-    mpi.get_count(&status, MPI_BYTE, &bytes);
-    mpi.irecv(parcel_extend(parcel, (size_t)bytes), bytes, MPI_BYTE, status.MPI_SOURCE,
-              status.MPI_TAG, MPI_COMM_WORLD, &parcel->transfer);
+    check_result(mpi.get_count(&status, MPI_BYTE, &bytes), parcel);
+    void *buffer = parcel_extend(parcel, (size_t)bytes);
+    const int result = mpi.irecv(buffer, bytes, MPI_BYTE, status.MPI_SOURCE, status.MPI_TAG,
+                                 MPI_COMM_WORLD, &parcel->transfer);
+    check_result(result, parcel);
     parcel->is_incoming = true;
     parcel->next = transfers;
     transfers = parcel;
@@ -144,7 +174,7 @@ struct parcel *world_poll(void) {
         struct parcel *parcel = *link;
         MPI_Status status;
         int is_complete;
-        mpi.test(&parcel->transfer, &is_complete, &status);
+        check_result(mpi.test(&parcel->transfer, &is_complete, &status), parcel);
         if (!is_complete) {
             link = &parcel->next;
             continue;

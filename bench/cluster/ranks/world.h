@@ -2,7 +2,7 @@
  *
  * MPICH is loaded only when a launcher has started several ranks, so the benchmark runs without
  * it. Its blocking calls spin, which would take a CPU from the nodes, so none of them is used.
- * One thread at a time. An error in MPI aborts the job. */
+ * One thread at a time. A failed transfer is reported with its peer, and aborts the job. */
 #ifndef BENCH_CLUSTER_RANKS_WORLD_H
 #define BENCH_CLUSTER_RANKS_WORLD_H
 
@@ -12,7 +12,7 @@
 const char *world_open(uint32_t *rank_out, uint32_t *ranks_out);
 /* Every rank must call it, once world_is_busy is false. MPI shuts down when the process exits. */
 void world_close(void);
-/* Asks the launcher to kill all ranks. */
+/* Asks the launcher to kill all ranks, after giving it time to forward what has been printed. */
 _Noreturn void world_abort(void);
 
 /* Takes ownership of the parcel. */
