@@ -32,6 +32,7 @@ class Server(Process):
         self.allowed = {}  # for each key, the acknowledged value and those in doubt since
         self.acknowledged = 0
         self.lost_unsynced = 0
+        self.has_power = True
 
     def start(self):
         settings = {"NAME": "n1", "INSECURE": "yes", "BIND": "127.0.0.1:7946",
@@ -52,7 +53,7 @@ class Server(Process):
         self.allowed.setdefault(key, {None}).add(value)
         try:
             with Client(CLIENT_PORT) as client:
-                is_acknowledged = not isinstance(client(*words), Error)
+                is_acknowledged = not isinstance(client(*words), Error) and self.has_power
         except OSError:
             return False
         if is_acknowledged:
@@ -61,15 +62,22 @@ class Server(Process):
         return is_acknowledged
 
     def cut_power(self):
-        """Stops the file system without writing its cache or its journal."""
+        """Stops the file system without writing its cache or its journal.
+
+        A real power cut stops the process too. Here it runs a little longer, and ext4 can report
+        success for a sync that the shutdown has interrupted. Replies that arrive after the cut
+        are therefore dropped, and their writes stay in doubt. Killing the process first would
+        instead let its last sync finish, and hide a premature acknowledgment."""
         with open("disk/unsynced", "w") as file:
             file.write("unsynced")
         directory = os.open("disk", os.O_RDONLY)
+        self.has_power = False
         fcntl.ioctl(directory, FS_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         os.close(directory)
         self.close()
 
     def reboot(self):
+        self.has_power = True
         shell(f"umount disk && {MOUNT}")
         self.lost_unsynced += subprocess.run("grep -qs unsynced disk/unsynced",
                                              shell=True).returncode != 0
