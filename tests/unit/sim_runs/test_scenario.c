@@ -56,6 +56,27 @@ Test(scenario, a_scenario_that_starts_hosts_at_0_boots_by_itself) {
     cr_expect_eq(reading.count, 1);
 }
 
+Test(scenario, a_range_is_drawn_once_from_the_seed) {
+    uint32_t seen = 0;
+    for (int seed = 1; seed <= 30; seed++) {
+        char text[128];
+        snprintf(text, sizeof(text), "seed %d\nboot none\nvar T 3~5ms\nat $T pause 1 for $T\n",
+                 seed);
+        reading_whole(text);
+        cr_expect_eq(action(0)->at_ns, action(0)->duration_ns);
+        seen |= 1U << action(0)->at_ns / NS_PER_MS;
+    }
+    cr_expect_eq(seen, 1 << 3 | 1 << 4 | 1 << 5);
+}
+
+Test(scenario, hosts_of_a_group_join_through_each_other) {
+    reading_whole("boot none\ngroup pair not 0 except 2 except last 1\n"
+                  "at 1 roll pair gap 1 restart kept through pair\n");
+    cr_assert_eq(reading.count, 2);
+    cr_expect(action(0)->who.first == 1 && action(0)->amount == 3 && action(0)->flag == 0);
+    cr_expect(action(1)->who.first == 3 && action(1)->amount == 1);
+}
+
 Test(scenario, verbs_carry_hosts_amount_and_time) {
     reading_whole("boot none\nnodes 100\n"
                   "at 10 loss-in 3..9/2 80% for 300\n"

@@ -186,13 +186,22 @@ static void listen(struct semilattice *own, struct membership *membership, uint3
     }
 }
 
+/* A leave is verified against the record of its generation, which the sample may lack. A node that
+ * holds an earlier record then keeps waiting for that one. */
+static bool awaits_record(const struct watch *watch, const struct member *member) {
+    const uint32_t host = sim_host_of_name_hash(watch->sim, member->record->name_hash);
+    return host != SIM_NOBODY && watch->hosts[host].fault_ns[SIM_LEAVE] != 0 &&
+           member->record->generation < watch->hosts[host].issued[0].generation;
+}
+
 /* Order-free, over all that merging decides about those who live. Slots differ; accusers beyond k
  * depend on the order; of the dead, a table's entry and a tombstone say the same. */
-static uint64_t belief_of(const struct membership *membership) {
+static uint64_t belief_of(const struct watch *watch, const struct membership *membership) {
     uint64_t sum = 0;
     for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
         const struct member *member = membership_member(membership, slot);
-        if (member->record == NULL || member->status >= HENGE_DEAD) {
+        if (member->record == NULL || member->status >= HENGE_DEAD ||
+            awaits_record(watch, member)) {
             continue;
         }
         uint64_t liveness = hash64_pair(member_generation(member),
@@ -227,7 +236,7 @@ static void on_finish(struct watch *watch, void *state) {
             store == NULL ? NULL : listener(watch, host, store, &memory);
         if (membership != NULL) {
             listen(own, membership, count, i + 1);
-            beliefs[i] = belief_of(membership);
+            beliefs[i] = belief_of(watch, membership);
             membership_destroy(membership);
         }
         if (store != NULL) {

@@ -56,6 +56,13 @@ static struct window *window_of(const struct watch *watch, struct bounds *own, u
     return window;
 }
 
+/* A new process starts with full token buckets. */
+static void on_boot(struct watch *watch, void *state, uint32_t host, bool is_end) {
+    struct window *window = window_of(watch, state, host);
+    (void)is_end;
+    window->waves = window->others = 0;
+}
+
 static uint32_t per_window(uint32_t per_s) {
     return per_s + per_s / 50; /* a clock that runs 1 % fast, and the window's two ends */
 }
@@ -161,5 +168,6 @@ const struct checker checker_bounds = {.number = 10,
                                        .state_bytes = sizeof(struct bounds),
                                        .init = init,
                                        .deinit = deinit,
+                                       .on_boot = on_boot,
                                        .on_send = on_send,
                                        .on_sample = on_sample};

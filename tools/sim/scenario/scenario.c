@@ -66,6 +66,28 @@ static struct scenario_pair *variable_named(struct scenario *scenario, const cha
     return NULL;
 }
 
+/* Replaces a value such as "3~100" or "10~40%" with a random integer of that range, and its
+ * unit. */
+static bool draw_value(struct scenario *scenario, struct scenario_pair *pair) {
+    char *end;
+    const uint64_t low = strtoull(pair->value, &end, 10);
+    if (!isdigit((unsigned char)pair->value[0]) || end[0] != '~' ||
+        !isdigit((unsigned char)end[1])) {
+        return true;
+    }
+    const uint64_t high = strtoull(end + 1, &end, 10);
+    if (high < low || high > UINT32_MAX || *end == '.') {
+        return scenario_fail(
+            scenario, "var: %s is not an ascending range of integers, such as 3~100", pair->value);
+    }
+    char drawn[sizeof(pair->value)];
+    snprintf(drawn, sizeof(drawn), "%" PRIu64 "%s",
+             low + random_below(&scenario->random, high - low + 1), end);
+    snprintf(pair->value, sizeof(pair->value), "%s", drawn);
+    scenario->is_drawn = true;
+    return true;
+}
+
 bool scenario_declare_variable(struct scenario *scenario, const char *name, const char *value) {
     size_t bytes = strlen(name);
     const struct scenario_pair *pair = variable_named(scenario, name, bytes);
@@ -78,11 +100,12 @@ bool scenario_declare_variable(struct scenario *scenario, const char *name, cons
     if (pair != NULL && pair->is_declared) {
         return scenario_fail(scenario, "var: %s is already defined", name);
     }
-    bool ok = scenario_set_variable(scenario, name, value);
-    if (ok) {
-        variable_named(scenario, name, bytes)->is_declared = true;
+    if (!scenario_set_variable(scenario, name, value)) {
+        return false;
     }
-    return ok;
+    struct scenario_pair *declared = variable_named(scenario, name, bytes);
+    declared->is_declared = true;
+    return draw_value(scenario, declared);
 }
 
 bool scenario_set_variable(struct scenario *scenario, const char *name, const char *value) {

@@ -115,9 +115,11 @@ bool scenario_number_in(struct scenario *scenario, const char *what, const char 
 /* scenario_hosts.c: "7", "0..49", "0..98/2", "all", "none", "rest", "lower", "upper", a group's
  * name,
  * "zone 2", "first 6", "last 4%", or "10 random" and "1% random" of all but host 0. Each may follow
- * "not". *words_out: how many words it took. */
+ * "not" or "except". *words_out: how many words it took. */
 bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
                     struct host_list *hosts_out, uint32_t *words_out);
+/* Returns NULL if there is no such group. */
+const struct host_list *scenario_group_named(const struct scenario *scenario, const char *name);
 /* Replaces the list with all other hosts. */
 void scenario_hosts_complement(const struct sim_settings *settings, struct host_list *list);
 /* The longest run with one step from `at` on: hosts of one action. */

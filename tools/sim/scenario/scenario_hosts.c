@@ -157,7 +157,7 @@ void scenario_hosts_complement(const struct sim_settings *settings, struct host_
     }
 }
 
-static const struct host_list *group_named(const struct scenario *scenario, const char *name) {
+const struct host_list *scenario_group_named(const struct scenario *scenario, const char *name) {
     for (uint32_t i = 0; i < scenario->groups_count; i++) {
         if (strcmp(name, scenario->groups[i].name) == 0) {
             return &scenario->groups[i].hosts;
@@ -168,7 +168,7 @@ static const struct host_list *group_named(const struct scenario *scenario, cons
 
 /* These keywords are valid group names, and the group takes precedence. */
 static bool is_keyword(const struct scenario *scenario, const char *word, const char *keyword) {
-    return strcmp(word, keyword) == 0 && group_named(scenario, word) == NULL;
+    return strcmp(word, keyword) == 0 && scenario_group_named(scenario, word) == NULL;
 }
 
 static bool take_set(struct scenario *scenario, char **words, uint32_t count, struct host_list *out,
@@ -186,7 +186,7 @@ static bool take_set(struct scenario *scenario, char **words, uint32_t count, st
         return take_end(scenario, words[0], words[1], out);
     }
     *words_out = 1;
-    const struct host_list *group = group_named(scenario, words[0]);
+    const struct host_list *group = scenario_group_named(scenario, words[0]);
     if (group != NULL) {
         *out = *group;
         return true;
@@ -197,6 +197,20 @@ static bool take_set(struct scenario *scenario, char **words, uint32_t count, st
     }
     return is_word_for_many(words[0]) ? take_word(scenario, words[0], out)
                                       : take_literal(scenario, words[0], out);
+}
+
+static void remove_hosts(struct host_list *list, const struct host_list *removed) {
+    bool is_removed[SIM_HOSTS_MAX] = {false};
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < removed->count; i++) {
+        is_removed[removed->numbers[i]] = true;
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!is_removed[list->numbers[i]]) {
+            list->numbers[kept++] = list->numbers[i];
+        }
+    }
+    list->count = kept;
 }
 
 bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
@@ -213,6 +227,15 @@ bool scenario_hosts(struct scenario *scenario, char **words, uint32_t count,
     if (negated) {
         scenario_hosts_complement(&scenario->settings, hosts_out);
         ++*words_out;
+    }
+    while (*words_out + 1 < count && strcmp(words[*words_out], "except") == 0) {
+        struct host_list removed = {0};
+        const uint32_t at = *words_out + 1;
+        if (!take_set(scenario, words + at, count - at, &removed, words_out)) {
+            return false;
+        }
+        remove_hosts(hosts_out, &removed);
+        *words_out += at;
     }
     return true;
 }

@@ -1,7 +1,7 @@
 /* tools/sim/scenario/scenario_verbs.c - the verbs of a scenario: words to actions and back.
  *
  *     VERB HOSTS [AMOUNT] [to|from HOSTS] [through HOST] [after TIME] [for TIME]
- *         [elsewhere] [blank] [process]
+ *         [elsewhere] [blank|kept] [process]
  *
  * One row of the table says what a verb is and what its amount is. */
 #include "membership/rules/limits.h"
@@ -95,6 +95,14 @@ static bool read_amount(struct scenario *scenario, struct line *line, const char
 }
 
 static bool read_through(struct scenario *scenario, struct line *line, const char *word) {
+    const struct host_list *group = scenario_group_named(scenario, word);
+    if (group != NULL && group->count > 0) {
+        /* A random host of the group, but a host cannot join through itself. */
+        const uint64_t at = random_below(&scenario->random, group->count);
+        const bool is_self = line->who.count == 1 && line->who.numbers[0] == group->numbers[at];
+        line->action.amount = group->numbers[(at + is_self) % group->count];
+        return true;
+    }
     if (!scenario_number(scenario, word, &line->action.amount)) {
         return false;
     }
@@ -157,6 +165,8 @@ static bool read_rest(struct scenario *scenario, struct line *line, char **words
             line->action.flag |= SIM_RESTART_OTHER_ADDRESS;
         } else if (strcmp(word, "blank") == 0 && is_restart) {
             line->action.flag |= SIM_RESTART_FORGETS;
+        } else if (strcmp(word, "kept") == 0 && is_restart) {
+            line->action.flag &= (uint8_t)~SIM_RESTART_FORGETS;
         } else if (strcmp(word, "process") == 0 && line->action.kind == SIM_CRASH) {
             line->action.flag |= SIM_CRASH_PROCESS;
         } else {
