@@ -36,7 +36,8 @@ if(URING_FOUND)
         uring/uring_endpoint.c
         uring/uring_operations.c
         uring/uring_stream.c
-        uring/uring_transport.c)
+        uring/uring_transport.c
+        uring/uring_wait.c)
     target_link_libraries(${HENGE_TARGET_PREFIX}io PUBLIC PkgConfig::URING)
 else()
     target_sources(${HENGE_TARGET_PREFIX}io PRIVATE uring/absent.c)

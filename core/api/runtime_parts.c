@@ -93,8 +93,9 @@ static enum henge_status transport_open(struct henge_runtime *runtime) {
                                           .streams_max = pool_sizes_all_streams(&runtime->sizes),
                                           .receive_buffers = runtime->sizes.received,
                                           .sends_max = 2 * runtime->sizes.sends,
-                                          .log = &runtime->log};
-    if (runtime->config.threads == 0 && settings.kind == HENGE_TRANSPORT_AUTO) {
+                                          .log = &runtime->log,
+                                          .has_external_loop = runtime->config.threads == 0};
+    if (settings.has_external_loop && settings.kind == HENGE_TRANSPORT_AUTO) {
         settings.kind = HENGE_TRANSPORT_EPOLL; /* see uring_descriptor */
     }
     const enum henge_status status =

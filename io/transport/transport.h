@@ -51,6 +51,7 @@ struct transport_settings {
      * transport_wake. It need not be read, and the caller closes it after transport_destroy. */
     bool has_wake_descriptor; /* if false, wake_descriptor is ignored */
     int wake_descriptor;
+    bool has_external_loop; /* the caller sleeps on transport_descriptor, never in a poll */
 };
 
 /* Completion callbacks. They run on the I/O thread, only from within transport_poll, so they may

@@ -1,6 +1,6 @@
 /* io/uring/kernel_probe.c - checks the setup flags, the opcodes, the provided-buffer ring, and
- * multishot recvmsg, which has no probe bit and is tested by running it. The kernel versions in the
- * messages are from io_uring_setup(2), io_uring_register(2) and io_uring_enter(2). */
+ * multishot recvmsg, which has no probe bit and is tested by running it. That is the most recent
+ * requirement, so every message names its kernel version, whichever check has failed. */
 #include "io/uring/kernel_probe.h"
 #include "io/transport/reason.h"
 #include <errno.h>
@@ -9,6 +9,8 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#define VERSION_NEEDED "Linux 6.0 or newer is needed"
 
 enum {
     PROBE_ENTRIES = 4,
@@ -62,6 +64,8 @@ static void explain_setup(struct prober *prober, int error) {
         hint = " (kernel without io_uring, or seccomp)";
     } else if (error == ENOMEM) {
         hint = " (RLIMIT_MEMLOCK too small?)";
+    } else if (error == EINVAL) {
+        hint = " (" VERSION_NEEDED ")";
     }
     reason_write(prober->reason, prober->reason_bytes, "io_uring_setup: %s%s", error_text(error),
                  hint);
@@ -76,8 +80,12 @@ static bool set_up_ring(struct prober *prober, struct kernel_features *features_
     }
     if (result < 0) {
         explain_setup(prober, -result);
+        return false;
     }
-    return result >= 0;
+    features_out->has_no_iowait = (prober->ring.features & KERNEL_FEATURE_NO_IOWAIT) != 0;
+    /* It has no feature bit, but came in Linux 6.1 together with this setup flag. */
+    features_out->has_send_address = (features_out->setup_flags & IORING_SETUP_DEFER_TASKRUN) != 0;
+    return true;
 }
 
 static bool has_features(struct prober *prober) {
@@ -85,13 +93,13 @@ static bool has_features(struct prober *prober) {
         uint32_t bit;
         const char *text;
     } needed[] = {
-        {IORING_FEAT_NODROP, "IORING_FEAT_NODROP missing: Linux 5.5"},
-        {IORING_FEAT_FAST_POLL, "IORING_FEAT_FAST_POLL missing: Linux 5.7"},
-        {IORING_FEAT_EXT_ARG, "IORING_FEAT_EXT_ARG missing: Linux 5.11"},
+        {IORING_FEAT_NODROP, "IORING_FEAT_NODROP"},
+        {IORING_FEAT_FAST_POLL, "IORING_FEAT_FAST_POLL"},
+        {IORING_FEAT_EXT_ARG, "IORING_FEAT_EXT_ARG"},
     };
     for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++) {
         if ((prober->ring.features & needed[i].bit) == 0) {
-            reason_write(prober->reason, prober->reason_bytes, "%s or newer is needed",
+            reason_write(prober->reason, prober->reason_bytes, "%s missing: " VERSION_NEEDED,
                          needed[i].text);
             return false;
         }
@@ -103,7 +111,7 @@ static bool has_opcodes(struct prober *prober) {
     struct io_uring_probe *probe = io_uring_get_probe_ring(&prober->ring);
     if (probe == NULL) {
         reason_write(prober->reason, prober->reason_bytes,
-                     "io_uring_register(PROBE) failed: Linux 5.6 or newer is needed");
+                     "io_uring_register(PROBE) failed: " VERSION_NEEDED);
         return false;
     }
     const char *missing = NULL;
@@ -115,7 +123,7 @@ static bool has_opcodes(struct prober *prober) {
     io_uring_free_probe(probe);
     if (missing != NULL) {
         reason_write(prober->reason, prober->reason_bytes,
-                     "io_uring operation %s missing: Linux 6.0 or newer is needed", missing);
+                     "io_uring operation %s missing: " VERSION_NEEDED, missing);
     }
     return missing == NULL;
 }
@@ -135,7 +143,7 @@ static bool registers(struct prober *prober) {
     int result = io_uring_register_buf_ring(&prober->ring, &registration, 0);
     if (result < 0) {
         reason_write(prober->reason, prober->reason_bytes,
-                     "cannot register a provided-buffer ring (%s): Linux 5.19 or newer is needed",
+                     "cannot register a provided-buffer ring (%s): " VERSION_NEEDED,
                      error_text(-result));
         return false;
     }
@@ -176,7 +184,7 @@ static bool receives_multishot(struct prober *prober) {
     }
     if (!is_multishot) {
         reason_write(prober->reason, prober->reason_bytes,
-                     "multishot recvmsg missing: Linux 6.0 or newer is needed (%s)",
+                     "multishot recvmsg missing: " VERSION_NEEDED " (%s)",
                      error != 0 ? error_text(error) : "it stopped after one datagram");
     }
     return is_multishot;

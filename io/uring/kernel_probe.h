@@ -7,8 +7,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* IORING_FEAT_NO_IOWAIT, which older headers lack. It came in Linux 6.15, and was backported. */
+enum { KERNEL_FEATURE_NO_IOWAIT = 1 << 17 };
+
 struct kernel_features {
-    uint32_t setup_flags; /* the best set of IORING_SETUP_* flags that this kernel accepts */
+    uint32_t setup_flags;  /* the best set of IORING_SETUP_* flags that this kernel accepts */
+    bool has_no_iowait;    /* IORING_ENTER_NO_IOWAIT */
+    bool has_send_address; /* IORING_OP_SEND takes a destination */
 };
 
 /* True if every feature that io/uring/ needs is available. Otherwise reason_out (possibly

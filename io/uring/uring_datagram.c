@@ -16,10 +16,10 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* A send with an address spares the kernel from reading and validating a message header. It was
- * added in Linux 6.1, together with this setup flag. test_io_small disables it. */
+/* A send with an address spares the kernel from reading and validating a message header.
+ * test_io_small disables it. */
 #ifndef URING_SENDS_BY_ADDRESS
-#define URING_SENDS_BY_ADDRESS IORING_SETUP_DEFER_TASKRUN
+#define URING_SENDS_BY_ADDRESS 1
 #endif
 
 enum {
@@ -247,7 +247,7 @@ void uring_received(struct uring_loop *loop, uint32_t id, const struct io_uring_
 static void prepare_send(const struct uring_loop *loop, struct buffer *buffer,
                          struct io_uring_sqe *sqe) {
     const int socket = loop->transport.endpoints[buffer->endpoint].datagram_socket;
-    if ((loop->setup_flags & URING_SENDS_BY_ADDRESS) != 0 && buffer->message.msg_controllen == 0) {
+    if (URING_SENDS_BY_ADDRESS && loop->has_send_address && buffer->message.msg_controllen == 0) {
         io_uring_prep_send(sqe, socket, buffer->packet, buffer->packet_bytes, MSG_NOSIGNAL);
         sqe->addr2 = (uint64_t)(uintptr_t)buffer->message.msg_name;
         sqe->addr_len = (uint16_t)buffer->message.msg_namelen;

@@ -1,6 +1,7 @@
 /* io/uring/uring_loop.h - the internals of the io_uring driver, shared by uring_*.c only.
  *
- *   uring_transport.c   the ring: create, adopt, wait, submit, wake, destroy
+ *   uring_transport.c   the ring: create, adopt, poll, wake, destroy
+ *   uring_wait.c        submitting, and sleeping without counting as iowait
  *   uring_operations.c  operations in flight, and recovery from lost completions
  *   uring_endpoint.c    a node's sockets: open, start, stop and restart
  *   uring_datagram.c    multishot receive into the provided buffers, and sends
@@ -23,7 +24,9 @@
 #include <netinet/in.h>
 
 enum {
-    RECEIVE_GROUP = 0,
+    /* Linux 6.1 keeps the groups below 64 in an array, and does not reset their head when a buffer
+     * ring is registered again, as uring_receive_renew does. */
+    RECEIVE_GROUP = 64,
     /* Before each datagram, the kernel writes a struct io_uring_recvmsg_out (16 bytes), the source
      * address (32 bytes hold a sockaddr_in6 and keep the packet 16-byte aligned), and the control
      * messages for reply_source.h. */
@@ -69,6 +72,9 @@ struct uring_loop {
     struct transport transport; /* must be first, for uring_loop_of */
     struct io_uring ring;
     uint32_t setup_flags;
+    uint32_t enter_flags; /* added to an io_uring_enter that waits */
+    bool sleeps_in_ppoll;
+    bool has_send_address;
     uint32_t forks;          /* parent_only_forks before the ring was created */
     pid_t owner;             /* the thread that adopted the ring, or 0 */
     uint64_t *operations;    /* by number */
@@ -76,6 +82,7 @@ struct uring_loop {
     uint32_t in_flight;      /* operations whose last completion has not arrived */
     bool is_full;            /* the kernel did not accept all submissions in this poll */
     bool has_lost;           /* the kernel has dropped completions */
+    uint32_t dropped;        /* its count of them at the last poll */
     uint32_t cancels;        /* cancel-all requests so far */
     int32_t cancelled;       /* the result of the last one, or 1 while it is pending */
     struct log_pace lost_pace;
@@ -108,12 +115,20 @@ static inline struct uring_loop *uring_loop_of(struct transport *transport) {
     return (struct uring_loop *)(void *)transport;
 }
 
-/* uring_transport.c */
+/* uring_wait.c */
+/* Chooses how to sleep, and the setup flags that this requires. */
+void uring_wait_choose(struct uring_loop *loop, const struct kernel_features *features);
 /* Returns a submission queue entry, to be prepared and then passed to uring_tag. Submits the queue
  * if it is full, and returns NULL if the kernel accepts nothing. */
 struct io_uring_sqe *uring_entry(struct uring_loop *loop);
 /* Calls io_uring_enter without waiting. */
 void uring_enter_no_wait(struct uring_loop *loop);
+/* Returns false if that call would have no effect. */
+bool uring_has_kernel_work(const struct uring_loop *loop);
+/* Submits the queue, and sleeps until there are completions, for at most timeout_ns. */
+void uring_wait(struct uring_loop *loop, uint64_t timeout_ns);
+
+/* uring_transport.c */
 /* Dispatches the completions that are currently available. */
 void uring_reap(struct uring_loop *loop);
 void uring_dispatch(struct uring_loop *loop, const struct io_uring_cqe *cqe);
@@ -130,7 +145,7 @@ void uring_cancel_all(struct uring_loop *loop, struct io_uring_sqe *sqe);
 /* Looks up the operation of a completion. The last completion frees the operation's number. */
 enum uring_operation uring_operation_of(struct uring_loop *loop, const struct io_uring_cqe *cqe,
                                         uint64_t *value_out);
-/* Ends all operations in flight. Call it during a poll, after EBADR. `has_lost` stays set on
+/* Ends all operations in flight. Call it during a poll if `has_lost` is set, which stays set on
  * failure. */
 void uring_recover(struct uring_loop *loop);
 

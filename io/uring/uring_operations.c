@@ -2,7 +2,7 @@
  * completions.
  *
  * The kernel loses them if the completion queue is full and it cannot allocate memory for the
- * overflow. io_uring_enter(2) then fails with EBADR, without identifying the operations. One that
+ * overflow. It reports that this has happened, but does not identify the operations. One that
  * never completed would stop an endpoint from receiving, or leak a buffer, so all operations are
  * canceled. Those that still have no completion will never get one, and are completed here with
  * ECANCELED. This can drop datagrams and close streams, which the protocol tolerates. A connection

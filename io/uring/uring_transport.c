@@ -24,40 +24,11 @@
 #ifndef URING_COMPLETIONS_MAX
 #define URING_COMPLETIONS_MAX 8192 /* 128 KiB */
 #endif
-#define SENDS_WAIT_NS NS_PER_MS
 
 enum {
     DESTROY_WAITS = 200, /* waits of DESTROY_WAIT_MS for canceled operations to complete */
     DESTROY_WAIT_MS = 10
 };
-
-/* Checks the result of io_uring_enter. The listed errors are transient; any other is a bug. */
-static void check_enter(struct uring_loop *loop, int result) {
-    switch (result) {
-    case -EBADR: /* the kernel had no memory for overflowing completions */
-        loop->has_lost = true;
-        break;
-    case -EAGAIN:
-    case -EBUSY:
-    case -EINTR:
-    case -ENOMEM:
-    case -ETIME:
-        break;
-    default:
-        /* -EEXIST means that the caller is not the thread that adopted the ring. */
-        ASSERT(result >= 0);
-    }
-}
-
-struct io_uring_sqe *uring_entry(struct uring_loop *loop) {
-    struct io_uring_sqe *sqe = io_uring_get_sqe(&loop->ring);
-    if (sqe == NULL) {
-        check_enter(loop, io_uring_submit(&loop->ring));
-        sqe = io_uring_get_sqe(&loop->ring);
-        loop->is_full |= sqe == NULL;
-    }
-    return sqe;
-}
 
 static bool is_callers_wake_missing(const struct uring_loop *loop) {
     return loop->transport.settings.has_wake_descriptor && !loop->is_callers_wake_armed;
@@ -128,44 +99,6 @@ void uring_reap(struct uring_loop *loop) {
     }
 }
 
-/* With IORING_SETUP_TASKRUN_FLAG, shared memory shows whether an enter would yield anything, which
- * saves a polling thread the system call. */
-static bool has_kernel_work(const struct uring_loop *loop) {
-    if ((loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) == 0) {
-        return true;
-    }
-    const uint32_t flags = io_uring_smp_load_acquire(loop->ring.sq.kflags);
-    return (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0 ||
-           io_uring_sq_ready(&loop->ring) > 0;
-}
-
-void uring_enter_no_wait(struct uring_loop *loop) {
-    check_enter(loop, io_uring_submit_and_get_events(&loop->ring));
-}
-
-/* Datagrams are sent during submission, so their completions arrive immediately and should not end
- * the wait. In case a send blocks on a full socket, the wait is capped at SENDS_WAIT_NS. */
-static void enter(struct uring_loop *loop, uint64_t timeout_ns) {
-    const unsigned sends = loop->sends_prepared;
-    loop->sends_prepared = 0;
-    if (timeout_ns == 0) {
-        if (has_kernel_work(loop)) {
-            uring_enter_no_wait(loop);
-        }
-        return;
-    }
-    if (sends > 0 && timeout_ns > SENDS_WAIT_NS) {
-        timeout_ns = SENDS_WAIT_NS;
-    }
-    struct __kernel_timespec limit = {.tv_sec = (int64_t)(timeout_ns / NS_PER_S),
-                                      .tv_nsec = (long long)(timeout_ns % NS_PER_S)};
-    struct io_uring_cqe *cqe = NULL;
-    check_enter(loop,
-                io_uring_submit_and_wait_timeout(&loop->ring, &cqe, 1 + sends,
-                                                 timeout_ns == TIME_NEVER ? NULL : &limit, NULL));
-    loop->transport.now_ns = clock_monotonic_ns();
-}
-
 static uint64_t shortened(const struct uring_loop *loop, uint64_t timeout_ns) {
     if (loop->has_lost && timeout_ns > RETRY_MS * NS_PER_MS) {
         timeout_ns = RETRY_MS * NS_PER_MS;
@@ -181,7 +114,7 @@ static uint64_t shortened(const struct uring_loop *loop, uint64_t timeout_ns) {
 /* Without the flag this is a heuristic: a poll that delivered anything may have left more. */
 static bool is_behind(const struct uring_loop *loop) {
     const bool has_taskrun_flag = (loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) != 0;
-    return (has_taskrun_flag ? has_kernel_work(loop) : loop->reaped > 0) ||
+    return (has_taskrun_flag ? uring_has_kernel_work(loop) : loop->reaped > 0) ||
            io_uring_cq_ready(&loop->ring) > 0 || !list_is_empty(&loop->endpoints_stalled) ||
            !list_is_empty(&loop->endpoint_work);
 }
@@ -201,6 +134,14 @@ static void requeue_all(struct uring_loop *loop) {
     }
 }
 
+/* Only an io_uring_enter that waits reports EBADR, and a thread that sleeps elsewhere never makes
+ * one. The kernel also counts the completions that it drops. */
+static void check_dropped(struct uring_loop *loop) {
+    const uint32_t dropped = IO_URING_READ_ONCE(*loop->ring.cq.koverflow);
+    loop->has_lost |= dropped != loop->dropped;
+    loop->dropped = dropped;
+}
+
 static void uring_driver_wait(struct transport *transport, uint64_t timeout_ns) {
     struct uring_loop *loop = uring_loop_of(transport);
     loop->reaped = 0;
@@ -213,8 +154,9 @@ static void uring_driver_wait(struct transport *transport, uint64_t timeout_ns) 
         !list_is_empty(&loop->endpoints_stalled) && loop->provided_free > 0;
     const bool may_sleep =
         !loop->is_full && !has_stalled_receive && io_uring_cq_ready(&loop->ring) == 0;
-    enter(loop, may_sleep ? shortened(loop, timeout_ns) : 0);
+    uring_wait(loop, may_sleep ? shortened(loop, timeout_ns) : 0);
     uring_reap(loop);
+    check_dropped(loop);
     if (loop->has_lost) {
         uring_recover(loop);
     }
@@ -253,7 +195,7 @@ static uint64_t uring_due(struct transport *transport) {
     struct uring_loop *loop = uring_loop_of(transport);
     uint64_t count;
     (void)!read(loop->signal_descriptor, &count, sizeof(count));
-    if (has_kernel_work(loop)) {
+    if (uring_has_kernel_work(loop)) {
         uring_enter_no_wait(loop);
     }
     const bool has_stalled_receive =
@@ -329,7 +271,8 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
     if (!kernel_probe_io_uring(&features, reason_out, reason_bytes)) {
         return false;
     }
-    loop->setup_flags = features.setup_flags;
+    uring_wait_choose(loop, &features);
+    loop->has_send_address = features.has_send_address;
     loop->forks = parent_only_forks();
     const struct transport_settings *settings = &loop->transport.settings;
     const uint32_t operations = uring_operations_max(settings);
@@ -338,7 +281,7 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
      * as there are submission entries. */
     const uint32_t completions = entries_for((uint64_t)operations + settings->receive_buffers,
                                              submissions, URING_COMPLETIONS_MAX);
-    struct io_uring_params params = {.flags = features.setup_flags | IORING_SETUP_CQSIZE,
+    struct io_uring_params params = {.flags = loop->setup_flags | IORING_SETUP_CQSIZE,
                                      .cq_entries = completions};
     const int result = io_uring_queue_init_params(submissions, &loop->ring, &params);
     if (result < 0) {
@@ -411,7 +354,7 @@ static void cancel_all(struct uring_loop *loop) {
     }
     uring_cancel_all(loop, sqe);
     for (int i = 0; i < DESTROY_WAITS && loop->in_flight > 0; i++) {
-        enter(loop, DESTROY_WAIT_MS * NS_PER_MS);
+        uring_wait(loop, DESTROY_WAIT_MS * NS_PER_MS);
         struct io_uring_cqe *cqe = NULL;
         while (io_uring_peek_cqe(&loop->ring, &cqe) == 0) {
             uint64_t value = 0;

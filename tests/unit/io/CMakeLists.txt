@@ -25,10 +25,18 @@ henge_waits(40 test_io test_transport_rules)
 if(URING_FOUND)
     # io_uring without memory: the program puts itself between io and liburing. A small submission queue
     # is full often.
-    henge_unit_test(test_io_lost TIER quick
-        SOURCES test_uring_lost.c transport_world.c ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c
+    set(lost test_uring_lost.c transport_world.c ${PROJECT_SOURCE_DIR}/io/uring/uring_transport.c)
+    henge_unit_test(test_io_lost TIER quick SOURCES ${lost} LINK io ${CMAKE_DL_LIBS})
+    henge_unit_test(test_io_lost_ppoll TIER ci SOURCES ${lost} without_no_iowait.c LINK io ${CMAKE_DL_LIBS})
+    foreach(program test_io_lost test_io_lost_ppoll)
+        target_compile_definitions(${program} PRIVATE URING_SUBMISSIONS=8)
+        target_link_options(${program} PRIVATE LINKER:--wrap=io_uring_enter2)
+    endforeach()
+
+    # The conformance suite over an io_uring that sleeps in ppoll, whatever this machine's kernel is.
+    henge_unit_test(test_io_ppoll TIER ci SOURCES ${conformance} ${rules} without_no_iowait.c
         LINK io ${CMAKE_DL_LIBS})
-    target_compile_definitions(test_io_lost PRIVATE URING_SUBMISSIONS=8)
+    henge_waits(40 test_io_ppoll)
 
     # The same conformance suite over an io_uring whose queues are full all the time, and which sends as
     # before Linux 6.1.

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -212,6 +213,32 @@ CASE(the_callers_descriptor_ends_a_turn) {
         wake(descriptor); /* it is still the caller's */
         (void)close(descriptor);
     }
+}
+
+/* io_uring's completions interrupt the thread's other system calls, unless they are deferred. */
+SOCKET_CASE(an_external_loop_is_not_interrupted) {
+    struct transport_settings settings = world_settings(kind);
+    settings.has_external_loop = true;
+    settings.has_wake_descriptor = true;
+    settings.wake_descriptor = eventfd(0, EFD_CLOEXEC);
+    struct world *world = world_create(&settings);
+    const int loop = epoll_create1(EPOLL_CLOEXEC);
+    struct epoll_event event = {.events = EPOLLIN};
+    cr_assert_eq(epoll_ctl(loop, EPOLL_CTL_ADD, transport_descriptor(world->transport), &event), 0);
+    /* The teardown of the kernel probe's ring also interrupts the thread, so allow retries. */
+    int ready = 0;
+    for (int round = 0; round < 10 && ready != 1; round++) {
+        pthread_t thread;
+        world_settle(world);
+        (void)transport_due(world->transport);
+        cr_assert_eq(pthread_create(&thread, NULL, wake_later, &settings.wake_descriptor), 0);
+        ready = epoll_wait(loop, &event, 1, -1);
+        cr_assert_eq(pthread_join(thread, NULL), 0);
+    }
+    cr_expect_eq(ready, 1);
+    (void)close(loop);
+    world_destroy(world);
+    (void)close(settings.wake_descriptor);
 }
 
 CASE(a_wake_descriptor_that_is_not_open_is_refused) {

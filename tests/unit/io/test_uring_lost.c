@@ -1,7 +1,7 @@
 /* What becomes of a node whose kernel has no memory: it loses completions, or takes no submissions.
- * This program stands between io and liburing. It takes completions out of the real queue and then
- * returns EBADR, as io_uring_enter(2) does; or it submits nothing and returns EAGAIN. The
- * submission queue has few entries here, so that it is full often. */
+ * This program stands between io and liburing. It takes completions out of the real queue and
+ * counts them, as the kernel does, and a call that waits then returns EBADR. Or it submits nothing
+ * and returns EAGAIN. The submission queue has few entries here, so that it is full often. */
 #include "base/random.h"
 #include "io/uring/uring_loop.h"
 #include "tests/unit/io/transport_world.h"
@@ -18,37 +18,41 @@ static uint32_t lost_count;
 static bool refuses;
 static uint32_t refused_count;
 
-static int lose(struct io_uring *ring, int result) {
-    const uint32_t ready = io_uring_cq_ready(ring);
-    if (!loses || ready == 0 || (!loses_all && random_below(&losses, LOST_EVERY) != 0)) {
-        return result;
+static struct io_uring *tested_ring;
+
+static bool lose(struct io_uring *ring) {
+    const uint32_t ready = loses ? io_uring_cq_ready(ring) : 0;
+    if (ready == 0 || (!loses_all && random_below(&losses, LOST_EVERY) != 0)) {
+        return false;
     }
     const uint32_t lost = loses_all ? ready : 1 + (uint32_t)random_below(&losses, ready);
     io_uring_cq_advance(ring, lost);
     lost_count += lost;
-    return -EBADR;
+    *ring->cq.koverflow += lost;
+    return true;
 }
 
 typedef int (*get_events)(struct io_uring *ring);
-typedef int (*wait_timeout)(struct io_uring *ring, struct io_uring_cqe **cqe, unsigned wait_nr,
-                            struct __kernel_timespec *limit, sigset_t *signals);
 
 int io_uring_submit_and_get_events(struct io_uring *ring) {
     static get_events real;
     if (real == NULL) {
         *(void **)&real = dlsym(RTLD_NEXT, "io_uring_submit_and_get_events");
     }
-    return lose(ring, real(ring));
+    const int result = real(ring);
+    (void)lose(ring);
+    return result;
 }
 
-int io_uring_submit_and_wait_timeout(struct io_uring *ring, struct io_uring_cqe **cqe,
-                                     unsigned wait_nr, struct __kernel_timespec *limit,
-                                     sigset_t *signals) {
-    static wait_timeout real;
-    if (real == NULL) {
-        *(void **)&real = dlsym(RTLD_NEXT, "io_uring_submit_and_wait_timeout");
-    }
-    return lose(ring, real(ring, cqe, wait_nr, limit, signals));
+/* The type of `argument` depends on the version of liburing, so the linker redirects this call. */
+typedef int enter(unsigned fd, unsigned entries, unsigned completions, unsigned flags,
+                  void *argument, size_t bytes);
+enter __real_io_uring_enter2, __wrap_io_uring_enter2;
+
+int __wrap_io_uring_enter2(unsigned fd, unsigned entries, unsigned completions, unsigned flags,
+                           void *argument, size_t bytes) {
+    const int result = __real_io_uring_enter2(fd, entries, completions, flags, argument, bytes);
+    return lose(tested_ring) ? -EBADR : result;
 }
 
 /* io calls it only when the submission queue is full. */
@@ -69,7 +73,9 @@ static struct world *world_of_uring(void) {
     needs_io_uring();
     struct transport_settings settings = world_settings(HENGE_TRANSPORT_IO_URING);
     losses = random_of_seed(42);
-    return world_create(&settings);
+    struct world *world = world_create(&settings);
+    tested_ring = &uring_loop_of(world->transport)->ring;
+    return world;
 }
 
 /* Nothing is lost but what was under way, and all of that is told. */
