@@ -29,6 +29,6 @@ henge_room(runtime
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c
-        threads/affinity.c threads/priority.c threads/app_loop.c threads/thread.c
+        threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c
         threads/process_cpus.c threads/waker.c
     LINK config node io membership record ring base)

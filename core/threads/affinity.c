@@ -127,22 +127,40 @@ struct thread_affinity affinity_of(const char *setting, int cpu) {
     return affinity;
 }
 
-static bool pin(int cpu) {
+static bool apply(struct thread_affinity *affinity, const cpu_set_t *cpus) {
+    const bool is_applied = pthread_setaffinity_np(pthread_self(), sizeof(*cpus), cpus) == 0;
+    affinity->applied = cpus_of_caller();
+    return is_applied;
+}
+
+static bool pin(struct thread_affinity *affinity) {
     cpu_set_t set;
     CPU_ZERO(&set);
-    CPU_SET((size_t)cpu, &set);
-    return pthread_setaffinity_np(pthread_self(), sizeof(set), &set) == 0;
+    CPU_SET((size_t)affinity->cpu, &set);
+    return apply(affinity, &set);
 }
 
-static void unpin(const struct thread_affinity *affinity) {
-    (void)pthread_setaffinity_np(pthread_self(), sizeof(affinity->allowed), &affinity->allowed);
+static bool unpin(struct thread_affinity *affinity) {
+    return apply(affinity, &affinity->allowed);
 }
 
-bool affinity_begin(const struct thread_affinity *affinity) {
+static bool is_overridden(const struct thread_affinity *affinity) {
+    const cpu_set_t cpus = cpus_of_caller();
+    return !CPU_EQUAL(&cpus, &affinity->applied);
+}
+
+bool affinity_begin(struct thread_affinity *affinity) {
     if (affinity->cpu < 0 && CPU_COUNT(&affinity->allowed) > 0) {
-        unpin(affinity); /* it has inherited the mask of a pinned caller */
+        (void)unpin(affinity); /* it has inherited the mask of a pinned caller */
     }
-    return affinity->cpu < 0 || pin(affinity->cpu);
+    if (affinity->cpu >= 0 && CPU_COUNT(&affinity->allowed) > 1) {
+        starvation_open(&affinity->starvation);
+    }
+    return affinity->cpu < 0 || pin(affinity);
+}
+
+void affinity_end(struct thread_affinity *affinity) {
+    starvation_close(&affinity->starvation);
 }
 
 bool cpu_load_update(struct cpu_load *load, uint64_t now_ns, uint64_t used_ns) {
@@ -160,15 +178,32 @@ bool cpu_load_update(struct cpu_load *load, uint64_t now_ns, uint64_t used_ns) {
     return load->is_busy != was_busy;
 }
 
-void affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns) {
+static void follow_load(struct thread_affinity *affinity, uint64_t now_ns) {
     struct cpu_load *load = &affinity->load;
     if (!affinity->is_shared || !cpu_load_is_due(load, now_ns) ||
-        !cpu_load_update(load, now_ns, clock_thread_cpu_ns())) {
+        !cpu_load_update(load, now_ns, clock_thread_cpu_ns()) || is_overridden(affinity)) {
         return;
     }
     if (load->is_busy) {
-        unpin(affinity);
-    } else {
-        (void)pin(affinity->cpu);
+        (void)unpin(affinity);
+        return;
     }
+    const int cpu = affinity->is_displaced ? sched_getcpu() : affinity->cpu;
+    if (cpu >= 0) {
+        affinity->cpu = cpu;
+        affinity->is_displaced = false;
+        (void)pin(affinity);
+    }
+}
+
+bool affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns) {
+    follow_load(affinity, now_ns);
+    if (!starvation_check(&affinity->starvation, now_ns) || is_overridden(affinity)) {
+        return false;
+    }
+    const bool was_pinned = CPU_COUNT(&affinity->applied) == 1;
+    affinity->is_displaced = true;
+    affinity->is_shared = true; /* its next CPU may be that of another thread of the runtime */
+    affinity->load = (struct cpu_load){.is_busy = true};
+    return was_pinned && unpin(affinity);
 }

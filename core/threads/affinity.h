@@ -5,6 +5,11 @@
  * that join concurrently need every CPU. A thread that has used a quarter of a CPU for 50 ms may
  * therefore run anywhere, until it has used less than a tenth for a second.
  *
+ * Another process may take over a thread's CPU, for example with a real-time poller. A starved
+ * thread is unpinned like a busy one, and is later pinned to the CPU that the kernel has found for
+ * it. All of this applies only to `affinity = auto`, and ends once a thread hook or an operator
+ * changes the thread's mask.
+ *
  * The threads normally use the caller's CPUs. A caller with a single CPU, however, suggests that
  * the application pins its workers, which may poll and never yield. The threads then use the CPUs
  * to which it has pinned nothing. If there are none, they run wherever the main thread may: on a
@@ -13,6 +18,7 @@
 #define CORE_THREADS_AFFINITY_H
 
 #include "base/clock.h"
+#include "core/threads/starvation.h"
 #include <sched.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,7 +39,10 @@ struct thread_affinity {
     int cpu;           /* -1: not pinned */
     bool is_shared;    /* with the runtime's other threads, while their load is low */
     cpu_set_t allowed; /* the CPUs that the thread may use; empty: those that it inherits */
+    cpu_set_t applied; /* its mask after henge last changed that */
+    bool is_displaced; /* it has starved on `cpu`, and must not return there */
     struct cpu_load load;
+    struct starvation_watch starvation;
 };
 
 /* Finds the CPUs for threads that the caller starts, unless the setting names theirs. Returns false
@@ -52,9 +61,12 @@ bool affinity_choose(const char *setting, uint32_t count, int *cpus_out);
 struct thread_affinity affinity_of(const char *setting, int cpu);
 
 /* Pins the calling thread. Returns false if the kernel refuses. */
-bool affinity_begin(const struct thread_affinity *affinity);
-/* Called in each loop iteration. Lets the thread leave a shared CPU while it is busy. */
-void affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns);
+bool affinity_begin(struct thread_affinity *affinity);
+/* Called in each loop iteration. Lets the thread leave a shared CPU while it is busy, and any CPU
+ * on which it starves. Returns true in the latter case. */
+bool affinity_adapt(struct thread_affinity *affinity, uint64_t now_ns);
+/* Called before the thread exits. */
+void affinity_end(struct thread_affinity *affinity);
 
 /* The state machine behind affinity_adapt. Reading the CPU time in every iteration would cost too
  * much. */

@@ -135,13 +135,17 @@ static void *thread_main(void *argument) {
     /* Acquire: pairs with the store in threads_stop. */
     while (is_good && atomic_load_explicit(&thread->group->stop, memory_order_acquire) == 0) {
         const uint64_t now_ns = clock_monotonic_ns();
-        affinity_adapt(&thread->affinity, now_ns);
+        if (affinity_adapt(&thread->affinity, now_ns)) {
+            log_write(group->log, HENGE_LOG_INFO, "%s: leaving CPU %d, where other work starves it",
+                      thread->name, thread->affinity.cpu);
+        }
         roles_step(thread, now_ns);
         if (has_others) { /* a flood keeps io busy, and the detector may wait for its CPU */
             (void)time_slice_check(&slice_checked_ns, now_ns);
         }
         wait_for_work(thread, now_ns);
     }
+    affinity_end(&thread->affinity);
     if (group->hooks->stop != NULL) {
         group->hooks->stop(group->hooks->context, thread->name);
     }

@@ -75,3 +75,6 @@ henge_unit_test(test_calls TIER quick
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK runtime)
 henge_waits(30 test_runtime)
+
+# Its pollers take a whole CPU, and other tests would keep its low-priority thread from finishing.
+henge_unit_test(test_starvation TIER ci SANITIZED long SERIAL SOURCES test_starvation.c LINK runtime)
