@@ -40,7 +40,8 @@
  *   Connections   Connections open on demand and close after 30 s of inactivity, without losing
  *                 messages. Slow polling and backpressure do not close them, unless a cluster key
  *                 is removed while data encrypted with it is unread (henge/keys.h). A connection
- *                 that the network drops silently is closed within about 10 s.
+ *                 that the network drops silently is closed within about 10 s. Before Linux 6.15,
+ *                 that can take several minutes if the connection is under backpressure.
  *   Security      Connections are authenticated and encrypted unless the cluster is `insecure`.
  *
  * With `threads = 0`, a messenger shares the runtime's transport, and henge_runtime_poll performs
