@@ -62,6 +62,7 @@ static const struct system_call calls[] = {
     CALL(newfstatat, BAD_PATH, EOVERFLOW),
     CALL(read, EINTR, EIO), /* these two only on files */
     CALL(write, EINTR, EIO, NO_ROOM, EFBIG),
+    CALL(pread64, EINTR, ENOMEM),
     CALL(fsync, EINTR, EIO, NO_ROOM, EINVAL, EROFS),
     CALL(fchmod, EIO, EPERM, EROFS),
     CALL(getcwd, EACCES, ENOENT, ENOMEM, ERANGE),
@@ -93,6 +94,7 @@ static const struct system_call calls[] = {
     CALL(clock_gettime, 0),
     CALL(exit, 0),
     CALL(fcntl, 0),
+    CALL(getcpu, 0),
     CALL(getpid, 0),
     CALL(gettid, 0),
     CALL(munmap, 0),
