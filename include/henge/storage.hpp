@@ -14,30 +14,20 @@
 
 #include <henge/henge.hpp>
 #include <henge/storage_check.h>
+#include <henge/update.hpp>
 
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace henge {
 
-using version = henge_record_version;
-
-inline bool is_newer(version one, version other) {
-    return henge_record_version_is_newer(one, other);
-}
-
 namespace detail {
-inline std::string_view view(const void *bytes, size_t count) {
-    return {static_cast<const char *>(bytes), count};
-}
-inline const char *bytes(std::string_view text) {
-    return text.data() != nullptr ? text.data() : "";
-}
 
 /* Whether a storage may still be written. Any thread. */
 class write_guard {
@@ -60,64 +50,15 @@ class write_guard {
     std::atomic<bool> stopped = false;
 };
 
-enum class access { read, write, save, sync };
+enum class access { read, write, sync };
 
-/* Whether a storage may keep data outside of memory. It is assumed to, unless its directory is
- * empty and it has got through a `save` and the next sync by itself, without writing to any
- * descriptor. Other writes prove nothing, because they may find no record to change.
- * Only for the thread that calls the storage. */
-class persistence {
-  public:
-    std::string directory;
-
-    void before_call() noexcept {
-        if (is_watching()) {
-            writes_before = writes_of_thread();
-        }
-    }
-    void after_call(access kind, bool has_released_call) noexcept {
-        if (has_released_call ||
-            (is_watching() && (writes_before < 0 || writes_of_thread() != writes_before))) {
-            seen = evidence::may_persist;
-        } else if (seen == evidence::none && kind == access::save) {
-            seen = evidence::silent_save;
-        } else if (seen == evidence::silent_save && kind == access::sync) {
-            seen = evidence::silent_sync;
-        }
-    }
-    bool is_in_memory() const noexcept {
-        try {
-            return seen == evidence::silent_sync && std::filesystem::is_empty(directory);
-        } catch (...) {
-            return false;
-        }
-    }
-
-  private:
-    enum class evidence { none, silent_save, silent_sync, may_persist };
-
-    bool is_watching() const noexcept {
-        return seen < evidence::silent_sync;
-    }
-
-    /* The number of its write system calls so far, or -1 if the kernel does not say. */
-    static long long writes_of_thread() noexcept {
-        constexpr std::string_view label = "syscw:";
-        char text[256] = {};
-        std::FILE *file = std::fopen("/proc/thread-self/io", "re");
-        if (file == nullptr) {
-            return -1;
-        }
-        const size_t at = view(text, std::fread(text, 1, sizeof(text) - 1, file)).find(label);
-        std::fclose(file);
-        return at != std::string_view::npos ? std::strtoll(text + at + label.size(), nullptr, 10)
-                                            : -1;
-    }
-
-    evidence seen = evidence::none;
-    long long writes_before = -1;
+/* The result of a call that the wrapper makes itself. */
+struct probe_result {
+    std::promise<henge_status> status;
+    bool has_data = false;
 };
 
+class volatility_probe;
 class storage_adapter;
 } // namespace detail
 
@@ -136,12 +77,14 @@ class call {
     explicit call(henge_storage_call *raw) noexcept : self(raw) {
     }
     call(call &&other) noexcept
-        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync) {
+        : self(std::exchange(other.self, nullptr)), guard(other.guard), is_sync(other.is_sync),
+          probe(std::move(other.probe)) {
     }
     call &operator=(call other) noexcept {
         std::swap(self, other.self);
         std::swap(guard, other.guard);
         std::swap(is_sync, other.is_sync);
+        std::swap(probe, other.probe);
         return *this;
     }
     ~call() {
@@ -161,6 +104,7 @@ class call {
                                   found.value.size(),
                                   found.is_deleted,
                                   false};
+        note_data();
         return self != nullptr && henge_storage_yield(self, &raw);
     }
     /* See henge_storage_damaged. This completes the call. */
@@ -168,6 +112,7 @@ class call {
         if (self != nullptr && !is_sync) {
             henge_storage_damaged(self, first, last);
         }
+        note_data();
         done(is_sync ? HENGE_SYSTEM : HENGE_OK);
     }
     void done(henge_status status = HENGE_OK) noexcept {
@@ -184,16 +129,25 @@ class call {
 
   private:
     friend class detail::storage_adapter;
+    friend class detail::volatility_probe;
 
+    void note_data() noexcept {
+        if (probe != nullptr) {
+            probe->has_data = true;
+        }
+    }
     void complete(henge_status status) noexcept {
         if (self != nullptr) {
             henge_storage_done(std::exchange(self, nullptr), status);
+        } else if (probe != nullptr) {
+            std::exchange(probe, nullptr)->status.set_value(status);
         }
     }
 
     henge_storage_call *self;
     detail::write_guard *guard = nullptr; /* of a write or a sync */
     bool is_sync = false;
+    std::shared_ptr<detail::probe_result> probe; /* instead of `self` */
 };
 
 /* One shard's storage, which one thread constructs, calls and destroys. An exception fails the
@@ -206,9 +160,9 @@ class call {
  * continue. HENGE_FULL stops nothing, so report it only if the files are still consistent.
  *
  * The wrapper cannot see what an exception has left in a file or its buffer. So if a write fails
- * cleanly, as for a busy database, catch the exception and call call::recovered. A storage that
- * lives in memory has no entry to tear, and a restart would empty it, so it keeps accepting writes
- * after any exception but std::bad_alloc and std::system_error. */
+ * cleanly, as for a busy database, catch the exception and call call::recovered, or override
+ * throws_cleanly. A storage that has proved to be volatile (see engine_of) has no entry to tear,
+ * so it keeps accepting writes after any exception but std::bad_alloc and std::system_error. */
 class storage {
   public:
     virtual ~storage() = default;
@@ -234,6 +188,16 @@ class storage {
     virtual bool allows_expiry() const {
         return false;
     }
+    /* Whether a write that throws always leaves the storage consistent, so that later writes may
+     * continue. It does not cover syncs. To change the default without editing an engine, define
+     * HENGE_STORAGE_THROWS_CLEANLY for the whole application. */
+    virtual bool throws_cleanly() const {
+#ifdef HENGE_STORAGE_THROWS_CLEANLY
+        return true;
+#else
+        return false;
+#endif
+    }
 };
 
 /* How to open a storage, and which optional callbacks it has. */
@@ -242,70 +206,18 @@ struct engine {
     bool has_discard = false, has_scan_group = false, has_crash = false;
 };
 
-/* Opens each storage as Storage(directory, arguments...). The arguments are copied. */
-template <class Storage, class... Arguments> engine engine_of(Arguments... arguments) {
-    return {[=](const std::string &directory) -> std::unique_ptr<storage> {
-                return std::make_unique<Storage>(directory, arguments...);
-            },
-            !std::is_same_v<decltype(&Storage::discard), decltype(&storage::discard)>,
-            !std::is_same_v<decltype(&Storage::scan_group), decltype(&storage::scan_group)>,
-            !std::is_same_v<decltype(&Storage::crash), decltype(&storage::crash)>};
-}
-
-/* The input and the effects of an update function, as in struct henge_update. */
-class update {
-  public:
-    explicit update(henge_update *raw) noexcept : self(raw) {
-    }
-
-    uint32_t command() const {
-        return self->command;
-    }
-    std::string_view key() const {
-        return detail::view(self->key, self->key_bytes);
-    }
-    std::string_view argument() const {
-        return detail::view(self->argument, self->argument_bytes);
-    }
-    std::optional<std::string_view> value() const {
-        return self->value != nullptr ? std::optional(detail::view(self->value, self->value_bytes))
-                                      : std::nullopt;
-    }
-    henge_key_info info() const {
-        return henge_update_info(self);
-    }
-    bool has_passed(uint64_t expires_ms) const {
-        return henge_update_has_passed(self, expires_ms);
-    }
-    version next_version() {
-        return henge_update_next_version(self);
-    }
-
-    void set(std::string_view to) {
-        henge_update_set(self, detail::bytes(to), to.size());
-    }
-    void remove() {
-        henge_update_delete(self);
-    }
-    void expire(uint64_t expires_ms) {
-        henge_update_expire(self, expires_ms);
-    }
-    void reply(std::string_view text) {
-        henge_update_reply(self, detail::bytes(text), text.size());
-    }
-    void postpone() {
-        henge_update_postpone(self);
-    }
-
-  private:
-    henge_update *self;
-};
-
-/* Returns the result's code. If it throws, the operation is not executed, and fails with
- * HENGE_INVALID. */
-using update_function = std::function<uint32_t(update &)>;
-
 namespace detail {
+
+/* The engine::open of engine_of. Any other might not expect a second call for the same shard. */
+struct storage_factory {
+    decltype(engine::open) open;
+    std::function<storage *(void *address, const std::string &directory)> open_at;
+    bool overrides_throws_cleanly;
+
+    std::unique_ptr<storage> operator()(const std::string &directory) const {
+        return open(directory);
+    }
+};
 
 /* Call it while handling an exception. */
 inline henge_status storage_failure() noexcept {
@@ -319,6 +231,102 @@ inline henge_status storage_failure() noexcept {
         return HENGE_SYSTEM;
     }
 }
+
+inline bool has_no_files(const std::string &directory) noexcept {
+    try {
+        return std::filesystem::is_empty(directory);
+    } catch (...) {
+        return false;
+    }
+}
+
+/* Tests whether a storage is volatile. The contract says that a synced state survives, so a storage
+ * that forgets it when it is reopened has nothing durable that a torn write could damage. Only a
+ * new storage without records is tested, so that closing it cannot lose anything. */
+class volatility_probe {
+  public:
+    /* A crash during the test can leave the marker behind, in a storage that is still new. */
+    static henge_storage_state without_marker(const henge_storage_state &state) noexcept {
+        return state.disk_id == marker.disk_id && state.shards == 0 ? blank : state;
+    }
+
+    /* Throws if the storage cannot be reopened. */
+    bool run() {
+        const auto scan = [&](call &result) { opened->scan(result, 0, UINT64_MAX); };
+        if (!has_no_files(directory) || !execute(scan) || !store(marker)) {
+            return false;
+        }
+        if (has_no_files(directory) && reopen().disk_id == 0) {
+            return true;
+        }
+        store(blank);
+        return false;
+    }
+
+    const storage_factory &factory;
+    const std::string &directory;
+    std::unique_ptr<storage> &opened;
+
+  private:
+    static constexpr henge_storage_state blank = {}, marker = {0x70726f6265, 0, 0, 0, 1, {}};
+    static constexpr std::chrono::seconds timeout{5};
+
+    /* The address stays the same, because the constructor may have given it to the application. For
+     * the same reason, the memory is not freed if the constructor throws. */
+    henge_storage_state reopen() {
+        void *address = dynamic_cast<void *>(opened.get());
+        opened.release()->~storage();
+        opened.reset(factory.open_at(address, directory));
+        return opened->state();
+    }
+    bool store(const henge_storage_state &state) {
+        return execute([&](call &result) { opened->save(result, state); }) &&
+               execute([&](call &result) { opened->sync(result); });
+    }
+    /* Returns whether the call succeeded and found no data. */
+    bool execute(const std::function<void(call &)> &body) {
+        const auto outcome = std::make_shared<probe_result>();
+        std::future<henge_status> status = outcome->status.get_future();
+        bool is_ok = false;
+        try {
+            call result(nullptr);
+            result.probe = outcome;
+            body(result);
+            result.done();
+            is_ok =
+                status.wait_for(timeout) == std::future_status::ready && status.get() == HENGE_OK;
+        } catch (...) {
+            storage_failure();
+        }
+        if (!is_ok) {
+            reopen(); /* ends a call in flight, and recovers from a torn write */
+        }
+        return is_ok && !outcome->has_data;
+    }
+};
+
+} // namespace detail
+
+/* Opens each storage as Storage(directory, arguments...). The arguments are copied.
+ *
+ * A new storage that has no records and leaves its directory empty is destroyed and constructed
+ * again before its first use. If it has forgotten a synced state, it is known to be volatile. A
+ * public override of throws_cleanly skips this test. */
+template <class Storage, class... Arguments> engine engine_of(Arguments... arguments) {
+    const detail::storage_factory factory = {
+        [=](const std::string &directory) -> std::unique_ptr<storage> {
+            return std::make_unique<Storage>(directory, arguments...);
+        },
+        [=](void *address, const std::string &directory) -> storage * {
+            return ::new (address) Storage(directory, arguments...);
+        },
+        !std::is_same_v<decltype(&Storage::throws_cleanly), decltype(&storage::throws_cleanly)>};
+    return {factory, !std::is_same_v<decltype(&Storage::discard), decltype(&storage::discard)>,
+            !std::is_same_v<decltype(&Storage::scan_group), decltype(&storage::scan_group)>,
+            !std::is_same_v<decltype(&Storage::crash), decltype(&storage::crash)>};
+}
+
+namespace detail {
 
 /* Whether the exception that is being handled can have interrupted a change to memory, or comes
  * from the operating system. */
@@ -339,9 +347,16 @@ class storage_adapter {
     static henge_status open(const engine &of, const char *directory, henge_storage *out) noexcept {
         try {
             auto self = std::make_unique<storage_adapter>();
-            self->medium.directory = directory;
+            self->directory = directory;
             self->opened = of.open(directory);
-            out->state = self->opened->state();
+            const henge_storage_state state = self->opened->state();
+            const auto *factory = of.open.target<storage_factory>();
+            self->throws_cleanly = self->opened->throws_cleanly();
+            if (state.disk_id == 0 && !self->throws_cleanly && factory != nullptr &&
+                !factory->overrides_throws_cleanly) {
+                self->is_volatile = volatility_probe{*factory, self->directory, self->opened}.run();
+            }
+            out->state = volatility_probe::without_marker(state);
             out->allows_expiry = self->opened->allows_expiry();
             out->context = self.release();
         } catch (...) {
@@ -352,7 +367,7 @@ class storage_adapter {
         out->scan = forward<&storage::scan, access::read>;
         out->merge = write<&storage::merge>;
         out->remove = write<&storage::remove>;
-        out->save = pass<henge_storage_state, &storage::save, access::save>;
+        out->save = pass<henge_storage_state, &storage::save, access::write>;
         out->sync = sync;
         out->discard = of.has_discard ? forward<&storage::discard, access::write> : nullptr;
         out->scan_group = of.has_scan_group
@@ -370,6 +385,10 @@ class storage_adapter {
     }
 
   private:
+    /* Call it while handling a write's exception. */
+    bool survives_exception() const noexcept {
+        return throws_cleanly || (is_volatile && !is_interruption() && has_no_files(directory));
+    }
     template <class Body>
     static void run(void *context, henge_storage_call *raw, access kind,
                     const Body &body) noexcept {
@@ -382,15 +401,12 @@ class storage_adapter {
         result.guard = kind != access::read ? &self.guard : nullptr;
         result.is_sync = kind == access::sync;
         try {
-            self.medium.before_call();
             body(self, result);
-            self.medium.after_call(kind, result.self == nullptr);
             result.done();
         } catch (...) {
             const henge_status status = storage_failure();
-            const bool is_harmless =
-                kind == access::read || status == HENGE_FULL ||
-                (kind != access::sync && !is_interruption() && self.medium.is_in_memory());
+            const bool is_harmless = kind == access::read || status == HENGE_FULL ||
+                                     (kind == access::write && self.survives_exception());
             if (!is_harmless) {
                 self.guard.stop("a write or a sync has thrown an exception");
             }
@@ -441,19 +457,10 @@ class storage_adapter {
 
     std::vector<record> batch; /* of the one write that is in flight */
     write_guard guard;         /* outlives the calls that the storage's destructor ends */
-    persistence medium;
+    std::string directory;
+    bool throws_cleanly = false, is_volatile = false;
     std::unique_ptr<storage> opened;
 };
-
-inline uint32_t run_update(const update_function &function, henge_update *raw) noexcept {
-    try {
-        update input(raw);
-        return function(input);
-    } catch (...) {
-        henge_update_reject(raw);
-        return 0;
-    }
-}
 
 } // namespace detail
 

@@ -1,5 +1,5 @@
-/* server.cpp DIRECTORY - henge/server.hpp, with three members in one process and the storage of
- * examples/replica.cpp. */
+/* server.cpp DIRECTORY [--declared] - henge/server.hpp, with three members in one process and the
+ * storage of examples/replica.cpp. */
 #define main example_main
 #include "examples/replica.cpp" /* NOLINT(bugprone-suspicious-include) */
 #undef main
@@ -126,17 +126,62 @@ static bool stops(const char *directory, call_kind kind, decltype(behavior) fail
     return later == HENGE_SYSTEM;
 }
 
-/* Runs a save and a sync that behave as `usual` does, and then a merge that throws. Returns whether
- * the next merge succeeds. */
-template <class Exception>
-static bool survives(const std::string &directory, decltype(behavior) usual, Exception exception) {
+/* --- Which storages continue after an exception --- */
+
+/* What a storage keeps outside its directory, as on a mapped device, and how it behaves. */
+struct device {
+    bool is_durable = false, has_records = false;
+    std::function<void(henge::call &)> sync = [](henge::call &) {};
+    henge_storage_state state = {};
+    std::vector<const henge::storage *> instances = {};
+};
+
+struct device_storage : henge::storage {
+    device_storage(const std::string &, device *given) : medium(*given) {
+        medium.instances.push_back(this);
+        if (!medium.is_durable) {
+            medium.state = {};
+        }
+    }
+    henge_storage_state state() override {
+        return medium.state;
+    }
+    void get(henge::call &, uint64_t, std::string_view) override {
+    }
+    void scan(henge::call &call, uint64_t, uint64_t) override {
+        if (medium.has_records) {
+            call.yield({});
+        }
+    }
+    void merge(henge::call &call, const std::vector<henge::record> &) override {
+        behavior(call);
+    }
+    void remove(henge::call &, const std::vector<henge::record> &) override {
+    }
+    void save(henge::call &, const henge_storage_state &state) override {
+        medium.state = state;
+    }
+    void sync(henge::call &call) override {
+        medium.sync(call);
+    }
+    device &medium;
+};
+
+template <bool IsClean> struct declared_storage : device_storage {
+    using device_storage::device_storage;
+    bool throws_cleanly() const override {
+        return IsClean;
+    }
+};
+
+/* Opens a new storage, in which a merge throws. Returns whether the next merge succeeds. */
+template <class Exception = std::runtime_error>
+static bool survives(const henge::engine &engine, const std::string &directory,
+                     Exception exception = Exception("the database is busy")) {
     using adapter = henge::detail::storage_adapter;
     henge_storage storage = {};
-    REQUIRE(adapter::open(henge::engine_of<scripted_storage>(), directory.c_str(), &storage) ==
-            HENGE_OK);
-    std::filesystem::remove(directory + "/log"); /* that of its base class */
-    behavior = std::move(usual);
-    REQUIRE(execute(storage, SAVE) == HENGE_OK && execute(storage, SYNC) == HENGE_OK);
+    REQUIRE(adapter::open(engine, directory.c_str(), &storage) == HENGE_OK);
+    REQUIRE(storage.state.disk_id == 0 && storage.state.epoch == 0);
     behavior = [&](henge::call &) { throw exception; };
     REQUIRE(execute(storage, MERGE) != HENGE_OK);
     behavior = [](henge::call &) {};
@@ -145,22 +190,55 @@ static bool survives(const std::string &directory, decltype(behavior) usual, Exc
     return later == HENGE_OK;
 }
 
-/* Any storage with files may have half of an entry in a buffer when it throws. */
-static void check_only_memory_survives_exceptions(const char *parent) {
-    const std::string directory = std::string(parent) + "/empty";
-    const std::runtime_error busy("the database is busy");
-    const auto in_memory = [](henge::call &) {};
-    const auto elsewhere = [](henge::call &) { std::ofstream("/dev/null") << "entry"; };
-    const auto on_another_thread = [](henge::call &call) { henge::call(std::move(call)).done(); };
-    const auto mapped = [&](henge::call &) { const std::ofstream created(directory + "/log"); };
-    std::filesystem::create_directory(directory);
-    REQUIRE(survives(directory, in_memory, busy) == (access("/proc/thread-self/io", R_OK) == 0));
-    REQUIRE(!survives(directory, in_memory, std::bad_alloc()));
-    REQUIRE(!survives(directory, in_memory, std::system_error(EIO, std::generic_category())));
-    REQUIRE(!survives(directory, elsewhere, busy));
-    REQUIRE(!survives(directory, on_another_thread, busy));
-    REQUIRE(!survives(directory, mapped, busy));
-    std::filesystem::remove_all(directory);
+static void check_only_memory_survives_exceptions(const std::string &directory) {
+    device medium;
+    const henge::engine engine = henge::engine_of<device_storage>(&medium);
+    REQUIRE(survives(engine, directory));
+    REQUIRE(medium.instances.size() == 2 && medium.instances[0] == medium.instances[1]);
+    REQUIRE(!survives(engine, directory, std::bad_alloc()));
+    REQUIRE(!survives(engine, directory, std::system_error(EIO, std::generic_category())));
+
+    medium.is_durable = true;
+    REQUIRE(!survives(engine, directory) && medium.state.disk_id == 0);
+
+    std::future<void> completion;
+    medium.sync = [&](henge::call &call) {
+        completion = std::async(std::launch::async, &henge::call::done, std::move(call), HENGE_OK);
+    };
+    REQUIRE(!survives(engine, directory) && medium.state.disk_id == 0);
+
+    /* A failed test proves nothing, and the marker that it leaves behind is no identity. */
+    medium.sync = [](henge::call &) { throw std::runtime_error("EIO"); };
+    REQUIRE(!survives(engine, directory) && medium.state.disk_id != 0);
+    REQUIRE(!survives(engine, directory));
+    medium.is_durable = false;
+    REQUIRE(!survives(engine, directory));
+}
+
+static void check_storages_that_are_not_reopened(const std::string &directory) {
+    device medium;
+    const henge::engine engine = henge::engine_of<device_storage>(&medium);
+    const auto was_opened_once = [&] { return std::exchange(medium, {}).instances.size() == 1; };
+    const henge::engine custom = {[&](const std::string &path) { return engine.open(path); }};
+    REQUIRE(!survives(custom, directory) && was_opened_once());
+    REQUIRE(!survives(henge::engine_of<declared_storage<false>>(&medium), directory) &&
+            was_opened_once());
+    medium.is_durable = true;
+    REQUIRE(survives(henge::engine_of<declared_storage<true>>(&medium), directory) &&
+            was_opened_once());
+    medium.has_records = true;
+    REQUIRE(!survives(engine, directory) && was_opened_once());
+    medium.sync = [&](henge::call &) { const std::ofstream created(directory + "/log"); };
+    REQUIRE(!survives(engine, directory) && was_opened_once());
+    REQUIRE(!survives(engine, directory) && was_opened_once()); /* now the file exists */
+}
+
+/* For a build with HENGE_STORAGE_THROWS_CLEANLY. */
+static void check_declaration_by_macro(const char *directory) {
+    for (const call_kind kind : {MERGE, REMOVE, SAVE, DISCARD, SYNC}) {
+        REQUIRE(stops(directory, kind, [](henge::call &) { throw std::runtime_error("busy"); }) ==
+                (kind == SYNC));
+    }
 }
 
 static void check_batch_without_memory(const char *directory) {
@@ -270,6 +348,10 @@ static void run_cluster(const std::string &root, counting_allocator &memory) {
 }
 
 int main(int argc, char **argv) try {
+    if (argc == 3 && strcmp(argv[2], "--declared") == 0) {
+        check_declaration_by_macro(argv[1]);
+        return 0;
+    }
     REQUIRE(argc == 2);
     try {
         henge::config().set("bnid", "x");
@@ -284,7 +366,10 @@ int main(int argc, char **argv) try {
     REQUIRE(henge::check_storage(henge::engine_of<asynchronous_storage>(), small) == 0);
     check_failures(argv[1]);
     check_batch_without_memory(argv[1]);
-    check_only_memory_survives_exceptions(argv[1]);
+    const std::string empty = std::string(argv[1]) + "/empty";
+    std::filesystem::create_directory(empty);
+    check_only_memory_survives_exceptions(empty);
+    check_storages_that_are_not_reopened(empty);
     char option[] = "--check";
     char *arguments[] = {argv[0], option};
     REQUIRE(example_main(2, arguments) == 0);

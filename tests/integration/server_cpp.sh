@@ -7,7 +7,12 @@ command -v g++ >/dev/null || { echo "skipped: needs the program g++" >&2; exit 7
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export LD_LIBRARY_PATH=$library:$HENGE_BIN
-g++ -std=c++17 -Wall -Wextra -Wpedantic -Wconversion -Werror -pthread -I"$root/include" -I"$root" \
-    "$root/tests/integration/server.cpp" -L"$library" -L"$HENGE_BIN" -lhenge-admin -lhenge -o "$work/server"
+compile() {
+    g++ -std=c++17 -Wall -Wextra -Wpedantic -Wconversion -Werror -pthread -I"$root/include" -I"$root" "$@" \
+        "$root/tests/integration/server.cpp" -L"$library" -L"$HENGE_BIN" -lhenge-admin -lhenge
+}
+compile -o "$work/server"
+compile -o "$work/declared" -DHENGE_STORAGE_THROWS_CLEANLY
 [ ! -w /dev/shm ] || export TMPDIR=/dev/shm # the checks make thousands of syncs
 "$work/server" "$work"
+"$work/declared" "$work" --declared
