@@ -81,7 +81,7 @@ add_executable(bench_cluster
     cluster/results/chart.c cluster/results/child.c cluster/results/compare.c cluster/results/csv.c
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c
-    cluster/results/sweep.c cluster/results/table.c
+    cluster/results/input.c cluster/results/json_file.c cluster/results/sweep.c cluster/results/table.c
     cluster/results/timeline.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons runtime Threads::Threads)
@@ -102,7 +102,7 @@ target_link_options(bench_slowed_clock INTERFACE LINKER:--wrap=clock_gettime)
 target_sources(bench_cluster PRIVATE cluster/bootstrap.c cluster/clock_mode.c)
 target_link_libraries(bench_cluster PRIVATE bench_slowed_clock)
 # MPICH is loaded at run time, and only under mpirun, so the build needs just its header.
-target_sources(bench_cluster PRIVATE cluster/bind.c
+target_sources(bench_cluster PRIVATE cluster/bind.c cluster/ranks/launcher.c
     cluster/ranks/clocks.c cluster/ranks/identity.c cluster/ranks/parcel.c cluster/ranks/ranks.c
     cluster/ranks/remote_nodes.c cluster/ranks/remote_sites.c cluster/ranks/rpc.c
     cluster/ranks/worker.c cluster/ranks/worker_nodes.c cluster/ranks/world.c)

@@ -195,7 +195,7 @@ void phase_skip(const char *name, const char *reason);
 bool bind_resolve(void);
 
 /* ranks/. Without a launcher, there is one rank and MPI is not loaded. */
-bool ranks_open(void); /* false, with the reason on stderr */
+bool ranks_open(char **arguments); /* false, with the reason on stderr */
 /* All that a rank other than 0 does. `parse` is like options_parse. Returns the exit code. */
 int ranks_serve(int (*parse)(int count, char **arguments), int count, char **arguments);
 const struct sites *ranks_sites(void);

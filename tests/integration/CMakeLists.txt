@@ -154,7 +154,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
-henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py ARGUMENTS Quick)
+henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py
+    ARGUMENTS Quick Files Slurm)
 henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py ARGUMENTS Slow)
 if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
     henge_integration_test(bench_ranks TIER ci SCRIPT bench_ranks.py)

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""bench_results.py [CLASS]: the sweeps, comparisons and result files of `henge bench cluster`.
+"""bench_results.py [CLASS...]: the sweeps, comparisons and result files of `henge bench cluster`.
 
-The class Quick runs in CI. Slow holds the cases that wait for whole phases.
+The class Slow holds the cases that wait for whole phases. The others run in CI.
 """
 import contextlib
 import csv
 import json
 import os
 import re
+import resource
 import signal
 import socket
 import subprocess
@@ -39,15 +40,23 @@ def save_runs(path: str, values: list[float], unit: str = "s", **fields: Any) ->
     Path(path).write_text(json.dumps({"bench": "cluster", "runs": runs}))
 
 
+def old_run(value: float, loss: float = 0) -> dict[str, Any]:
+    """As version 0.4.0 wrote it."""
+    return {"bench": "cluster", "machine": "caf\u00e9", "rows": [
+        {"name": "setting: packets lost", "n": 5, "value": loss, "unit": "%"},
+        {"name": DETECTION, "n": 5, "value": value, "unit": "s"}]}
+
+
 class Case(unittest.TestCase):
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory(prefix="henge-results.")
         self.addCleanup(directory.cleanup)
         os.chdir(directory.name)
 
-    def bench(self, arguments: str, code: int = 0) -> str:
+    def bench(self, arguments: str, code: int = 0, **options: Any) -> str:
         result = subprocess.run([HENGE, "bench", "cluster", *arguments.split()], text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
+                                **options)
         self.assertEqual(result.returncode, code, result.stdout)
         return result.stdout
 
@@ -260,6 +269,120 @@ class Quick(Case):
         self.bench("--read a.json --html a.html --csv a.csv")
         self.assertNotIn("<i>", Path("a.html").read_text())
         self.assertEqual(load_csv("a.csv")[0]["machine"], machine)
+
+
+class Files(Case):
+    def test_variables_named_like_columns_keep_their_values(self) -> None:
+        for name in ("zone", "high", "run", "nodes", "seed", "clock", "scenario", "machine"):
+            with self.subTest(name):
+                Path("my.sim").write_text(f"duration 2\nvar {name} 0\nvar loss 3\nat 1 crash 1\n")
+                for value in ("71", "72"):
+                    self.bench(f"--scenario my.sim --simulate --var {name}={value} "
+                               f"--output {value}.json")
+                self.assertIn(f"{name}=72", self.bench("--read 71.json 72.json --csv r.csv"))
+                lines = load_csv("r.csv")
+                self.assertEqual([lines[i][f"var.{name}"] for i in (0, -1)], ["71", "72"])
+                self.assertNotEqual(lines[0][name], "71")
+                self.assertEqual(lines[0]["loss"], "3")  # an option only for real nodes
+
+    def test_a_heading_has_one_meaning_in_all_runs(self) -> None:
+        save_runs("real.json", [1], options={"loss": "0"})
+        save_runs("simulated.json", [1], parameters={"loss": "5%"},
+                  scenario={"variables": {"loss": "5%"}})
+        self.bench("--read real.json simulated.json --csv r.csv")
+        self.assertEqual([(line["loss"], line["var.loss"]) for line in load_csv("r.csv")],
+                         [("0", ""), ("", "5%")])
+
+    def test_text_cannot_start_a_formula(self) -> None:
+        formulas = ["=1+1", "+hints", "-O2", "@home", "\t=A1", "-1+2", "-inf", '=F("a",1)']
+        harmless = ["-250", "+1.5e3", "-5%", "a=b", "a;b"]
+        save_runs("a.json", [-1], parameters={text: text for text in formulas + harmless})
+        self.bench("--read a.json --csv a.csv")
+        line = load_csv("a.csv")[0]
+        self.assertEqual(line["value"], "-1")
+        for cell in ["'" + text for text in formulas] + harmless:
+            self.assertEqual(line[cell], cell)
+
+    def test_long_labels_stay_distinct_and_well_formed(self) -> None:
+        for start in ("\u00e9" * 700, "x" + "\u00e9" * 700):
+            for nodes, name in enumerate("ab"):
+                save_runs(name, [nodes], parameters={"note": start + name, "nodes": str(nodes)})
+            self.assertNotIn("n=2", self.bench("--read a b --svg r.svg"))
+            self.assertEqual(len(ElementTree.parse("r.svg").findall("{*}circle")), 2)
+
+    def test_old_runs_with_different_settings_are_not_averaged(self) -> None:
+        for name, run in (("a", old_run(1)), ("b", old_run(9, loss=0.5)), ("c", old_run(3))):
+            Path(name).write_text(json.dumps(run))
+        printed = self.bench("--read a b c --output all")
+        self.assertIn("packets lost=0.5  9 s (9..9, n=1)", printed)
+        self.assertIn("2 s (1..3, n=2)", printed)
+        self.assertIn("same command line", printed)
+        self.assertIn("2 s (1..3, n=2)", self.bench("--read all"))
+        self.assertIn("packets lost: '0' and '0.5'", self.bench("--compare a b"))
+
+    def test_files_that_were_saved_again_read_the_same(self) -> None:
+        runs = [old_run(1), {**old_run(2), "cpus_allowed": 8}]
+        text = json.dumps({"bench": "cluster", "runs": runs}, indent=1, ensure_ascii=False)
+        Path("original").write_bytes(text.encode())
+        expected = self.bench("--read original")
+        for contents in (text.replace("\n", "\r\n").encode("utf-8-sig"), text.encode("utf-16"),
+                         ("\ufeff" + text).encode("utf-16-be"),
+                         json.dumps(json.loads(text, parse_int=float), sort_keys=True).encode(),
+                         json.dumps(runs).encode(), "\n".join(map(json.dumps, runs)).encode()):
+            with self.subTest(contents[:20]):
+                Path("copy").write_bytes(contents)
+                self.assertEqual(self.bench("--read copy"), expected)
+                self.assertNotIn("n=2", self.bench("--read original copy"))
+
+    def test_a_damaged_file_is_rejected_with_the_place(self) -> None:
+        text = json.dumps(old_run(7))
+        for contents, message in (
+                ("", "is empty"),
+                (text + "\n{\n,}", "line 3"),
+                (text.replace("\\u00e9", "\u00e9"), "save the file as UTF-8"),
+                (text.replace("7", '"7"'), "run 1, rows[1], value must be a number"),
+                (text.replace("5", '"5"'), "n must be the number of nodes"),
+                (json.dumps({**old_run(7), "failed": "True"}), "failed must be a boolean"),
+                (json.dumps({**old_run(7), "rows": ["@{n=5}"]}), "rows[0] must be an object")):
+            Path("bad").write_bytes(contents.encode("latin-1"))
+            self.assertIn(message, self.bench("--read bad", 1))
+
+    def test_oversized_files_are_refused_without_reading_them(self) -> None:
+        with open("image", "wb") as image:
+            image.truncate(1 << 40)
+        self.assertIn("too large", self.bench("--simulate --scenario image", 2, timeout=60))
+        self.assertIn("too large", self.bench("--read image", 1, timeout=60))
+        self.assertIn("not a text file", self.bench("--read /dev/zero", 1, timeout=60))
+
+    def test_running_out_of_memory_is_reported(self) -> None:
+        def limit() -> None:
+            resource.setrlimit(resource.RLIMIT_AS, (200 << 20, 200 << 20))
+        if subprocess.run([HENGE, "--version"], preexec_fn=limit, capture_output=True).returncode:
+            self.skipTest("a sanitizer needs more address space")
+        save_runs("big", [1], timeline=[{}] * 1000000)
+        self.assertIn("big is too large", self.bench("--read big --csv r.csv", 1, preexec_fn=limit))
+        self.assertEqual(os.listdir(), ["big"])
+
+
+class Slurm(Case):
+    STEP = {**os.environ, "SLURM_STEP_NUM_TASKS": "4"}
+
+    def test_a_step_without_mpi_runs_alone(self) -> None:
+        printed = self.bench(f"{SIMULATED} --nodes 6 --repeat 2", env=self.STEP)
+        self.assertIn("n=2", printed)
+        self.assertEqual(printed.count("running independently"), 1)
+
+    def test_a_shell_does_not_look_for_other_tasks(self) -> None:
+        terminal = os.openpty()
+        for end in terminal:
+            self.addCleanup(os.close, end)
+        shell = {**self.STEP, "PMI_SIZE": "4", "SLURM_PTY_PORT": "0"}
+        self.assertNotIn("MPICH", self.bench("--nodes 4 --dry-run", env=shell, stdin=terminal[1]))
+
+    def test_an_unusable_mpirun_is_an_error_except_for_help(self) -> None:
+        launched = {**self.STEP, "PMI_SIZE": "300", "MPI_LOCALNRANKS": "1"}
+        self.assertIn("one of 300 ranks", self.bench("--dry-run", 2, env=launched))
+        self.assertIn("usage:", self.bench("--help", env=launched))
 
 
 class Slow(Case):

@@ -162,7 +162,7 @@ static int run_command(int count, char **arguments) {
 }
 
 int main(int count, char **arguments) {
-    if (!ranks_open()) {
+    if (!ranks_open(arguments)) {
         return 2;
     }
     if (cluster.rank > 0) {

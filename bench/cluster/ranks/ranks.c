@@ -2,6 +2,7 @@
  * that they use. See cluster.h and protocol.h. */
 #include "base/clock.h"
 #include "bench/cluster/ranks/clocks.h"
+#include "bench/cluster/ranks/launcher.h"
 #include "bench/cluster/ranks/protocol.h"
 #include "bench/cluster/ranks/rpc.h"
 #include "bench/cluster/ranks/world.h"
@@ -14,20 +15,6 @@
 static struct rank_identity identities[RANKS_MAX];
 static pthread_t rpc_thread;
 static uint64_t opened_ns, opened_rpc_cpu_ns;
-
-/* The number of processes that the launcher has started, or 0 without a launcher. */
-static unsigned long launched_count(void) {
-    static const char *const variables[] = {"PMI_SIZE", "OMPI_COMM_WORLD_SIZE",
-                                            "SLURM_STEP_NUM_TASKS"};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
-        /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet */
-        const char *text = getenv(variables[i]);
-        if (text != NULL) {
-            return strtoul(text, NULL, 10);
-        }
-    }
-    return 0;
-}
 
 /* How many of the ranks below `end` run on the same machine as `rank`. */
 static uint32_t count_on_machine(uint32_t rank, uint32_t end) {
@@ -188,9 +175,20 @@ static void take_control(void) {
     cluster.kind = &kind;
 }
 
-bool ranks_open(void) {
-    const unsigned long launched = launched_count();
-    if (launched <= 1) {
+/* The options cannot be parsed yet, because they depend on the number of ranks. */
+static bool asks_for_help(char **arguments) {
+    for (char **word = arguments + 1; *word != NULL; word++) {
+        const size_t length = strlen(*word);
+        if (strcmp(*word, "-h") == 0 || (length > 2 && strncmp(*word, "--help", length) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool ranks_open(char **arguments) {
+    const unsigned long launched = launcher_count();
+    if (launched <= 1 || asks_for_help(arguments)) {
         return true;
     }
     const char *reason = launched > RANKS_MAX ? "at most 256 are supported; start one for each host"
@@ -198,6 +196,12 @@ bool ranks_open(void) {
     if (reason == NULL && cluster.ranks != launched) {
         world_close();
         reason = "MPICH cannot reach the others through this launcher; use MPICH's own mpirun";
+    }
+    if (reason != NULL && launcher_is_slurm()) {
+        fprintf(stderr,
+                "henge bench cluster: running independently of the other tasks of this Slurm "
+                "step; for a joint run, use MPICH's mpirun\n");
+        launcher_restart_alone(arguments);
     }
     if (reason != NULL) {
         fprintf(stderr, "henge bench cluster: started as one of %lu ranks, but %s\n", launched,

@@ -1,5 +1,6 @@
 /* bench/cluster/results/chart.c - see chart.h. */
 #include "bench/cluster/results/chart.h"
+#include "base/plain_text.h"
 #include <math.h>
 #include <string.h>
 
@@ -7,12 +8,17 @@ enum { COLORS = 7, TICKS_MAX = 20, X_TICK_PIXELS = 60, Y_TICK_PIXELS = 28 };
 
 static const char axis_color[] = "#8c959f", grid_color[] = "#e4e8ec";
 
+/* XML allows neither control characters nor the broken UTF-8 of a truncated text. */
 void markup_escape(FILE *out, const char *text) {
-    for (; *text != '\0'; text++) {
-        if (strchr("<>&\"'", *text) != NULL) {
-            fprintf(out, "&#%d;", *text);
-        } else {
-            fputc((unsigned char)*text < ' ' ? ' ' : *text, out);
+    char clean[256];
+    for (; *text != '\0'; text += strlen(clean)) {
+        plain_text_copy_line(clean, sizeof(clean), text);
+        for (const char *at = clean; *at != '\0'; at++) {
+            if (strchr("<>&\"'", *at) != NULL) {
+                fprintf(out, "&#%d;", *at);
+            } else {
+                fputc(*at, out);
+            }
         }
     }
 }

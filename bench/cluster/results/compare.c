@@ -1,24 +1,13 @@
 /* bench/cluster/results/compare.c - merges or compares saved results. See commands.h. */
 #include "bench/cluster/results/commands.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/input.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include <string.h>
 
-static json_t *merged_create(void) {
-    return json_pack("{sssis[]}", "bench", "cluster", "planned", 0, "runs");
-}
-
-static void merge(json_t *merged, const struct results *results) {
-    const int64_t runs = (int64_t)json_array_size(results->runs);
-    json_put_u64(merged, "planned",
-                 (uint64_t)json_number(merged, "planned", 0) +
-                     (uint64_t)json_number(results->document, "planned", runs));
-    json_array_extend(json_object_get(merged, "runs"), results->runs);
-}
-
 static bool file_open(const char *path, struct results *results_out) {
-    json_t *document = results_load(path);
+    json_t *document = input_load(path);
     if (document == NULL) {
         return false;
     }
@@ -31,11 +20,11 @@ int command_read(void) {
     json_t *merged = merged_create();
     bool is_good = true;
     for (int i = 0; is_good && i < results_request.files_count; i++) {
-        struct results results;
-        is_good = file_open(results_request.files[i], &results);
+        json_t *document = input_load(results_request.files[i]);
+        is_good = document != NULL;
         if (is_good) {
-            merge(merged, &results);
-            results_close(&results);
+            merged_add(merged, document);
+            json_decref(document);
         }
     }
     is_good = is_good && output_summarize(merged);
@@ -63,17 +52,18 @@ static bool pair_find(const struct results sides[2], const json_t *pair_out[2]) 
 static void differences_note(json_t *notes, const json_t *const pair[2]) {
     json_t *names = json_pack("{snsnsnsn}", "clock", "commit", "machine", "kernel"), *unused;
     const char *name;
-    if (json_object_get(pair[0], "settings") != NULL &&
-        json_object_get(pair[1], "settings") != NULL) {
-        json_t *runs = json_pack("[OO]", pair[0], pair[1]);
+    json_t *runs = json_pack("[OO]", pair[0], pair[1]);
+    if (run_has_settings(pair[0]) && run_has_settings(pair[1])) {
         json_object_update_new(names, runs_keys(runs, "parameters"));
         json_object_update_new(names, runs_conditions(runs));
-        json_decref(runs);
     } else {
         json_put_bool(names, "nodes", true);
-        json_array_append_new(notes, json_string("Options and settings were not compared, because "
-                                                 "earlier releases did not record them."));
+        json_object_update_new(names, runs_setting_rows(runs));
+        json_array_append_new(notes,
+                              json_string("Most options and settings were not compared, because "
+                                          "earlier releases did not record them."));
     }
+    json_decref(runs);
     json_object_del(names, "file");
     json_object_del(names, "seed"); /* varies between repetitions */
     json_object_foreach(names, name, unused) {
@@ -94,7 +84,7 @@ static bool comparison_write(const struct results sides[2], const json_t *const 
         json_array_foreach(sides[side].runs, i, run) {
             json_put_text(json_object_get(run, "parameters"), "file", results_request.files[side]);
         }
-        merge(merged, &sides[side]);
+        merged_add(merged, sides[side].document);
     }
     json_put_bool(axes, "file", true);
     if (strcmp(run_parameter(pair[0], "clock"), run_parameter(pair[1], "clock")) != 0) {

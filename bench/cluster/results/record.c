@@ -1,41 +1,27 @@
 /* bench/cluster/results/record.c - see record.h. */
 #include "bench/cluster/results/record.h"
 #include "base/clock.h"
-#include "base/hash.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/saturation.h"
+#include "bench/cluster/scenario/plan.h"
 #include <sched.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { VALUE_DIGITS = 4, TIME_DIGITS = 7, SETTING_BYTES = 4096, KIB = 1024 };
 
 static json_t *scenario_hash;
 
-/* Returns NULL unless it is a regular file, because a pipe can be read only once. */
-static json_t *file_hash(const char *path) {
-    struct stat status;
-    char block[4 * KIB];
-    uint64_t hash = 0;
-    FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
-    if (file == NULL) {
-        return NULL;
-    }
-    while (!feof(file) && !ferror(file)) {
-        hash = hash64_seeded(block, fread(block, 1, sizeof(block), file), hash);
-    }
-    fclose(file);
-    return json_sprintf("%016llx", (unsigned long long)hash);
-}
-
 void record_begin(void) {
     const char *path = request_argument("scenario");
+    uint64_t hash;
     cluster.started_ms = clock_wall_ms();
-    scenario_hash = path != NULL ? file_hash(path) : NULL;
+    if (path != NULL && plan_file_hash(path, &hash)) {
+        scenario_hash = json_sprintf("%016llx", (unsigned long long)hash);
+    }
 }
 
 static json_t *settings_json(const struct henge_config *config) {

@@ -80,7 +80,7 @@ static bool is_secret(const char *key) {
 }
 
 json_t *request_parameters(void) {
-    json_t *parameters = json_object(), *argument;
+    json_t *parameters = json_object(), *options = json_object(), *argument;
     size_t i;
     json_array_foreach(results_request.arguments, i, argument) {
         const char *setting = value_of(argument, "set");
@@ -93,7 +93,12 @@ json_t *request_parameters(void) {
         snprintf(name, sizeof(name), "%.*s", (int)length, pair);
         const char *value = pair[length] == '=' ? pair + length + 1 : "yes";
         json_put_text(parameters, name, setting != NULL && is_secret(name) ? "set" : value);
+        if (value_of(argument, "var") == NULL) {
+            json_object_set(options, name, json_object_get(parameters, name));
+        }
     }
+    /* An option or a setting wins over a variable of its name, which the scenario also records. */
+    json_object_update_new(parameters, options);
     return parameters;
 }
 

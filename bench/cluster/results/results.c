@@ -1,5 +1,7 @@
 /* bench/cluster/results/results.c - see results.h. */
 #include "bench/cluster/results/results.h"
+#include "base/hash.h"
+#include "base/plain_text.h"
 #include "bench/cluster/results/request.h"
 #include "bench/common/report.h"
 #include <math.h>
@@ -35,10 +37,14 @@ enum { HEADLINES = sizeof(headlines) / sizeof(headlines[0]) };
 /* Runs. */
 
 /* The text is interned, so that it lives as long as the strings of any run. */
-static const char *integer_text(json_int_t value) {
+static const char *exact_text(const json_t *number) {
     static json_t *texts;
     char text[NUMBER_BYTES];
-    snprintf(text, sizeof(text), "%lld", value);
+    if (json_is_integer(number)) {
+        snprintf(text, sizeof(text), "%lld", json_integer_value(number));
+    } else {
+        snprintf(text, sizeof(text), "%.15g", json_real_value(number));
+    }
     texts = texts != NULL ? texts : json_object();
     if (json_object_get(texts, text) == NULL) {
         json_put_text(texts, text, text);
@@ -46,40 +52,72 @@ static const char *integer_text(json_int_t value) {
     return json_text(texts, text, "");
 }
 
+/* Returns NULL unless the value is a string, a number or a boolean. */
+static const char *scalar_text(const json_t *value) {
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "yes" : "no";
+    }
+    return json_is_number(value) ? exact_text(value) : json_string_value(value);
+}
+
+static bool is_setting_row(const char *name) {
+    return strncmp(name, "setting: ", strlen("setting: ")) == 0;
+}
+
+bool run_has_settings(const json_t *run) {
+    return json_object_get(run, "settings") != NULL;
+}
+
+json_t *run_variables(const json_t *run) {
+    return json_object_get(json_object_get(run, "scenario"), "variables");
+}
+
+void variable_put(json_t *object, const char *name, json_t *value) {
+    json_t *key = json_sprintf(VARIABLE_PREFIX "%s", name);
+    json_object_set(object, json_string_value(key), value);
+    json_decref(key);
+}
+
 const char *run_parameter(const json_t *run, const char *name) {
-    const json_t *scenario = json_object_get(run, "scenario");
-    const json_t *const sources[] = {json_object_get(run, "parameters"),
+    const json_t *const sources[] = {run,
+                                     json_object_get(run, "parameters"),
                                      json_object_get(run, "settings"),
                                      json_object_get(run, "options"),
-                                     json_object_get(scenario, "variables"),
-                                     run,
-                                     scenario};
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
-        const json_t *value = json_object_get(sources[i], name);
-        if (json_is_string(value)) {
-            return json_string_value(value);
-        }
-        if (json_is_integer(value)) {
-            return integer_text(json_integer_value(value));
-        }
-        if (json_is_boolean(value)) {
-            return json_is_true(value) ? "yes" : "no";
-        }
+                                     run_variables(run),
+                                     json_object_get(run, "scenario")};
+    const char *text = NULL;
+    if (strncmp(name, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) == 0) {
+        text = scalar_text(json_object_get(run_variables(run), name + strlen(VARIABLE_PREFIX)));
+    } else if (is_setting_row(name)) {
+        const json_t *row = json_find_named(json_object_get(run, "rows"), name);
+        text = scalar_text(json_object_get(row, "value"));
     }
-    return "default";
+    for (size_t i = 0; text == NULL && i < sizeof(sources) / sizeof(sources[0]); i++) {
+        text = scalar_text(json_object_get(sources[i], name));
+    }
+    return text != NULL ? text : "default";
 }
 
 const char *run_label(const json_t *run, json_t *axes, const char *except,
                       char label[LABEL_BYTES]) {
     const char *name;
     json_t *unused;
+    uint64_t hash = 0;
     label[0] = '\0';
     json_object_foreach(axes, name, unused) {
         const size_t used = strlen(label);
         if (except == NULL || strcmp(name, except) != 0) {
+            const char *value = run_parameter(run, name);
             snprintf(label + used, LABEL_BYTES - used, "%s%s=%s", used > 0 ? ", " : "", name,
-                     run_parameter(run, name));
+                     value);
+            hash = hash64_seeded(value, strlen(value), hash);
         }
+    }
+    /* Labels identify points, so those that were truncated must still differ. */
+    if (strlen(label) == LABEL_BYTES - 1) {
+        char start[LABEL_BYTES - NUMBER_BYTES];
+        plain_text_copy_line(start, sizeof(start), label);
+        snprintf(label, LABEL_BYTES, "%s... (%016llx)", start, (unsigned long long)hash);
     }
     return label;
 }
@@ -131,43 +169,9 @@ const json_t *run_row(const json_t *run, const json_t *metric) {
     return json_is_number(json_object_get(row, "value")) ? row : NULL;
 }
 
-/* Files. */
-
-static json_t *runs_of(json_t *document) {
+json_t *runs_of(json_t *document) {
     json_t *runs = json_object_get(document, "runs");
     return json_is_array(runs) ? json_incref(runs) : json_pack("[O]", document);
-}
-
-/* Earlier releases recorded only the rows, and had only the real clock. */
-static bool run_upgrade(json_t *run) {
-    const json_t *rows = json_object_get(run, "rows");
-    if (!json_is_object(json_object_get(run, "parameters"))) {
-        const long long nodes = json_number(json_array_get(rows, 0), "n", 0);
-        json_put(run, "parameters", json_pack("{so}", "nodes", json_sprintf("%lld", nodes)));
-        json_put_text(run, "clock", json_text(run, "clock", "real"));
-    }
-    return json_is_array(rows);
-}
-
-json_t *results_load(const char *path) {
-    json_error_t error;
-    json_t *document = json_load_file(path, 0, &error);
-    if (document == NULL) {
-        request_error("cannot read JSON results from %s: %s", path, error.text);
-        return NULL;
-    }
-    bool is_valid = strcmp(json_text(document, "bench", ""), "cluster") == 0;
-    json_t *runs = runs_of(document);
-    for (size_t i = 0; is_valid && i < json_array_size(runs); i++) {
-        is_valid = run_upgrade(json_array_get(runs, i));
-    }
-    json_decref(runs);
-    if (!is_valid) {
-        request_error("%s was not written by this benchmark's --output or --json", path);
-        json_decref(document);
-        return NULL;
-    }
-    return document;
 }
 
 /* Grouping. */
@@ -200,15 +204,37 @@ json_t *runs_keys(const json_t *runs, const char *field) {
     return keys;
 }
 
+json_t *runs_setting_rows(const json_t *runs) {
+    json_t *names = json_object(), *run, *row;
+    size_t i, j;
+    json_array_foreach(runs, i, run) {
+        json_array_foreach(json_object_get(run, "rows"), j, row) {
+            if (!run_has_settings(run) && is_setting_row(json_text(row, "name", ""))) {
+                json_put_bool(names, json_text(row, "name", ""), true);
+            }
+        }
+    }
+    return names;
+}
+
 json_t *runs_conditions(const json_t *runs) {
-    json_t *names = json_object(), *run;
+    json_t *names = runs_setting_rows(runs), *run, *value;
+    const char *name;
     size_t i;
     json_array_foreach(runs, i, run) {
-        json_object_update(names, json_object_get(json_object_get(run, "scenario"), "variables"));
+        json_object_foreach(run_variables(run), name, value) {
+            const char *text = scalar_text(value);
+            if (text == NULL || strcmp(run_parameter(run, name), text) == 0) {
+                json_object_set(names, name, value);
+            } else {
+                variable_put(names, name, value);
+            }
+        }
     }
     json_object_update_new(names, runs_keys(runs, "settings"));
-    json_object_update_new(
-        names, json_pack("{snsnsnsn}", "scenario_hash", "kernel", "cpus_allowed", "optimised"));
+    json_object_update_new(names,
+                           json_pack("{snsnsnsnsnsn}", "scenario_hash", "kernel", "cpus_allowed",
+                                     "optimised", "version", "setting: machines"));
     return names;
 }
 
@@ -358,6 +384,19 @@ static void add_cpu_notes(struct results *results) {
     json_decref(counts);
 }
 
+static void add_settings_note(struct results *results) {
+    const char *label;
+    json_t *runs;
+    json_object_foreach(results->points, label, runs) {
+        if (json_array_size(runs) > 1 && !run_has_settings(json_array_get(runs, 0))) {
+            add_note(
+                results,
+                json_string("Releases before 0.5.0 recorded only a few options, and not --set. "
+                            "Check that the runs that were combined had the same command line."));
+        }
+    }
+}
+
 struct results results_open(json_t *document, json_t *axes) {
     struct results results = {.document = json_incref(document),
                               .runs = runs_of(document),
@@ -380,6 +419,7 @@ struct results results_open(json_t *document, json_t *axes) {
             add_to_point(&results, run);
         }
     }
+    add_settings_note(&results);
     add_cpu_notes(&results);
     return results;
 }

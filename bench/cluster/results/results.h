@@ -11,6 +11,9 @@
 
 enum { LABEL_BYTES = 1024, NUMBER_BYTES = 32 };
 
+/* Qualifies a scenario variable whose name also means something else, such as "var.loss". */
+#define VARIABLE_PREFIX "var."
+
 struct results {
     json_t *document; /* a run, or an object with "runs" */
     json_t *runs;
@@ -20,16 +23,24 @@ struct results {
     json_t *notes;   /* sentences that qualify the results */
 };
 
-/* Reads a result file. Returns NULL with the reason on stderr. */
-json_t *results_load(const char *path);
 /* Borrows both arguments. If `axes` is NULL, they are derived from the runs. */
 struct results results_open(json_t *document, json_t *axes);
 void results_close(struct results *results);
 
+/* A new reference to an array of the document's runs. */
+json_t *runs_of(json_t *document);
 /* A new object with the keys that any run has in its object `field`. */
 json_t *runs_keys(const json_t *runs, const char *field);
 /* A new object whose keys name what can affect the runs without being on the command line. */
 json_t *runs_conditions(const json_t *runs);
+/* Releases before 0.5.0 recorded no settings, except for a few rows named "setting: ...". */
+bool run_has_settings(const json_t *run);
+/* A new object whose keys are the names of those rows. run_parameter accepts them. */
+json_t *runs_setting_rows(const json_t *runs);
+/* The scenario's variables, or NULL. */
+json_t *run_variables(const json_t *run);
+/* Stores `value`, which is borrowed, under the variable's qualified name. */
+void variable_put(json_t *object, const char *name, json_t *value);
 /* The value of an option, setting or variable, or "default" if the run does not record it. */
 const char *run_parameter(const json_t *run, const char *name);
 /* Writes "nodes=100, FOR=3", omitting the axis `except`, which may be NULL. Returns `label`. */

@@ -115,8 +115,12 @@ static json_t *placeholder_create(const struct sweep *sweep, size_t index) {
 static unsigned long long repetition_seed(const struct sweep *sweep, size_t index) {
     const json_t *first = json_array_get(sweep->finished, index % sweep->points);
     const char *given = request_argument("seed");
-    unsigned long long seed = strtoull(run_parameter(first, "seed"), NULL, 10);
+    unsigned long long seed =
+        (unsigned long long)json_number(json_object_get(first, "scenario"), "seed", 0);
     if (seed == 0) { /* that run failed without a report */
+        seed = strtoull(run_parameter(first, "seed"), NULL, 10);
+    }
+    if (seed == 0) {
         seed = given != NULL ? strtoull(given, NULL, 10) : 1;
     }
     return (seed - 1 + index / sweep->points) % UINT32_MAX + 1;

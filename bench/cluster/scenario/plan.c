@@ -8,6 +8,7 @@
 #include "tools/sim/impact/member_set.h"
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static const bool is_supported[SIM_ACTION_KINDS] = {
     [SIM_START] = true, [SIM_CRASH] = true,    [SIM_RESTART] = true,    [SIM_LEAVE] = true,
@@ -188,6 +189,24 @@ bool plan_load(bool has_nodes, bool (*set)(const char *key, const char *value)) 
 
 const struct scenario *plan_scenario(void) {
     return is_loaded ? &scenario : NULL;
+}
+
+bool plan_file_hash(const char *path, uint64_t *hash_out) {
+    struct stat status;
+    char block[4096];
+    uint64_t hash = 0;
+    const bool is_hashable =
+        stat(path, &status) == 0 && S_ISREG(status.st_mode) && status.st_size <= SCENARIO_BYTES_MAX;
+    FILE *file = is_hashable ? fopen(path, "re") : NULL;
+    if (file == NULL) {
+        return false;
+    }
+    while (!feof(file) && !ferror(file)) {
+        hash = hash64_seeded(block, fread(block, 1, sizeof(block), file), hash);
+    }
+    fclose(file);
+    *hash_out = hash;
+    return true;
 }
 
 uint64_t plan_hash(void) {

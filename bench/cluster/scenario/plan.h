@@ -28,6 +28,9 @@ void plan_clamp_timeouts(struct henge_config *config);
 const struct scenario *plan_scenario(void);
 /* A hash of the settings and actions, or 0 without a scenario. */
 uint64_t plan_hash(void);
+/* Hashes a scenario's text. Returns false if the file is too large to be loaded, or is not a
+ * regular file, because a pipe can be read only once. */
+bool plan_file_hash(const char *path, uint64_t *hash_out);
 /* Returns true if the scenario starts from a formed cluster, and false if it starts the nodes. */
 bool plan_needs_bootstrap(void);
 bool plan_is_owner(uint32_t host);
