@@ -50,6 +50,8 @@ def run_until_reported(program):
 def run_example(name, program):
     if name == "replica.c":
         run(sys.executable, SOURCE / "tests/integration/replica_example.py", program)
+    elif name == "prefork.c":
+        run(sys.executable, SOURCE / "tests/integration/prefork_example.py", program)
     elif name == "replica.cpp":
         run(program, "--check")
     elif name == "workers.c":

@@ -399,8 +399,14 @@ Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300
     pair_end(daemons, directory);
 }
 
-/* The mark is a bit of the payload version, in which a released daemon counts its updates. */
-Test(compat, a_released_daemon_always_serves_and_ignores_the_mark, .timeout = 300) {
+static bool release_predates(const char *version) {
+    char output[256];
+    cr_assert_eq(daemon_run("\"$HENGE_RELEASED_BIN/henged\" --version", output, sizeof(output)), 0);
+    return strverscmp(output + strcspn(output, "0123456789"), version) < 0;
+}
+
+/* The mark is a bit of the payload version, in which a daemon before 0.5.0 counts its updates. */
+Test(compat, a_released_daemon_ignores_the_serving_mark_only_before_0_5, .timeout = 300) {
     char directory[128];
     struct daemon daemons[VERSIONS];
     pair_start(daemons, directory);
@@ -415,7 +421,9 @@ Test(compat, a_released_daemon_always_serves_and_ignores_the_mark, .timeout = 30
     cr_assert_eq(daemon_info(&daemons[PRESENT], "members_not_serving"), 1);
     cr_assert(daemons_wait_agreement(daemons, VERSIONS));
     cr_assert_eq(daemon_info(&daemons[RELEASED], "packets_malformed"), 0);
-    run_ok(PRESENT, "-s $D/released.sock lookup key -n 2 | grep -q 'present .* up$'");
+    run_ok(PRESENT, release_predates("0.5.0")
+                        ? "-s $D/released.sock lookup key -n 2 | grep -q 'present .* up$'"
+                        : "-s $D/released.sock lookup key -n 2 | grep -q 'present .* skipped'");
     run_ok(PRESENT, "-s $D/present.sock lookup key -n 2 | grep -q 'present .* skipped'");
     pair_end(daemons, directory);
 }
