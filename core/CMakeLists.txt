@@ -10,10 +10,10 @@ henge_room(runtime
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
-        health/condition_epochs.c health/condition_faults.c health/condition_posts.c health/replacements.c
+        health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
-        health/conditions.c health/down_members.c health/health_report.c health/majority.c health/zone_balance.c
+        health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
         faults/link_tally.c faults/serving.c faults/suppression.c faults/zones.c
         service/node_census.c service/node_hints.c service/node_topology.c service/service.c

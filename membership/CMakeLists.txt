@@ -1,8 +1,8 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        departures.c diagnosis.c membership.c messages.c own_record.c reactions.c reports.c
-        returns.c step.c topology.c
+        departures.c diagnosis.c majority.c membership.c messages.c own_record.c reactions.c
+        reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/probers.c
         detector/notify.c detector/own_liveness.c detector/peer_interning.c detector/peers.c
@@ -18,23 +18,28 @@ henge_room(membership
         protocol/lifecycle/join.c protocol/lifecycle/join_progress.c protocol/lifecycle/leave.c
         protocol/lifecycle/name_conflict.c protocol/lifecycle/partition_healing.c
         protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
-        protocol/liveness/absence.c protocol/liveness/challenge.c
+        protocol/liveness/challenge.c
         protocol/liveness/flap_damping.c
         protocol/liveness/load_shedding.c protocol/liveness/member_check.c
-        protocol/liveness/refutation.c protocol/liveness/return_notice.c
+        protocol/liveness/refutation.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
+        protocol/partitions/absence.c protocol/partitions/inheritance.c
+        protocol/partitions/older_peers.c protocol/partitions/own_side.c
+        protocol/partitions/return_notice.c protocol/partitions/quorum_check.c
+        protocol/partitions/stale_reports.c protocol/partitions/verdict.c
         protocol/placement/census.c protocol/placement/cluster_vote.c
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
-        rules/profile.c
+        rules/majority.c rules/profile.c
         state/change.c state/cluster_merge.c state/dissemination_bound.c state/forgetting.c
         state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
-        state/merge.c state/node_state.c state/precedence.c state/record.c state/record_marks.c
-        state/record_store.c state/reporter_limits.c state/sides.c state/suspicion.c
+        state/merge.c state/missing.c state/node_state.c state/owner_list.c
+        state/precedence.c state/record.c state/record_marks.c
+        state/record_store.c state/replacements.c state/reporter_limits.c state/suspicion.c
         state/suspicion_scan.c state/table.c state/targets.c
         state/tombstones.c state/topology_blob.c
-        wire/byte_delta.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
+        wire/byte_delta.c wire/owners_wire.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
     LINK base
     # No fused multiply-add, so that simulations are reproducible across compilers and machines.
     OPTIONS -ffp-contract=off)

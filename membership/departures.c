@@ -1,18 +1,15 @@
 /* membership/departures.c - see departures.h. */
 #include "membership/departures.h"
+#include "base/min_max.h"
 #include "membership/membership_internal.h"
+#include "membership/state/record_marks.h"
+#include "membership/state/replacements.h"
+
+/* The interval between queries doubles with each pass in which nothing has changed. */
+enum { QUERY_PERIODS = 2, DOUBLINGS_MAX = 4 };
 
 static bool has_departed(const struct update *held, const struct dead_member_id *member) {
     return held->liveness.status == HENGE_LEFT && held->liveness.generation >= member->generation;
-}
-
-enum departure membership_departure(const struct membership *membership,
-                                    const struct dead_member_id *member) {
-    const struct update held = merge_held_update(&membership->state, member->name_hash, false);
-    if (!has_departed(&held, member)) {
-        return DEPARTURE_NONE;
-    }
-    return held.proof.kind == PROOF_EVICTED ? DEPARTURE_EVICTED : DEPARTURE_LEFT;
 }
 
 static const struct member *random_live_peer(struct node_state *state) {
@@ -28,11 +25,7 @@ static const struct member *random_live_peer(struct node_state *state) {
     return NULL;
 }
 
-void membership_departures_ask(struct membership *membership, const struct dead_member_id *members,
-                               uint32_t count, uint64_t now_ns, struct outbox *outbox) {
-    struct node_state *state = &membership->state;
-    state->now_ns = now_ns;
-    state->outbox = outbox;
+static void ask(struct node_state *state, const struct dead_member_id *members, uint32_t count) {
     const struct member *peer = node_state_is_active(state) ? random_live_peer(state) : NULL;
     if (peer == NULL) {
         return;
@@ -47,6 +40,41 @@ void membership_departures_ask(struct membership *membership, const struct dead_
         bytes_put_u64(&writer, members[i].generation);
     }
     (void)message_commit(state, &writer, &peer->record->address, member_generation(peer));
+}
+
+uint64_t departures_deadline(const struct departure_queries *queries,
+                             const struct node_state *state) {
+    return state->owners.groups[GROUP_MEMBERS].missing > 0
+               ? queries->sent_ns +
+                     (QUERY_PERIODS * state->settings.probe_period_ns << queries->idle)
+               : TIME_NEVER;
+}
+
+void departures_step(struct departure_queries *queries, struct node_state *state) {
+    /* A node that has refuted a suspicion may have missed gossip. */
+    const uint64_t activity = (uint64_t)state->owners.changes + member_own(state)->version;
+    queries->idle = activity == queries->activity ? queries->idle : 0;
+    queries->activity = activity;
+    if (departures_deadline(queries, state) > state->now_ns) {
+        return;
+    }
+    struct dead_member_id members[DEPARTURE_QUERY_MAX];
+    uint32_t count = 0;
+    const struct missing_member *entry = NULL;
+    while (count < DEPARTURE_QUERY_MAX &&
+           (entry = missing_next(&state->owners.missing, &queries->next)) != NULL) {
+        if (entry->kind != MISSING_LEFT) {
+            members[count++] = entry->id;
+        }
+    }
+    if (entry == NULL) {
+        queries->next = 0;
+        queries->idle += queries->idle < DOUBLINGS_MAX;
+    }
+    if (count > 0) {
+        queries->sent_ns = state->now_ns;
+        ask(state, members, count);
+    }
 }
 
 static void send_departures(struct node_state *state, const struct incoming_message *incoming,
@@ -65,38 +93,85 @@ static void send_departures(struct node_state *state, const struct incoming_mess
     message_answer(state, incoming, &writer);
 }
 
+static void send_replacements(struct node_state *state, const struct incoming_message *incoming,
+                              const struct dead_member_id *members, uint32_t count) {
+    const uint32_t slot = table_find(&state->table, incoming->header.source_name_hash);
+    if (slot == NO_SLOT ||
+        (record_features(member_at(state, slot)->record) & HENGE_FEATURE_OWNER_LIST) == 0) {
+        return;
+    }
+    struct bytes_writer writer = message_begin_answer(state, MESSAGE_OWNERS);
+    if (writer.start == NULL) {
+        return;
+    }
+    wire_owners_put(&writer, &(struct wire_owners){.kind = OWNERS_REPLACEMENTS});
+    for (uint32_t i = 0; i < count; i++) {
+        (void)wire_owner_put(&writer, &(struct wire_owner){.kind = OWNER_REPLACED,
+                                                           .name_hash = members[i].name_hash,
+                                                           .generation = members[i].generation});
+    }
+    message_answer(state, incoming, &writer);
+}
+
 void departures_receive_query(struct node_state *state, struct incoming_message *incoming) {
     struct update departed[DEPARTURE_QUERY_MAX];
-    uint32_t departed_count = 0;
+    struct dead_member_id replaced[DEPARTURE_QUERY_MAX];
+    uint32_t departed_count = 0, replaced_count = 0;
     const uint32_t count = bytes_get_u8(&incoming->reader);
     for (uint32_t i = 0; i < count; i++) {
         struct dead_member_id member;
         member.name_hash = bytes_get_u64(&incoming->reader);
         member.generation = bytes_get_u64(&incoming->reader);
         const struct update held = merge_held_update(state, member.name_hash, false);
+        const struct missing_member *entry = missing_find(&state->owners.missing, member.name_hash);
         if (has_departed(&held, &member) && departed_count < DEPARTURE_QUERY_MAX) {
             departed[departed_count++] = held;
+        } else if (entry != NULL && entry->is_replaced && replaced_count < DEPARTURE_QUERY_MAX) {
+            replaced[replaced_count++] = entry->id;
         }
     }
-    if (incoming_validate(state, incoming, !incoming->reader.failed) && departed_count > 0 &&
-        incoming->source->stream == 0) {
+    if (!incoming_validate(state, incoming, !incoming->reader.failed) ||
+        incoming->source->stream != 0) {
+        return;
+    }
+    if (departed_count > 0) {
         send_departures(state, incoming, departed, departed_count);
+    }
+    if (replaced_count > 0) {
+        send_replacements(state, incoming, replaced, replaced_count);
     }
 }
 
-enum henge_status membership_evict_forgotten(struct membership *membership,
-                                             const struct dead_member_id *member, uint64_t now_ns) {
+void departures_receive_replacements(struct node_state *state, struct incoming_message *incoming) {
+    struct wire_owner item;
+    while (wire_owner_get(&incoming->reader, &item)) {
+        if (item.kind == OWNER_REPLACED) {
+            replacements_adopt(state, &(struct dead_member_id){item.name_hash, item.generation});
+        }
+    }
+}
+
+/* A generation is a start time, so the time of death bounds an unknown one from above. */
+static uint64_t missing_generation(const struct node_state *state, uint64_t name_hash) {
+    const struct missing_member *entry = missing_find(&state->owners.missing, name_hash);
+    if (entry == NULL) {
+        return 0;
+    }
+    return entry->id.generation != 0 ? entry->id.generation : entry->since_ms;
+}
+
+enum henge_status membership_evict_forgotten(struct membership *membership, uint64_t name_hash,
+                                             uint64_t now_ns) {
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
-    const struct update held = merge_held_update(state, member->name_hash, false);
-    const uint64_t generation = held.liveness.generation > member->generation
-                                    ? held.liveness.generation
-                                    : member->generation;
-    if (generation == 0 || has_departed(&held, member) || !node_state_is_active(state) ||
-        table_find(&state->table, member->name_hash) != NO_SLOT) {
+    const struct dead_member_id member = {name_hash, missing_generation(state, name_hash)};
+    const struct update held = merge_held_update(state, name_hash, false);
+    const uint64_t generation = max_of(held.liveness.generation, member.generation);
+    if (generation == 0 || has_departed(&held, &member) || !node_state_is_active(state) ||
+        table_find(&state->table, name_hash) != NO_SLOT) {
         return HENGE_NOT_FOUND;
     }
-    const struct update eviction = {.name_hash = member->name_hash,
+    const struct update eviction = {.name_hash = name_hash,
                                     .liveness = {generation, VERSION_MAX, HENGE_LEFT},
                                     .proof = {.kind = PROOF_EVICTED, .evictor = state->name_hash}};
     if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_CHANGED) {

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "membership/membership_internal.h"
-#include "membership/state/change.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/leave_proof.h"
@@ -27,6 +26,8 @@ struct membership *membership_create(const struct membership_settings *settings,
     anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
+    own_side_init(&membership->own_side);
+    inheritance_init(&membership->inheritance);
     lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
@@ -51,6 +52,7 @@ void membership_destroy(struct membership *membership) {
     }
     struct node_state *state = &membership->state;
     return_notices_deinit(&membership->return_notices, state);
+    own_side_deinit(&membership->own_side, state);
     challenges_deinit(&membership->challenges, state);
     comparison_deinit(&membership->comparison, state);
     slow_reports_deinit(&membership->slow_reports, state);
@@ -91,7 +93,8 @@ void membership_wall_set(struct membership *membership, uint64_t wall_ms, uint64
 
 bool membership_wants_watermark(const struct membership *membership) {
     return (membership->state.suspicions.is_watermark_wanted ||
-            membership->challenges.is_watermark_wanted) &&
+            membership->challenges.is_watermark_wanted ||
+            own_side_wants_watermark(&membership->own_side, &membership->state)) &&
            membership->leave.state != LEAVE_DONE && !membership->state.has_yielded;
 }
 
@@ -148,7 +151,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
     if (now_ns - from_ns >= suspicion_min_ns(&membership->state)) {
         restart_name(membership);
         membership->name_conflict.pause_ns = now_ns;
-        absence_paused(&membership->absence, &membership->state, now_ns - from_ns);
+        own_side_paused(&membership->own_side, &membership->state);
     }
 }
 
@@ -421,26 +424,16 @@ bool membership_is_suspecting(const struct membership *membership) {
     return membership->state.suspicions.count > 0 || membership->challenges.count > 0;
 }
 
-void membership_owners_changed(struct membership *membership) {
-    struct node_state *state = &membership->state;
-    for (uint32_t slot = 0; slot < state->table.count; slot++) {
-        if (member_at(state, slot)->record != NULL) {
-            change_ownership(state, slot);
-        }
-    }
-}
-
 uint64_t membership_healing_until(const struct membership *membership) {
-    const struct membership_settings *settings = &membership->state.settings;
-    const uint64_t revived_ns = membership->sides.revived_ns;
-    return revived_ns == 0 ? 0
-                           : revived_ns + settings->rejoin_hold_ns +
-                                 RETURNS_PERIODS * settings->probe_period_ns;
+    const struct node_state *state = &membership->state;
+    const uint64_t settle_ns = recent_returns_settle_ns(&membership->recent_returns, state);
+    return settle_ns != 0 ? settle_ns + state->settings.rejoin_hold_ns : 0;
 }
 
 bool membership_awaits_members(const struct membership *membership) {
     const struct node_state *state = &membership->state;
-    return state->table.statuses[HENGE_DEAD] + state->tombstones.count + state->table.joining > 0;
+    return missing_count(&state->owners.missing) + state->tombstones.count + state->table.joining >
+           0;
 }
 
 uint64_t membership_dissemination_bound_ns(const struct membership *membership) {

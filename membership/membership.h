@@ -19,6 +19,7 @@
 #include "henge/health.h"
 #include "henge/members.h"
 #include "membership/detector/detector_types.h"
+#include "membership/rules/majority.h"
 #include "membership/state/diagnosis.h"
 #include "membership/state/installed_ring.h"
 #include "membership/state/member.h"
@@ -29,6 +30,7 @@
 #include <stdint.h>
 
 struct membership;
+struct owner_list;
 
 /* Returns NULL if out of memory, or if `self` exceeds a limit or does not fit in one datagram. */
 struct membership *membership_create(const struct membership_settings *settings,
@@ -89,6 +91,24 @@ bool membership_is_self_reachable(const struct membership *membership);
  * declared it dead while it was not with a strict majority (absence.h). Independent of the
  * ring state. */
 uint32_t membership_absences(const struct membership *membership);
+
+/* The list of owners (owner_list.h). */
+
+/* Whether this node reaches a majority of the owners (own_side.h). False once it has left. */
+bool membership_has_majority(const struct membership *membership);
+/* The same among the owners that have this node's role. */
+bool membership_has_role_majority(const struct membership *membership);
+/* The numbers behind membership_has_majority, for people. */
+struct head_count membership_head_count(const struct membership *membership);
+const struct owner_list *membership_owner_list(const struct membership *membership);
+/* Call this when the ring's source has changed. With `is_placed`, the observer's is_placed_owner
+ * names the owners from now on. O(members). */
+void membership_owners_changed(struct membership *membership, bool is_placed);
+/* Adds a member from a saved list, unless this node knows better. Returns false if out of memory. */
+bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
+                                uint64_t now_ns);
+/* Turns the members that are still MISSING_AWAITED into MISSING_DEAD. */
+void membership_stop_awaiting(struct membership *membership, uint64_t wall_ms);
 
 /* Streams. */
 void membership_stream_payload_done(struct membership *membership, uint64_t stream_payload_token);
@@ -238,8 +258,6 @@ uint64_t membership_fingerprint_since(const struct membership *membership);
 /* True while any suspicion or deferred report is pending. Ring publication waits for the
  * outcome. */
 bool membership_is_suspecting(const struct membership *membership);
-/* Call this when the observer's owns_keys may give other answers. O(members). */
-void membership_owners_changed(struct membership *membership);
 /* Until this time, members are returning from a partition or ending their rejoin holds. */
 uint64_t membership_healing_until(const struct membership *membership);
 /* False if no member is left that could return or end a hold. */

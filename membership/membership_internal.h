@@ -7,6 +7,8 @@
  *     membership.c   creation, commands and queries
  *     reports.c      detector report handlers
  *     returns.c      handles the return of a member that was considered dead
+ *     majority.c     the list of owners, and this node's side of a partition
+ *     departures.c   evictions, leaves and replacements of missing members
  *     diagnosis.c    network faults, and differences between members
  *     topology.c     topology records and the census
  *     own_record.c   this node's own record
@@ -16,7 +18,7 @@
 #ifndef MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 #define MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 
-#include "membership/protocol/liveness/absence.h"
+#include "membership/departures.h"
 #include "membership/protocol/dissemination/anti_entropy.h"
 #include "membership/protocol/dissemination/broadcast.h"
 #include "membership/protocol/liveness/challenge.h"
@@ -34,7 +36,11 @@
 #include "membership/protocol/lifecycle/partition_healing.h"
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
-#include "membership/protocol/liveness/return_notice.h"
+#include "membership/protocol/partitions/absence.h"
+#include "membership/protocol/partitions/inheritance.h"
+#include "membership/protocol/partitions/own_side.h"
+#include "membership/protocol/partitions/return_notice.h"
+#include "membership/protocol/partitions/stale_reports.h"
 #include "membership/protocol/placement/ring_spread.h"
 #include "membership/protocol/lifecycle/seed_locator.h"
 #include "membership/protocol/liveness/slow_reports.h"
@@ -47,7 +53,6 @@
 #include "membership/state/leave_proof.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
-#include "membership/state/sides.h"
 
 /* The last pause of this process, by its own clock. */
 struct pause {
@@ -61,6 +66,7 @@ struct membership {
     bool is_generation_of_clock;
     bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
     bool is_not_serving;
+    uint64_t review_ns; /* the earliest time for the next review of the list of owners */
 
     struct absence absence;
     struct anti_entropy anti_entropy;
@@ -68,20 +74,23 @@ struct membership {
     struct challenges challenges;
     struct comparison comparison;
     struct death_times death_times;
+    struct departure_queries departure_queries;
     struct eviction_notice eviction_notice;
     struct flap_damping flap_damping;
     struct gossip gossip;
+    struct inheritance inheritance;
     struct join join;
     struct lazy_push lazy_push;
     struct leave leave;
     struct load_shedding load_shedding;
     struct name_conflict name_conflict;
+    struct own_side own_side;
     struct partition_healing partition_healing;
+    struct recent_returns recent_returns;
     struct refutation refutation;
     struct return_notices return_notices;
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
-    struct sides sides;
     struct slow_reports slow_reports;
     struct identity_queries identity_queries;
     struct suspicion_check suspicion_check;
@@ -122,6 +131,12 @@ void returns_declared_dead(struct membership *membership, const struct update *d
 void returns_receive_notice(struct membership *membership, const struct update *update,
                             const struct record_fields *fields,
                             const struct incoming_message *incoming);
+
+/* majority.c */
+
+void majority_receive(struct membership *membership, struct incoming_message *incoming);
+void majority_step(struct membership *membership, uint64_t watermark_ns);
+uint64_t majority_deadline(const struct membership *membership);
 
 /* messages.c */
 

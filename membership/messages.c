@@ -326,6 +326,7 @@ static void receive_identity_reply(struct membership *membership,
     if (!identity_answer_get(state, incoming, &answer)) {
         return;
     }
+    own_side_answered(&membership->own_side, &answer);
     if (answer.update.name_hash == state->name_hash) {
         const struct conflict_outcome outcome =
             name_conflict_answered(&membership->name_conflict, state, &answer);
@@ -380,6 +381,9 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
         return;
     case MESSAGE_DEPARTURE_QUERY:
         departures_receive_query(state, incoming);
+        return;
+    case MESSAGE_OWNERS:
+        majority_receive(membership, incoming);
         return;
     case MESSAGE_RING:
         if (membership_topology(membership) == NULL) {

@@ -121,6 +121,7 @@ static void react(struct membership *membership, const struct merge_cause *cause
                   const struct merge_result *result) {
     if (result->outcome == MERGE_CHANGED) {
         react_to_change(membership, cause, result);
+        own_side_update(&membership->own_side, &membership->state);
     }
     if (cause->incoming != NULL) {
         react_to_message(membership, cause, result);
@@ -205,8 +206,9 @@ static uint32_t subject_of_stale_report(const struct membership *membership,
         return NO_SLOT;
     }
     const uint32_t slot = table_find(&state->table, update->name_hash);
-    return slot != NO_SLOT && (origin == MERGE_SYNC ||
-                               sides_doubt(&membership->sides, state, slot, update, sender))
+    return slot != NO_SLOT &&
+                   (origin == MERGE_SYNC ||
+                    report_may_be_stale(&membership->recent_returns, state, slot, update, sender))
                ? slot
                : NO_SLOT;
 }

@@ -1,8 +1,10 @@
 /* membership/returns.c - handles the return of a member that was considered dead, both on the nodes
- * that observe it and on the member itself. Connects sides.h, absence.h, return_notice.h,
- * resumption.h, death_times.h and flap_damping.h. */
+ * that observe it and on the member itself. Connects absence.h, return_notice.h,
+ * stale_reports.h, resumption.h, death_times.h and flap_damping.h. */
 #include "membership/membership_internal.h"
+#include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/dissemination_bound.h"
+#include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
 
 /* True if the member's process has been running without this node knowing, unlike one that has just
@@ -10,14 +12,6 @@
 static bool has_run_for(const struct node_state *state, const struct member *member,
                         uint64_t duration_ns) {
     return member_generation(member) + duration_ns / NS_PER_MS < node_state_wall_ms(state);
-}
-
-/* True if an unknown member may be one whose tombstone this node has dropped. */
-static bool may_be_forgotten(const struct membership *membership, const struct member *member) {
-    const struct node_state *state = &membership->state;
-    return state->tombstones.has_dropped_dead &&
-           (has_run_for(state, member, state->settings.tombstone_ns) ||
-            partition_healing_is_former(&membership->partition_healing, &member->record->address));
 }
 
 /* True if the member has returned while the ring without it was still waiting for other suspects. A
@@ -36,96 +30,114 @@ static void notice_schedule(struct membership *membership, const struct member *
                             const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     const bool is_refuted = transition_refutes_death(transition);
-    const uint64_t dead_ns =
-        transition_ends_death(transition) ? transition->before_age_ns : TIME_NEVER;
-    const struct own_side side =
-        absence_side(&membership->absence, &membership->sides, state, dead_ns);
-    /* Older releases see only the status, and would accept a DEAD from a minority at face value. */
-    const bool is_authoritative = is_refuted && side.is_majority && side.members > 1;
+    const uint64_t dead_ns = transition->before_age_ns;
+    /* A router may reach both sides. If the majority had the member dead, its voters say so. */
+    const bool had_majority =
+        owner_list_includes(state, owner_list_electorate(&state->owners), 0) &&
+        has_had_majority_since(&membership->own_side.history,
+                               absence_relevant_since(state, dead_ns, state->now_ns));
     const struct return_notice notice = {.name_hash = member->record->name_hash,
                                          .liveness = {member_generation(member),
                                                       is_refuted ? transition->before.version : 0,
-                                                      is_authoritative ? HENGE_DEAD : HENGE_ALIVE},
+                                                      HENGE_ALIVE},
                                          .dead_ms = update_age_ms(dead_ns),
                                          .was_kept = was_kept(membership, member, dead_ns),
-                                         .voters = (uint16_t)side.voters,
-                                         .side = (uint16_t)side.members,
+                                         .had_majority = had_majority,
                                          .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
 
-/* A member that was DEAD, or not in the table, is live now. */
-static void react_to_arrival(struct membership *membership, uint32_t slot,
-                             const struct member_transition *transition) {
-    struct node_state *state = &membership->state;
-    const struct member *member = member_at(state, slot);
-    const bool is_new = transition_admits(transition);
-    const bool was_dead = transition_ends_death(transition);
-    if (was_dead && membership->topology != NULL) {
-        topology_spread_returned(membership->topology, state, slot);
-    }
-    const bool knows_deaths =
-        was_dead || membership->sides.lost_ns != 0 || state->tombstones.has_dropped_dead;
-    const bool was_running =
-        knows_deaths && has_run_for(state, member, 2 * dissemination_bound_ns(state));
-    const bool is_found = was_running && (was_dead || may_be_forgotten(membership, member));
-    /* An ordinary join or restart needs no notice. */
-    if (!transition_refutes_death(transition) && !is_found) {
-        if (is_new) {
-            sides_discovered(&membership->sides, state, slot, was_running);
-        }
-        if (was_dead) {
-            sides_recovered(&membership->sides, state, slot);
-        }
-        return;
-    }
-    /* A node that has only just learned of the death, perhaps from a stale table, has no
-     * evidence. */
-    if (was_dead && transition->is_before_unconfirmed) {
-        return;
-    }
-    sides_returned(&membership->sides, state, slot,
-                   is_new ? TIME_NEVER : transition->before_age_ns);
-    notice_schedule(membership, member, transition);
-    /* As in a join burst, pulls deliver this many records sooner than gossip. */
-    if (membership->sides.returned.members > JOIN_BURST_MEMBERS) {
-        anti_entropy_repaired(&membership->anti_entropy, state);
-    }
+/* True if this node is in contact again with a member that has been running in the meantime. An
+ * ordinary join or restart is no return. */
+static bool is_return(const struct node_state *state, const struct member *member,
+                      const struct member_transition *transition) {
+    const bool was_silent =
+        transition_clears_suspicion(transition) &&
+        transition->before_age_ns >= SILENT_PERIODS * state->settings.probe_period_ns;
+    return (was_silent || transition_ends_death(transition)) &&
+           (transition->after.generation == transition->before.generation ||
+            has_run_for(state, member, 2 * dissemination_bound_ns(state)));
+}
+
+/* True if an unknown member seems to have joined the other side of a partition. */
+static bool is_from_other_side(const struct membership *membership, const struct member *member,
+                               const struct member_transition *transition) {
+    const struct node_state *state = &membership->state;
+    return transition->from == HELD_NOWHERE && !state->owners.is_forming &&
+           (state->now_ns < recent_returns_settle_ns(&membership->recent_returns, state) ||
+            (state->owners.kinds[MISSING_DEAD] > 0 &&
+             has_run_for(state, member, 2 * dissemination_bound_ns(state))));
 }
 
 void returns_react(struct membership *membership, uint32_t slot,
                    const struct member_transition *transition) {
     struct node_state *state = &membership->state;
-    if (transition_is_death(transition)) {
-        sides_lost(&membership->sides, state, slot);
-    } else if (transition_is_leave(transition)) {
-        sides_left(&membership->sides, state, slot);
-    } else if (transition_clears_suspicion(transition) && transition->before_age_ns > 0) {
-        sides_refuted(&membership->sides, state, slot, transition->before_age_ns);
-    } else if (transition_ends_death(transition) ||
-               (transition_admits(transition) && transition->after.status < HENGE_DEAD)) {
-        react_to_arrival(membership, slot, transition);
+    const struct member *member = member_at(state, slot);
+    const bool has_returned = is_return(state, member, transition);
+    stale_reports_follow(&membership->recent_returns, state, slot, transition,
+                         has_returned || is_from_other_side(membership, member, transition));
+    if (has_returned) {
+        own_side_healed(&membership->own_side, state);
+    }
+    if (!transition_ends_death(transition)) {
+        return;
+    }
+    if (membership->topology != NULL) {
+        topology_spread_returned(membership->topology, state, slot);
+    }
+    /* A node that has only just learned of the death, perhaps from a stale table, has no
+     * evidence. */
+    if (!has_returned || transition->is_before_unconfirmed) {
+        return;
+    }
+    notice_schedule(membership, member, transition);
+    /* As in a join burst, pulls deliver this many records sooner than gossip. */
+    if (membership->recent_returns.revived > JOIN_BURST_MEMBERS) {
+        anti_entropy_repaired(&membership->anti_entropy, state);
     }
 }
 
-static void absence_apply(struct membership *membership, struct absence_result result,
-                          uint64_t sender) {
+static void apply_report(struct membership *membership, const struct death_report *report) {
     struct node_state *state = &membership->state;
-    if (result.was_in_minority) {
-        death_times_want(&membership->death_times, state, sender,
-                         2 * dissemination_bound_ns(state));
+    const struct absence_result result =
+        absence_reported(&membership->absence, state, &membership->own_side.history,
+                         &membership->recent_returns, report);
+    /* The node catches up on what it has missed, once the members have returned. */
+    if (result.is_new_absence) {
+        const uint64_t delay_ns = 2 * dissemination_bound_ns(state);
+        death_times_want(&membership->death_times, state, report->reporter, delay_ns);
+        inheritance_begin(&membership->inheritance, state, delay_ns);
     }
     if (result.was_removed) {
         flap_damping_removed(&membership->flap_damping, state, result.is_new_death);
     }
 }
 
+/* A DEAD does not state its sender's side. A notice that does follows when this node is back. */
 void returns_declared_dead(struct membership *membership, const struct update *death,
                            uint64_t sender) {
-    absence_apply(membership,
-                  absence_declared_dead(&membership->absence, &membership->sides,
-                                        &membership->state, death, sender),
-                  sender);
+    const struct node_state *state = &membership->state;
+    const struct pause *pause = &membership->pause;
+    const bool has_resumed =
+        pause->until_ns > absence_relevant_since(state, TIME_NEVER, state->now_ns);
+    struct death_report report = {.reporter = sender, .versions = death->liveness.version + 1};
+    older_peers_complete_report(state, &membership->own_side, death,
+                                has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
+    apply_report(membership, &report);
+}
+
+static void receive_return_notice(struct membership *membership, const struct update *update,
+                                  uint64_t sender) {
+    const struct node_state *state = &membership->state;
+    struct death_report report;
+    if (!absence_read_notice(state, update, sender, &report)) {
+        return;
+    }
+    if (!update->notice.states_majority) {
+        report.had_majority =
+            older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender);
+    }
+    apply_report(membership, &report);
 }
 
 static void receive_resume(struct membership *membership, const struct record_fields *former,
@@ -162,9 +174,6 @@ void returns_receive_notice(struct membership *membership, const struct update *
     if ((kind == NOTICE_RETURNED || kind == NOTICE_FOUND) &&
         update->liveness.generation == member_generation(member_own(state))) {
         return_notice_acknowledge(state, update, incoming);
-        absence_apply(
-            membership,
-            absence_notified(&membership->absence, &membership->sides, state, update, sender),
-            sender);
+        receive_return_notice(membership, update, sender);
     }
 }

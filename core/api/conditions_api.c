@@ -85,6 +85,16 @@ bool henge_condition_is_active(const struct henge_node *node, const char *name) 
     return own != NULL && application_condition_is_active(own);
 }
 
+/* Until it has joined, a node would be the majority of a cluster of one. */
+bool henge_node_has_majority(const struct henge_node *node) {
+    return counter_get(&node->gossip->counters.has_majority) != 0 &&
+           !condition_is_active(&node->conditions, CONDITION_NOT_JOINED);
+}
+
+uint64_t henge_node_absences(const struct henge_node *node) {
+    return counter_get(&node->gossip->counters.absences);
+}
+
 /* A name needs no escaping in a metric's label or in a URL. */
 static bool is_application_name(const char *name) {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789_";

@@ -26,7 +26,7 @@
     NODE(FOREIGN_TOPOLOGY, foreign_topology, CRITICAL, BY_TOPOLOGY, UNREADY, UNSTABLE) \
     SERVICE(PLACEMENT_MISMATCH, placement_mismatch, CRITICAL, BY_TOPOLOGY, UNREADY, UNSTABLE) \
     NODE(EPOCH_NOT_SYNCED, epoch_not_synced, CRITICAL, UNREADY) \
-    NODE(NO_MAJORITY, no_majority, CRITICAL, UNSTABLE, .hold_ms = SUSPECTS_HOLD_MS, \
+    NODE(NO_MAJORITY, no_majority, CRITICAL, UNSTABLE, .hold_ms = ROUTINE_MS, \
          .is_certain = is_majority_dead) \
     NODE(ISOLATED, isolated, CRITICAL, UNREADY, UNSTABLE) \
     NODE(MEMBER_TABLE_FULL, member_table_full, CRITICAL) \

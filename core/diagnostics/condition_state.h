@@ -24,15 +24,9 @@ struct recent_count {
     uint64_t count, until_ns;
 };
 
-struct head_count {
-    uint64_t alive, suspect, down;
-};
-
 struct condition_inputs {
     struct membership_counters counters; /* as of the current evaluation */
     struct recent_count members_rejected, rings_rejected, name_challenges;
-    struct head_count weighted, placed; /* see majority.c */
-    bool has_no_placed_owners;
     uint32_t dead_warning_s;
     uint32_t troubled[TROUBLE_COUNT];
     counter members_not_serving, is_serving; /* for the metrics */
@@ -42,7 +36,6 @@ struct condition_inputs {
     bool has_unscanned_changes;
     bool has_failing_links; /* a live member's fault report names a peer */
     uint32_t fault_flags;   /* of all those reports */
-    uint32_t scanned_down;  /* down members at the last scan */
     uint32_t zones_down;    /* zones with several down members and no live one */
     uint32_t zone_members;  /* of the first such zone */
     char zone[HENGE_LABEL_BYTES];
@@ -93,18 +86,11 @@ struct application_conditions {
     bool has_changed; /* one was raised or cleared, and the event is yet to be emitted */
 };
 
-/* replacements.h */
-struct replacements {
-    uint32_t successors; /* new owners that have not been paired with a dead one yet */
-    uint64_t spare_ms;   /* when an owner last joined while none was missing; 0: it is used up */
-};
-
 struct conditions {
     struct condition_status each[CONDITION_COUNT];
     uint32_t present_count, active_count;
     uint64_t tick_ns; /* when the periodic work is due */
     struct condition_inputs inputs;
-    struct replacements replacements;
     struct condition_mailbox mailboxes[CONDITION_COUNT], next_step;
     _Atomic bool has_posts; /* some mailbox has a post that is not taken yet */
     struct application_conditions application;
@@ -112,17 +98,11 @@ struct conditions {
 };
 
 struct down_members {
-    struct down_member **entries; /* oldest first, with NULL where one was removed */
-    uint32_t first, used, capacity;
-    struct map by_name;              /* name hash -> index in `entries` */
-    uint32_t query_next;             /* index at which the next DEPARTURE_QUERY starts */
-    uint64_t query_ns;               /* when that query is due */
-    uint64_t updates_seen;           /* of the membership, when departures were last looked for */
-    uint32_t awaited;                /* entries in their grace period, which `count` excludes */
-    uint32_t owners, awaited_owners; /* entries with is_owner, and the awaited ones among them */
-    uint32_t paired;                 /* entries with has_successor */
-    uint32_t expired;                /* entries with is_expired */
-    uint64_t inherited_ms; /* the latest since_ms of a death that this process did not witness */
+    struct henge_event *removals; /* not emitted yet; NULL while there are none */
+    uint32_t removals_count, removals_capacity;
+    uint32_t changes_seen; /* of the list of owners */
+    uint32_t expired;      /* members that no longer raise a warning */
+    uint64_t expired_ms;   /* they have died before this time */
     uint64_t grace_end_ns;
     counter count; /* any thread */
 };

@@ -2,7 +2,6 @@
 #include "core/health/condition_inputs.h"
 #include "base/hash.h"
 #include "core/health/down_members.h"
-#include "core/health/majority.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/health/zone_balance.h"
 #include "membership/state/record_marks.h"
@@ -74,7 +73,6 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     if (change->slot == 0) {
         counter_set(&inputs->is_serving, record_is_serving(record));
     }
-    majority_note(node, change);
     inputs->has_unscanned_changes = true;
     inputs->is_zone_load_stale = true;
     if (node->conditions.active_count > 0) { /* their causes name members */
@@ -123,11 +121,12 @@ void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {
  * Returns false if out of memory. */
 static bool count_by_zone(const struct henge_node *node, struct map *zones) {
     const struct membership *membership = node->gossip->membership;
-    const struct down_member *down;
-    for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
-        const uint64_t zone = hash64_text(down_member_zone(down));
+    const struct missing_member *down;
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
+        const uint64_t zone = hash64_text(down->zone);
         const uint32_t *count = map_find(zones, zone);
-        if (majority_counts(node, down) && !map_set(zones, zone, count != NULL ? *count + 1 : 1)) {
+        if (down_member_counts(node, down) &&
+            !map_set(zones, zone, count != NULL ? *count + 1 : 1)) {
             return false;
         }
     }
@@ -143,22 +142,21 @@ static bool count_by_zone(const struct henge_node *node, struct map *zones) {
 void condition_inputs_scan(struct henge_node *node) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     const uint32_t down_count = (uint32_t)counter_get(&node->down.count);
-    if (!inputs->has_unscanned_changes && inputs->scanned_down == down_count) {
+    if (!inputs->has_unscanned_changes) {
         return;
     }
     struct map zones = map_of(&node->runtime->memory, HENGE_MEMORY_MEMBER);
     if (down_count < 2 || count_by_zone(node, &zones)) {
-        const struct down_member *down;
+        const struct missing_member *down;
         inputs->has_unscanned_changes = false;
-        inputs->scanned_down = down_count;
         inputs->zones_down = 0;
         for (uint32_t index = 0;
-             zones.count > 0 && (down = down_members_next(&node->down, &index)) != NULL;) {
-            const uint64_t zone = hash64_text(down_member_zone(down));
+             zones.count > 0 && (down = down_members_next(node, &index)) != NULL;) {
+            const uint64_t zone = hash64_text(down->zone);
             const uint32_t *count = map_find(&zones, zone);
             if (count != NULL && *count > 1 && inputs->zones_down++ == 0) {
                 inputs->zone_members = *count;
-                snprintf(inputs->zone, sizeof(inputs->zone), "%s", down_member_zone(down));
+                snprintf(inputs->zone, sizeof(inputs->zone), "%s", down->zone);
             }
             (void)map_remove(&zones, zone);
         }

@@ -7,7 +7,6 @@
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"
 #include "core/health/condition_view_file.h"
-#include "core/health/majority.h"
 #include "core/node/rings/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
@@ -17,12 +16,11 @@
 
 enum {
     EVICTIONS_SHOWN = 3,
-    HEALTH_SCORE_SLOW = 4, /* of 8: half of this node's probes are answered late */
-    ROUTINE_MS = 3000,     /* most joins finish, and most suspicions are refuted, within this */
-    SUSPECTS_HOLD_MS = 5000,
-    STORE_HOLD_MS = 5000,       /* longer than a store leader election or a change of coordinator */
-    FAILOVER_HOLD_MS = 5000,    /* longer than a failover */
-    STALLED_HOLD_MS = 20000,    /* longer than a process restart */
+    HEALTH_SCORE_SLOW = 4,   /* of 8: half of this node's probes are answered late */
+    ROUTINE_MS = 3000,       /* most joins finish, and most suspicions are refuted, within this */
+    STORE_HOLD_MS = 5000,    /* longer than a store leader election or a change of coordinator */
+    FAILOVER_HOLD_MS = 5000, /* longer than a failover */
+    STALLED_HOLD_MS = 20000, /* longer than a process restart */
     UNBALANCED_HOLD_MS = 10000, /* zones are uneven while a cluster starts */
     READER_HOLD_MS = 2000,      /* lets readers catch up after the whole process was paused */
     /* A single failover also makes a repair and some operations fail. */
@@ -140,10 +138,10 @@ static bool advise_on_dead_members(const struct henge_node *node,
     char commands[EVICTIONS_SHOWN * (HENGE_NAME_BYTES + 20)] = "";
     uint32_t removed = 0;
     bool concerns_owners = down_owners_count(node) > 0;
-    const struct down_member *down;
-    for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
+    const struct missing_member *down;
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
         const struct topology_member *member =
-            topology_record_find(&node->gossip->topology->record, down->texts);
+            topology_record_find(&node->gossip->topology->record, down->name);
         if (member != NULL && member_is_in_a_ring(member)) {
             concerns_owners = true;
         } else if (member != NULL && member_is_excluded(member) && removed++ < EVICTIONS_SHOWN) {
@@ -168,25 +166,23 @@ static bool advise_on_dead_members(const struct henge_node *node,
     return removed > 0;
 }
 
-/* Suspects count as unreachable, because a minority takes much longer to declare members dead than
- * to suspect them. */
+/* Members of a cluster that starts as a whole get some time to find each other. */
 static bool no_majority_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    const struct head_count count = majority_head_count(node);
-    const uint64_t unreachable = count.suspect + count.down;
-    return unreachable > 0 && unreachable >= count.alive;
+    return !membership_has_majority(node->gossip->membership) && !down_members_are_awaited(node);
 }
 
 /* While a node joins, its restored down members can outnumber the live ones it has found so far. */
 static bool is_majority_dead(const struct henge_node *node, uint64_t now_ns) {
-    const struct head_count count = majority_head_count(node);
-    return count.down >= count.alive + count.suspect && !not_joined_holds(node, now_ns) &&
+    const struct head_count count = membership_head_count(node->gossip->membership);
+    return !is_majority(count.alive + count.suspect, head_count_total(count)) &&
+           !not_joined_holds(node, now_ns) &&
            membership_join_state(node->gossip->membership) != JOIN_IN_PROGRESS;
 }
 
 static void no_majority_describe(const struct henge_node *node, struct henge_condition_state *out) {
-    const struct head_count count = majority_head_count(node);
-    const uint64_t unreachable = count.suspect + count.down;
+    const struct head_count count = membership_head_count(node->gossip->membership);
+    const uint64_t unreachable = count.suspect + count.missing;
     const bool is_managed = node->gossip->topology != NULL;
     const bool is_of_all =
         !is_managed && unreachable + count.alive == live_count(node) + down_count(node);
@@ -196,8 +192,13 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
                     unreachable, unreachable + count.alive, is_of_all ? "members" : "owners",
                     node->config.name, is_managed ? "" : " and other nodes own the same keys");
     if (!advise_on_dead_members(node, out)) {
-        CONDITION_REMEDY(out, "run 'henge status' on an unreachable member's host, then repair the "
-                              "network or restart the members that are down");
+        CONDITION_REMEDY(
+            out,
+            "run 'henge status' on an unreachable member's host, then repair the "
+            "network or restart the members that are down%s",
+            is_managed
+                ? ""
+                : "; only if they are gone for good, 'henge evict --dead' restores the majority");
     }
 }
 
@@ -322,11 +323,11 @@ static void describe_down_owners(const struct henge_node *node, struct henge_con
 
 /* Returns whether a dead member may still have ranges, because no epoch has marked it down yet. */
 static bool is_any_owner_dead(const struct henge_node *node) {
-    const struct down_member *down;
-    for (uint32_t index = 0; node->gossip->topology != NULL &&
-                             (down = down_members_next(&node->down, &index)) != NULL;) {
+    const struct missing_member *down;
+    for (uint32_t index = 0;
+         node->gossip->topology != NULL && (down = down_members_next(node, &index)) != NULL;) {
         const struct topology_member *member =
-            topology_record_find(&node->gossip->topology->record, down->texts);
+            topology_record_find(&node->gossip->topology->record, down->name);
         if (member != NULL && member->weight > 0) {
             return true;
         }
@@ -338,10 +339,10 @@ static void members_down_describe(const struct henge_node *node,
                                   struct henge_condition_state *out) {
     struct name_list names = {0};
     const char *reason = "";
-    const struct down_member *down;
-    for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
-        if (!down->is_expired) {
-            name_list_add(&names, down->texts);
+    const struct missing_member *down;
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL;) {
+        if (!down_member_is_expired(node, down)) {
+            name_list_add(&names, down->name);
             reason = henge_event_cause_text((enum henge_event_cause)down->cause);
         }
     }

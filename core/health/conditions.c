@@ -10,8 +10,6 @@
 #include "core/health/condition_readers.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
-#include "core/health/majority.h"
-#include "core/health/replacements.h"
 #include "core/runtime/runtime_internal.h"
 #include <string.h>
 
@@ -113,32 +111,27 @@ static bool evaluate(struct henge_node *node, uint64_t now_ns) {
 /* A node is not isolated if it is alone and misses no member that counts. */
 static bool is_sole_member(const struct henge_node *node) {
     const struct membership_counters *counters = &node->conditions.inputs.counters;
-    const struct head_count count = majority_head_count(node);
+    const struct head_count count = membership_head_count(node->gossip->membership);
     return counters->alive + counters->suspect == 1 && count.alive == 1 &&
-           count.suspect + count.down == 0;
+           count.suspect + count.missing == 0;
 }
 
 /* `is_thorough` also runs the passes over all members, which are too costly for every step. */
 static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
+    down_members_sample(node);
     if (node->gossip->events.count > 0) {
         return;
     }
     struct conditions *conditions = &node->conditions;
-    if (is_thorough || conditions->report.is_wanted) {
-        down_members_prune(node);
-    }
+    down_members_emit(node);
     if (is_thorough) {
-        down_members_end_grace(node, now_ns);
+        down_members_scan(node, now_ns);
         fault_inputs_scan(node);
         condition_inputs_scan(node);
     }
     address_watch_step(&node->address_watch, now_ns);
     condition_inputs_sample(node, now_ns);
     epoch_inputs_sample(node, now_ns);
-    if (is_thorough) {
-        replacements_step(node, now_ns);
-        majority_scan(node);
-    }
     condition_posts_take(node);
     gossip_node_sole_member_set(node->gossip, is_sole_member(node));
     const bool has_changed = evaluate(node, now_ns) || conditions->application.has_changed;
@@ -164,13 +157,12 @@ void conditions_refresh(struct henge_node *node, uint64_t now_ns) {
     update(node, true, now_ns);
 }
 
-void conditions_step(struct henge_node *node, uint64_t now_ns, struct outbox *outbox) {
+void conditions_step(struct henge_node *node, uint64_t now_ns) {
     struct conditions *conditions = &node->conditions;
     const bool is_tick = now_ns >= conditions->tick_ns;
     update(node, is_tick, now_ns);
     if (is_tick) {
         conditions->tick_ns = now_ns + TICK_NS;
-        down_members_query(node, now_ns, outbox);
     }
 }
 
@@ -181,7 +173,8 @@ uint64_t conditions_deadline(const struct henge_node *node) {
         report->is_wanted && !(report->conditions.is_current && report->down.is_current);
     /* A topology and its replica post without waking this thread. Relaxed: it is only a hint. */
     const bool has_topology = atomic_load_explicit(&node->has_topology, memory_order_relaxed);
-    if (conditions->present_count > 0 || is_unpublished || has_topology || node->down.awaited > 0) {
+    if (conditions->present_count > 0 || is_unpublished || has_topology ||
+        down_members_are_awaited(node)) {
         return conditions->tick_ns;
     }
     const uint64_t stall_ns = reader_stalled_earliest_ns(node);

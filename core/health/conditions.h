@@ -11,7 +11,7 @@
 #include "core/health/condition_rules.h"
 #include "membership/wire/outbox.h"
 
-void conditions_step(struct henge_node *node, uint64_t now_ns, struct outbox *outbox);
+void conditions_step(struct henge_node *node, uint64_t now_ns);
 /* Brings the conditions and the down members up to date immediately. */
 void conditions_refresh(struct henge_node *node, uint64_t now_ns);
 /* Returns when the node needs another step for its conditions, or TIME_NEVER. */

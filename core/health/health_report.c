@@ -85,15 +85,15 @@ static struct report_list *list_down_members(struct henge_node *node) {
         return NULL;
     }
     struct henge_down_member *member = (void *)list->elements;
-    const struct down_member *down;
-    for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL; member++) {
+    const struct missing_member *down;
+    for (uint32_t index = 0; (down = down_members_next(node, &index)) != NULL; member++) {
         member->address = down->address;
         member->generation = down->id.generation;
         member->since_ms = down->since_ms;
-        member->owns_nothing = !down->is_owner;
+        member->owns_nothing = !down->has_weight;
         member->cause = (enum henge_event_cause)down->cause;
-        snprintf(member->name, sizeof(member->name), "%s", down->texts);
-        snprintf(member->zone, sizeof(member->zone), "%s", down_member_zone(down));
+        snprintf(member->name, sizeof(member->name), "%s", down->name);
+        snprintf(member->zone, sizeof(member->zone), "%s", down->zone);
     }
     return list;
 }
@@ -109,6 +109,7 @@ static void post(struct henge_node *node, struct report_mailbox *mailbox,
 
 void health_report_publish(struct henge_node *node, bool is_thorough) {
     struct health_report *report = &node->conditions.report;
+    down_members_sample(node);
     if (!report->is_wanted) {
         return;
     }

@@ -34,7 +34,7 @@ bool gossip_detector_on_verify(void *context, uint32_t slot, bool reports_failur
 
 /* gossip_placement.c */
 
-bool gossip_placement_owns_keys(void *context, const struct record *record);
+bool gossip_placement_is_owner(void *context, const char *name);
 enum henge_status gossip_placement_on_ring(void *context, struct installed_ring *ring);
 enum henge_status gossip_placement_on_topology(void *context, struct topology_blob *blob);
 void gossip_placement_deinit(struct gossip_node *node);

@@ -107,20 +107,13 @@ static void event_with_cause(struct gossip_node *node, enum henge_event_type typ
     }
 }
 
-enum henge_event_cause gossip_node_failure_cause(const struct member_change *change) {
-    if (change->reporters_count > 0) {
-        return HENGE_CAUSE_SILENT;
-    }
-    return change->origin == CHANGE_DIRECT ? HENGE_CAUSE_DISPLACED : HENGE_CAUSE_REPORTED;
-}
-
 static void event_end(struct gossip_node *node, const struct member_change *change) {
     if (change->is_evicted) {
         event_with_cause(node, HENGE_MEMBER_EVICTED, change, HENGE_CAUSE_EVICTED);
     } else if (change->status == HENGE_LEFT) {
         event_with_cause(node, HENGE_MEMBER_LEFT, change, HENGE_CAUSE_LEFT);
     } else {
-        event_with_cause(node, HENGE_MEMBER_FAILED, change, gossip_node_failure_cause(change));
+        event_with_cause(node, HENGE_MEMBER_FAILED, change, member_change_failure_cause(change));
     }
 }
 

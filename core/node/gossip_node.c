@@ -84,6 +84,13 @@ static void on_convergence(void *context, uint64_t apart_ns) {
     }
 }
 
+static void on_removed(void *context, const struct missing_member *member, bool is_evicted) {
+    const struct gossip_node *node = context;
+    if (node->hooks.on_removed != NULL) {
+        node->hooks.on_removed(node->hooks.context, member, is_evicted);
+    }
+}
+
 /* Creation and settings. */
 
 static struct publication_settings
@@ -147,7 +154,8 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                                            .on_firm_suspicion = on_firm_suspicion,
                                            .on_partitioned = on_partitioned,
                                            .on_broadcast = on_broadcast,
-                                           .owns_keys = gossip_placement_owns_keys,
+                                           .is_placed_owner = gossip_placement_is_owner,
+                                           .on_removed = on_removed,
                                            .on_ring = gossip_placement_on_ring,
                                            .on_topology = gossip_placement_on_topology,
                                            .on_convergence = on_convergence};
@@ -300,5 +308,8 @@ void gossip_node_count(struct gossip_node *node) {
     node->has_joined |= is_joined;
     counter_set(&out->is_joined, is_joined);
     counter_set(&out->is_evicted, node->is_evicted);
+    counter_set(&out->absences, membership_absences(node->membership));
+    counter_set(&out->has_majority, membership_has_majority(node->membership));
+    counter_set(&out->has_role_majority, membership_has_role_majority(node->membership));
     counters_set(out->membership, &in, sizeof(in));
 }

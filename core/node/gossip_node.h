@@ -36,7 +36,9 @@ struct gossip_node_hooks {
     /* May be NULL. Called when readers can see a new view. `members_ns` and `ring_ns` are when its
      * members and its ring first changed, or TIME_NEVER if they are unchanged. */
     void (*on_published)(void *context, uint64_t members_ns, uint64_t ring_ns);
-    void (*on_convergence)(void *context, uint64_t apart_ns); /* as in membership_observer */
+    /* These two are as in membership_observer. */
+    void (*on_convergence)(void *context, uint64_t apart_ns);
+    void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
     void (*on_firm_suspicion)(void *context); /* may be NULL; live_status is already updated */
 };
 
@@ -94,6 +96,7 @@ struct gossip_node_counters {
     counter topology_epoch; /* of the newest view; 0 in gossip mode */
     counter generation, version, is_joined, is_evicted, is_partitioned, has_name_conflict;
     counter membership[COUNTERS_OF(struct membership_counters)]; /* gossip_node_membership */
+    counter absences, has_majority, has_role_majority;
     counter rings_refused, rings_put_off;
     struct view_counters views;
 };
@@ -248,8 +251,6 @@ void gossip_node_majority_set(struct gossip_node *node, bool has_majority);
 void gossip_node_sole_member_set(struct gossip_node *node, bool is_sole);
 /* The protocol stays isolated until it receives something, but a sole member is not partitioned. */
 bool gossip_node_is_isolated(const struct gossip_node *node);
-/* Why a member that has become DEAD is considered dead. */
-enum henge_event_cause gossip_node_failure_cause(const struct member_change *change);
 /* Numbers and delivers an event that names no slot. No other event may be pending. */
 void gossip_node_event_emit(struct gossip_node *node, struct henge_event *event);
 /* The same for an event that names this node. */

@@ -38,14 +38,13 @@ static void install(struct gossip_node *node, struct installed_members *installe
     node->installed = installed;
     if (is_new) {
         publication_ring_installed(&node->publication, node->now_ns);
-        membership_owners_changed(node->membership);
+        membership_owners_changed(node->membership, installed != NULL);
     }
 }
 
-bool gossip_placement_owns_keys(void *context, const struct record *record) {
+bool gossip_placement_is_owner(void *context, const char *name) {
     const struct gossip_node *node = context;
-    return node->installed != NULL ? installed_members_has_owner(node->installed, record->name)
-                                   : record->weight > 0;
+    return installed_members_has_owner(node->installed, name);
 }
 
 enum henge_status gossip_placement_on_ring(void *context, struct installed_ring *ring) {

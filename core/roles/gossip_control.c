@@ -17,7 +17,7 @@
 #include "core/faults/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/conditions.h"
-#include "core/health/down_members.h"
+#include "membership/departures.h"
 #include "core/roles/gossip_role.h"
 #include "core/background/maintenance.h"
 #include "core/background/seed_names.h"
@@ -286,7 +286,7 @@ static enum henge_status evict_member(const struct control *control, uint64_t no
             return membership_evict(membership, slot, now_ns);
         }
     }
-    return down_members_evict(control->node, control->key, now_ns);
+    return membership_evict_forgotten(membership, hash64_text(control->key), now_ns);
 }
 
 /* Stores keep waiting for a member that holds data after it has left or is no longer listed. */

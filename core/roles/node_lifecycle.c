@@ -10,7 +10,6 @@
 #include "core/health/down_members.h"
 #include "core/roles/gossip_role.h"
 #include "core/health/health_report.h"
-#include "core/health/replacements.h"
 #include "core/roles/store_link.h"
 #include "core/runtime/node_random.h"
 #include "core/runtime/versions.h"
@@ -65,8 +64,7 @@ static void on_change(void *context, const struct member_change *change) {
     if (node->gossip == NULL) {
         return; /* the node's own first record, while the node is being created */
     }
-    replacements_note(node, change);
-    down_members_note(node, change);
+    down_members_sample(node);
     condition_inputs_note(node, change);
     fault_detector_member_changed(node, change);
     store_links_member_changed(node, change);
@@ -134,7 +132,9 @@ static void env_init(struct henge_node *node) {
                                          .views_delayed = &gossip->views.delayed,
                                          .topology_epoch = &gossip->topology_epoch,
                                          .conflict_epoch = &node->live_status.conflict_epoch,
-                                         .has_name_conflict = &gossip->has_name_conflict};
+                                         .has_name_conflict = &gossip->has_name_conflict,
+                                         .has_majority = &gossip->has_majority,
+                                         .has_role_majority = &gossip->has_role_majority};
     env->previous_generation = node->files.previous_generation;
     env->has_sockets = transport_has_sockets(runtime->transport);
 }
@@ -152,6 +152,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
                          .to_detector = to_detector,
                          .on_event = on_event,
                          .on_change = on_change,
+                         .on_removed = down_members_on_removed,
                          .on_firm_suspicion = on_firm_suspicion,
                          .on_broadcast = broadcasts_publish,
                          .on_published = on_published,
@@ -185,7 +186,6 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
         HENGE_OK) {
         return HENGE_SYSTEM;
     }
-    down_members_init(node);
     condition_inputs_configure(node, &node->config);
     if (!node_halves_create(&start, now_ns, &node->gossip, &node->detector)) {
         return HENGE_NO_MEMORY;

@@ -25,6 +25,7 @@ struct gossip_gauges {
     const counter *topology_epoch; /* of the newest view; 0 in gossip mode */
     const counter *conflict_epoch; /* see struct live_status */
     const counter *has_name_conflict;
+    const counter *has_majority, *has_role_majority; /* see membership_has_majority */
 };
 
 struct service_env {

@@ -118,16 +118,29 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_condition_defined_at(const struct henge_node *node, size_t index,
                            struct henge_condition_state *condition_out);
 
+/* Returns whether this node reaches more than half of its cluster's owners. A node on the minority
+ * side of a partition finds out within 15 probe periods, and neither restarts nor new members give
+ * that side a majority. It is also false until the node has joined, and after it has left. This is
+ * not a fence: the majority may change its ring first. The condition no_majority, and with it
+ * HENGE_PARTITIONED, follows a few seconds later. [wait-free] */
+HENGE_PUBLIC bool henge_node_has_majority(const struct henge_node *node);
+
+/* Counts how often this process has learned that it was absent: other members declared it dead, so
+ * it may have missed writes. Whenever the number has changed, refetch or invalidate the local data.
+ * henge/transfers.h does so automatically. One outage can count more than once. [wait-free] */
+HENGE_PUBLIC uint64_t henge_node_absences(const struct henge_node *node);
+
 /* A member is down from the moment it is declared dead until it returns or is evicted, long after
  * views have stopped listing it. A node remembers up to members_max of them and forgets the oldest
- * first, starting with those that own nothing. */
+ * first, starting with those that own nothing. A node that joins or restarts inherits the down
+ * owners from its peers, with the cause HENGE_CAUSE_REPORTED and without an event. */
 struct henge_down_member {
     size_t size_bytes; /* set by the caller */
     char name[HENGE_NAME_BYTES];
     char zone[HENGE_LABEL_BYTES];
     struct henge_address address;
     uint64_t generation;          /* the one that died; 0: unknown */
-    uint64_t since_ms;            /* when this node learned of the death: wall clock, since 1970 */
+    uint64_t since_ms;            /* when it was declared dead: wall clock, since 1970 */
     enum henge_event_cause cause; /* as in its HENGE_MEMBER_FAILED event */
     /* 1 if it had weight 0 or has been replaced. It then counts toward the majority only if an
      * installed ring or a managed topology gives it keys. */

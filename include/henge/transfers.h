@@ -188,7 +188,8 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
                                            uint64_t until);
 
 /* Returns whether more than half of the known owners and holders are ALIVE, as of the last
- * henge_transfers_poll. A member that is down stays known until it is evicted or has handed off its
+ * henge_transfers_poll, and this node reaches a majority of the owners in the store's ring (see
+ * henge_node_has_majority). A member that is down stays known until it is evicted or has handed off its
  * data, and across restarts if there is a data_dir. Use it to refuse requests on the minority side
  * of a partition. It is not a fence: it follows failure detection, and the majority may change its
  * ring first. Any thread, until henge_transfers_destroy. [wait-free] */

@@ -12,6 +12,12 @@ enum {
     CONFIRMATIONS_MAX = 3,
     REPORTERS_MAX = CONFIRMATIONS_MAX + 1,
 
+    /* Partitions. A reachable member refutes a suspicion or a DEAD within SILENT_PERIODS. After a
+     * partition or a restart, all members that are running find each other within
+     * SETTLING_PERIODS. */
+    SILENT_PERIODS = 2,
+    SETTLING_PERIODS = 20,
+
     /* An unhealthy or isolated node stays out of the ring for at most this long. */
     QUARANTINE_PERIODS = 60,
 

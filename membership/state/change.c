@@ -5,6 +5,7 @@
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
+#include "membership/state/replacements.h"
 #include "membership/state/suspicion.h"
 #include "membership/state/targets.h"
 
@@ -64,13 +65,13 @@ static void notify_observer(const struct node_state *state, const struct member_
     }
 }
 
-void change_ownership(struct node_state *state, uint32_t slot) {
-    const struct membership_observer *observer = &state->observer;
-    const struct record *record = member_at(state, slot)->record;
-    const bool owns_keys = observer->owns_keys != NULL
-                               ? observer->owns_keys(observer->context, record)
-                               : record->weight > 0;
-    table_set_owner(&state->table, slot, owns_keys);
+static void follow_owners(struct node_state *state, const struct member_change *report) {
+    const uint64_t name_hash = member_at(state, report->slot)->record->name_hash;
+    const bool is_new_name = report->is_new &&
+                             tombstones_find(&state->tombstones, name_hash) == NULL &&
+                             missing_find(&state->owners.missing, name_hash) == NULL;
+    owner_list_follow(state, report);
+    replacements_follow(state, report, is_new_name);
 }
 
 void change_member(struct node_state *state, uint32_t slot, const struct liveness *after,
@@ -95,6 +96,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         report.generation_changed = report.before_generation != after->generation;
         report.payload_changed = record != NULL && is_other_payload(record, member->record);
         table_uncount(table, slot);
+        owner_list_uncount(state, slot);
         targets_remove(state, slot);
     }
     const bool is_same = !is_new && !report.generation_changed && member->version == after->version;
@@ -109,9 +111,6 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     report.is_evicted =
         after->status == HENGE_LEFT && leave_proof_of(state, slot).kind == PROOF_EVICTED;
     table_count(table, slot);
-    if (is_new || report.payload_changed) {
-        change_ownership(state, slot);
-    }
     if (slot == 0 && record != NULL) {
         targets_rezone(state);
     } else if (after->status <= HENGE_SUSPECT) {
@@ -121,6 +120,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         table->fingerprint_since_ns = state->now_ns;
     }
     note_reporters(state, received, &report);
+    follow_owners(state, &report);
     follow_suspicion(state, slot, is_same);
     if (is_new || after->status >= HENGE_DEAD) {
         forgetting_plan(state, after->status >= HENGE_DEAD);
@@ -142,6 +142,7 @@ void change_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) 
                                          .before_generation = member_generation(member),
                                          .before_payload_version = member->record->payload_version};
     state->table.slots[slot].status_since = table_tick(state->now_ns - age_ns);
+    owner_list_redate(state, member->record->name_hash, age_ns);
     state->forget_ns = state->now_ns; /* the next pass reschedules its removal */
     notify_observer(state, &report);
 }

@@ -19,7 +19,5 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
 void change_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns);
 /* Removes a DEAD or LEFT member from the table. */
 void change_forget(struct node_state *state, uint32_t slot);
-/* Asks the observer again whether this member owns keys. */
-void change_ownership(struct node_state *state, uint32_t slot);
 
 #endif

@@ -7,7 +7,7 @@ enum {
     ISOLATION_MEMBERS_MIN = 8,
     ISOLATION_FAILED_MIN = 6, /* of the last eight probes */
     ISOLATION_OWN_MAX = 5,
-    SILENT_PERIODS = 3,
+    QUIET_PERIODS = 3,
     SILENT_FAILED_MIN = 3
 };
 
@@ -19,8 +19,8 @@ void isolation_paused(struct node_state *state, uint64_t gap_ns) {
 /* Losing routers does not isolate a node, unless the cluster consists of routers. */
 static uint32_t own_suspects(const struct node_state *state) {
     const struct suspicions *suspicions = &state->suspicions;
-    const bool has_owners =
-        state->table.owners[HENGE_ALIVE] + state->table.owners[HENGE_SUSPECT] > 0;
+    const struct head_count owners = state->owners.groups[GROUP_OWNERS];
+    const bool has_owners = owners.alive + owners.suspect > 0;
     uint32_t count = 0;
     for (uint32_t id = 0; id < suspicions->reached; id++) {
         const uint32_t slot = suspicions->entries[id].slot;
@@ -35,7 +35,7 @@ static uint32_t own_suspects(const struct node_state *state) {
 static bool is_isolated(const struct node_state *state) {
     const struct isolation *isolation = &state->isolation;
     uint32_t size = table_size(&state->table);
-    uint64_t silent_ns = SILENT_PERIODS * state->settings.probe_period_ns;
+    uint64_t silent_ns = QUIET_PERIODS * state->settings.probe_period_ns;
     bool is_silent = state->now_ns > isolation->received_ns &&
                      state->now_ns - isolation->received_ns > silent_ns;
     if (is_silent && isolation->is_isolated) {
@@ -92,7 +92,7 @@ bool isolation_check(struct node_state *state) {
 
 uint64_t isolation_recent_ns(const struct node_state *state) {
     const struct isolation *isolation = &state->isolation;
-    uint64_t window_ns = SILENT_PERIODS * state->settings.probe_period_ns;
+    uint64_t window_ns = QUIET_PERIODS * state->settings.probe_period_ns;
     if (isolation->is_isolated) {
         return state->now_ns - isolation->since_ns;
     }

@@ -8,7 +8,7 @@
  *   third of the members, or more than ISOLATION_OWN_MAX. The fixed threshold matters in large
  *   clusters, where the first suspicion would expire before a third of 1,000 members were
  *   suspected.
- * - Its probes are failing, and it has received nothing for SILENT_PERIODS, although live members
+ * - Its probes are failing, and it has received nothing for QUIET_PERIODS, although live members
  *   would be pinging it.
  *
  * Suspicions started by other members do not count. An isolated node still accepts deaths declared

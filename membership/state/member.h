@@ -6,6 +6,7 @@
 #ifndef MEMBERSHIP_STATE_MEMBER_H
 #define MEMBERSHIP_STATE_MEMBER_H
 
+#include "henge/events.h"
 #include "henge/members.h"
 #include "membership/state/record.h"
 #include <stdbool.h>
@@ -66,5 +67,14 @@ struct member_change {
     /* The replaced record, valid during this call, or NULL if it was not replaced. */
     struct record *before_record;
 };
+
+/* Why the member of a change to DEAD is considered dead. */
+static inline enum henge_event_cause
+member_change_failure_cause(const struct member_change *change) {
+    if (change->reporters_count > 0) {
+        return HENGE_CAUSE_SILENT;
+    }
+    return change->origin == CHANGE_DIRECT ? HENGE_CAUSE_DISPLACED : HENGE_CAUSE_REPORTED;
+}
 
 #endif

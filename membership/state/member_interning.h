@@ -16,7 +16,7 @@
 
 /* IDs below MEMBER_ID_FIRST have no record and no reference count. */
 enum { MEMBER_ID_NONE = 0, MEMBER_ID_FORGOTTEN, MEMBER_ID_FIRST };
-enum { MEMBER_ID_BITS = 29, MEMBER_ID_MAX = (1 << MEMBER_ID_BITS) - 1 };
+enum { MEMBER_ID_BITS = 28, MEMBER_ID_MAX = (1 << MEMBER_ID_BITS) - 1 };
 
 struct interned_member {
     struct member member;

@@ -7,6 +7,7 @@
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
+#include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
 #include <string.h>
 
@@ -112,7 +113,14 @@ static struct member_transition transition_of_unknown(const struct node_state *s
         .to = to, .after = update->liveness, .has_new_payload = to == HELD_IN_TABLE};
     const struct tombstones *tombstones = &state->tombstones;
     const struct tombstone *tombstone = tombstones_find(tombstones, update->name_hash);
-    if (tombstone != NULL) {
+    const struct missing_member *entry = missing_find(&state->owners.missing, update->name_hash);
+    if (tombstone == NULL && entry != NULL && entry->kind == MISSING_DEAD) {
+        transition.from = HELD_AS_MISSING;
+        transition.before = (struct liveness){entry->id.generation, 0, HENGE_DEAD};
+        transition.before_age_ns = state->now_ns - entry->since_ns;
+        transition.is_before_unconfirmed =
+            state->now_ns - entry->noted_ns < suspicion_min_ns(state);
+    } else if (tombstone != NULL) {
         transition.from = HELD_IN_TOMBSTONE;
         transition.before = tombstone->liveness;
         transition.before_age_ns = tombstone_age_ns(tombstones, tombstone, state->now_ns);
@@ -152,6 +160,7 @@ static struct merge_result merge_tombstone(struct node_state *state, const struc
     if (update->proof.kind != PROOF_NONE) {
         tombstones_prove(&state->tombstones, update->name_hash, &update->proof);
     }
+    owner_list_follow_tombstone(state, update);
     if (update->liveness.generation > state->table.highest_generation) {
         state->table.highest_generation = update->liveness.generation;
     }
@@ -198,8 +207,8 @@ static struct merge_result admit(struct node_state *state, const struct update *
                                         .slot = slot,
                                         .transition =
                                             transition_of_unknown(state, update, HELD_IN_TABLE)};
-    tombstones_remove(&state->tombstones, update->name_hash);
     change_member(state, slot, &update->liveness, record, update, change_origins[origin]);
+    tombstones_remove(&state->tombstones, update->name_hash);
     if (is_suspect) {
         (void)suspicion_add_reporters(state, slot, update);
     } else if (update->liveness.status == HENGE_DEAD) {
@@ -431,9 +440,11 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     return result;
 }
 
-/* Ages matter only with a removal delay, so they are omitted otherwise. */
+/* The age of a death matters only with a removal delay. That of an eviction limits how long it is
+ * inherited. */
 static void age_put(const struct node_state *state, struct update *update, uint64_t age_ns) {
-    if (update->liveness.status == HENGE_DEAD && state->settings.removal_delay_ns > 0) {
+    if ((update->liveness.status == HENGE_DEAD && state->settings.removal_delay_ns > 0) ||
+        update->proof.kind == PROOF_EVICTED) {
         update->has_age = true;
         update->age_ms = update_age_ms(age_ns);
     }

@@ -7,8 +7,10 @@
 
 #include "base/map.h"
 #include "base/random.h"
+#include "membership/rules/majority.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/state/diagnosis.h"
+#include "membership/state/missing.h"
 #include "membership/state/settings.h"
 #include "membership/state/table.h"
 #include "membership/state/tombstones.h"
@@ -68,6 +70,34 @@ struct isolation {
     bool is_frozen;       /* this node is not declaring deaths */
 };
 
+/* The list of owners (owner_list.h) counts these groups. Each contains the next. */
+enum group {
+    GROUP_MEMBERS,
+    GROUP_OWNERS,
+    GROUP_VOTERS, /* the owners that are neither newcomers nor replaced */
+    GROUP_ROLE,   /* the voters with this node's role */
+    GROUPS
+};
+
+struct owner_list {
+    struct head_count groups[GROUPS];
+    struct missing missing;
+    uint32_t kinds[MISSING_KINDS]; /* the number of entries of each kind */
+    uint32_t vacancies, replaced;  /* the entries that have a weight, by is_replaced */
+    uint32_t changes;              /* of the entries; wraps around */
+    bool is_placed;                /* an installed ring or a managed topology names the owners */
+    bool is_forming;               /* new owners need no confirmation yet */
+    /* The changes that await confirmation. The first is TIME_NEVER if there are none. */
+    uint64_t first_proposal_ns, last_proposal_ns;
+};
+
+/* replacements.h */
+struct replacements {
+    uint32_t substitutes; /* new owners that have not replaced a dead one yet */
+    /* The last owner that joined while none was missing. The generation is 0 once it is used up. */
+    uint64_t spare_generation, spare_ns;
+};
+
 /* The members that follow this node in name hash order (targets.h). */
 enum { SUCCESSORS_MAX = 24 };
 
@@ -102,6 +132,8 @@ struct node_state {
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;
     struct tombstones tombstones;
+    struct owner_list owners;
+    struct replacements replacements;
     struct suspicions suspicions;
     struct isolation isolation;
     struct targets targets;

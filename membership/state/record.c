@@ -99,6 +99,13 @@ static const char *check_metadata(const struct record_fields *fields) {
     return total > HENGE_METADATA_BYTES ? "metadata: more than 1024 bytes" : NULL;
 }
 
+bool record_identity_is_valid(const char *name, const char *zone,
+                              const struct henge_address *address) {
+    static const struct henge_address unknown;
+    return is_name(name, strlen(name)) && is_label(zone, strlen(zone)) &&
+           (is_address(address) || memcmp(address, &unknown, sizeof(unknown)) == 0);
+}
+
 const char *record_fields_check(const struct record_fields *fields) {
     if (!is_name(fields->name, fields->name_bytes)) {
         return "name: must be 1..63 bytes of A-Z a-z 0-9 . _ -";

@@ -181,6 +181,9 @@ void record_release(struct record_store *store, struct record *record);
 /* Returns NULL if all fields are within their limits, or else a message that names the bad
  * field. */
 const char *record_fields_check(const struct record_fields *fields);
+/* The same rules for a member of which only these are known. The address may also be all zero. */
+bool record_identity_is_valid(const char *name, const char *zone,
+                              const struct henge_address *address);
 /* Reads the fields of a record. The strings point into the record. */
 void record_fields_of(const struct record *record, struct record_fields *fields_out);
 

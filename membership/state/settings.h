@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 struct installed_ring;
+struct missing_member;
 struct topology_blob;
 struct topology_id;
 
@@ -128,9 +129,11 @@ struct membership_observer {
     /* A later topology record is about to be adopted; epochs may be skipped. The results are as for
      * on_ring. May be NULL. */
     enum henge_status (*on_topology)(void *context, struct topology_blob *record);
-    /* Whether this member owns keys, and so counts toward a side of a partition (sides.h). If NULL,
-     * those with a weight do. See also membership_owners_changed. */
-    bool (*owns_keys)(void *context, const struct record *record);
+    /* Whether the installed or managed ring gives keys to this member. Called only after
+     * membership_owners_changed has announced such a ring. */
+    bool (*is_placed_owner)(void *context, const char *name);
+    /* A dead member turns out to have left or been evicted, and is no longer missed. May be NULL. */
+    void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
     /* This node's table and a peer's have converged after a change, which reached one of them
      * `apart_ns` before the other. May be NULL. */
     void (*on_convergence)(void *context, uint64_t apart_ns);

@@ -184,7 +184,6 @@ void table_uncount(struct table *table, uint32_t slot) {
     uint64_t share = member->record->share;
     table->sums[table_bucket(member->record->name_hash)] -= share;
     table->fingerprint -= share;
-    table->owners[member->status] -= table->slots[slot].owns_keys;
     table->joining -= member->record->ring_state == HENGE_RING_JOINING;
     live_remove(table, slot);
 }
@@ -203,18 +202,8 @@ void table_count(struct table *table, uint32_t slot) {
     uint64_t share = member->record->share;
     table->sums[table_bucket(member->record->name_hash)] += share;
     table->fingerprint += share;
-    table->owners[member->status] += table->slots[slot].owns_keys;
     table->joining += member->record->ring_state == HENGE_RING_JOINING;
     live_add(table, slot);
-}
-
-void table_set_owner(struct table *table, uint32_t slot, bool owns_keys) {
-    const struct member *member = table_member(table, slot);
-    if (is_live(member)) {
-        table->owners[member->status] -= table->slots[slot].owns_keys;
-        table->owners[member->status] += owns_keys;
-    }
-    table->slots[slot].owns_keys = owns_keys;
 }
 
 uint32_t table_size(const struct table *table) {

@@ -24,8 +24,9 @@ enum { TABLE_SLOTS_MAX = NAME_INDEX_NONE, TABLE_NONE = NAME_INDEX_NONE };
 struct slot {
     uint32_t member : MEMBER_ID_BITS; /* its interned ID; unused in slot 0 */
     uint32_t is_changed : 1;          /* since table_changes_clear */
-    uint32_t owns_keys : 1;           /* see table_set_owner */
-    uint32_t has_returned : 1;        /* belongs to sides.h */
+    uint32_t owns_keys : 1;           /* belongs to owner_list.h, like the next one */
+    uint32_t is_confirmed : 1;        /* it owned keys when the list was last confirmed */
+    uint32_t has_returned : 1;        /* belongs to stale_reports.h */
     union {
         uint32_t status_since; /* in ticks: table_status_since_ns */
         uint32_t next_free;
@@ -49,7 +50,6 @@ struct table {
     uint32_t free_first;
     struct name_index by_name;
     uint32_t statuses[4];        /* members by status, including this node */
-    uint32_t owners[2];          /* the ALIVE and SUSPECT ones that own keys */
     uint32_t joining;            /* live members in that ring state */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
     uint64_t fingerprint;
@@ -135,9 +135,6 @@ void table_changes_clear(struct table *table);
 /* Removes the member from the counts, the live list and the fingerprint, or adds it to them. */
 void table_uncount(struct table *table, uint32_t slot);
 void table_count(struct table *table, uint32_t slot);
-
-/* Records whether a counted member owns keys, or would if it were live. */
-void table_set_owner(struct table *table, uint32_t slot, bool owns_keys);
 
 /* The number of ALIVE and SUSPECT members, including this node. This is N in every formula. */
 uint32_t table_size(const struct table *table);

@@ -72,10 +72,9 @@ static void remove_entry(struct tombstones *tombstones, uint32_t index) {
 
 /* The address to keep when the oldest tombstone is dropped. A DEAD member may be found again; a
  * member that has left will not. */
-static struct henge_address former_peer(struct tombstones *tombstones) {
+static struct henge_address former_peer(const struct tombstones *tombstones) {
     static const struct henge_address none;
     const struct tombstone *tombstone = &tombstones->entries[tombstones->oldest];
-    tombstones->has_dropped_dead |= tombstone->liveness.status == HENGE_DEAD;
     return tombstone->liveness.status == HENGE_DEAD ? tombstone->address : none;
 }
 

@@ -34,7 +34,6 @@ struct tombstones {
     uint32_t reached; /* high-water mark; later entries are uninitialized */
     uint32_t capacity, max;
     uint32_t oldest, newest, free_first;
-    bool has_dropped_dead; /* the tombstone of a DEAD member has expired or been displaced */
     uint64_t retention_ns;
 };
 

@@ -7,6 +7,7 @@
  *     Nothing                yes
  *     A LEFT tombstone       yes
  *     A DEAD tombstone       yes                       yes
+ *     Only a missing entry   yes                       yes
  *     LEFT in the table                yes
  *     DEAD in the table                yes             yes
  *
@@ -19,13 +20,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum held_in { HELD_NOWHERE = 0, HELD_IN_TOMBSTONE, HELD_IN_TABLE };
+enum held_in { HELD_NOWHERE = 0, HELD_IN_TOMBSTONE, HELD_IN_TABLE, HELD_AS_MISSING };
 
 struct member_transition {
     enum held_in from, to;
     struct liveness before, after; /* zero if held nowhere */
     uint64_t before_age_ns;        /* how long the member had its previous status */
-    bool is_before_unconfirmed;    /* the tombstone had only just come from a peer's table */
+    bool is_before_unconfirmed;    /* this node had only just heard of the death, second-hand */
     bool has_new_payload;          /* other members may lack the record too */
 };
 
@@ -42,18 +43,6 @@ static inline bool transition_confirms_suspicion(const struct member_transition 
 
 static inline bool transition_clears_suspicion(const struct member_transition *transition) {
     return transition->before.status == HENGE_SUSPECT && transition->after.status == HENGE_ALIVE;
-}
-
-/* A live member has become DEAD. */
-static inline bool transition_is_death(const struct member_transition *transition) {
-    return transition->from == HELD_IN_TABLE && transition->before.status < HENGE_DEAD &&
-           transition->after.status == HENGE_DEAD;
-}
-
-/* An ALIVE member has become LEFT. */
-static inline bool transition_is_leave(const struct member_transition *transition) {
-    return transition->from == HELD_IN_TABLE && transition->before.status == HENGE_ALIVE &&
-           transition->after.status == HENGE_LEFT;
 }
 
 /* A DEAD or LEFT member that still had its slot is live again. */

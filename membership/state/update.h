@@ -37,11 +37,13 @@ enum notice_kind {
 };
 
 struct notice {
-    uint8_t kind;    /* enum notice_kind */
-    bool was_kept;   /* the member never left the sender's ring; only with has_voters */
-    bool has_voters; /* older releases state only `side` */
-    uint16_t voters; /* how many the sender stayed in contact with (sides.h) */
-    uint16_t side;   /* the same in members, including the sender */
+    uint8_t kind;      /* enum notice_kind */
+    bool was_kept;     /* the member never left the sender's ring; only with has_voters */
+    bool had_majority; /* the sender, as the death ended; only with states_majority */
+    /* These four are for older_peers.h. */
+    bool states_majority, has_voters;
+    uint16_t voters; /* the owners on the sender's side */
+    uint16_t side;   /* its members */
     uint32_t id;     /* echoed by NOTICE_ACK */
     uint32_t ago_ms; /* since the sender saw the member return */
 };

@@ -18,6 +18,9 @@ enum {
     UPDATE_HAS_AGE = 32,
     UPDATE_HAS_NOTICE = 64,
     UPDATE_HAS_VOTERS = 128,
+    NOTICE_WAS_KEPT = 1,
+    NOTICE_STATES_MAJORITY = 2,
+    NOTICE_HAD_MAJORITY = 4,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
     VOTERS_BYTES = 2 + 1,
@@ -65,7 +68,10 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
     }
     if (has_voters(update)) {
         bytes_put_u16(writer, update->notice.voters);
-        bytes_put_u8(writer, update->notice.was_kept);
+        bytes_put_u8(writer,
+                     (uint8_t)((update->notice.was_kept ? NOTICE_WAS_KEPT : 0) |
+                               (update->notice.states_majority ? NOTICE_STATES_MAJORITY : 0) |
+                               (update->notice.had_majority ? NOTICE_HAD_MAJORITY : 0)));
     }
 }
 
@@ -175,7 +181,10 @@ static void get_age_and_notice(struct bytes_reader *item, uint8_t kind, struct u
         update->notice.has_voters =
             (kind & UPDATE_HAS_VOTERS) != 0 && bytes_left(item) >= VOTERS_BYTES;
         update->notice.voters = update->notice.has_voters ? bytes_get_u16(item) : 0;
-        update->notice.was_kept = update->notice.has_voters && (bytes_get_u8(item) & 1) != 0;
+        const uint8_t flags = update->notice.has_voters ? bytes_get_u8(item) : 0;
+        update->notice.was_kept = (flags & NOTICE_WAS_KEPT) != 0;
+        update->notice.states_majority = (flags & NOTICE_STATES_MAJORITY) != 0;
+        update->notice.had_majority = (flags & NOTICE_HAD_MAJORITY) != 0;
     }
 }
 

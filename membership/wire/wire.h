@@ -29,10 +29,10 @@
  *          bit 4 set:    16 bytes proof; only with LEFT
  *          bit 3 set:    u64 name hash of the member on which the eviction was issued;
  *                        may be absent
- *          bit 5 set:    u32 ms for which the sender has considered the member dead
+ *          bit 5 set:    u32 ms for which the sender has considered the member dead or evicted
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
- *          bit 7 set:    u16 voters, u8 whose bit 0 says that the sender's ring kept the
- *                        member; only with bit 6
+ *          bit 7 set:    u16 voters, u8 flags; only with bit 6. Flag 1: the sender's ring kept the
+ *                        member; 2: the next flag is valid; 4: the sender had a majority
  *
  * Trailing bytes belong to a later version and are skipped. */
 size_t wire_update_bytes(const struct update *update);

@@ -372,6 +372,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
         return HENGE_STOPPED;
     }
     transfers->now_ns = now_ns > transfers->now_ns ? now_ns : transfers->now_ns;
+    roster_publish_majority(transfers);
     if (!had_events && now_ns < transfers->idle_until_ns && progress_is_up_to_date(transfers)) {
         *next_ns_out = transfers->idle_until_ns;
         return HENGE_OK;

@@ -2,6 +2,7 @@
  * up, have restarted, have their data, or no longer count as holders. */
 #include "base/hash.h"
 #include "core/node/views/view.h"
+#include "membership/rules/majority.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/versions.h"
 #include <stdlib.h>
@@ -289,9 +290,27 @@ static void evaluate_peers(struct henge_transfers *transfers) {
     if (out > OUT_MAX) {
         peer_table_remove(peers, *map_find(&peers->by_id, oldest_out->id));
     }
-    /* Relaxed: nothing else is read through it. */
-    atomic_store_explicit(&transfers->sees_majority,
-                          transfers->self->is_up && 2 * reachable > known, memory_order_relaxed);
+    transfers->reaches_holders = transfers->self->is_up && is_majority(reachable, known);
+}
+
+/* The node's list of owners covers the rings of all members and of its own role. It has what a view
+ * lacks: the owners that were already missing when this store started, which ones are newcomers,
+ * and how many of the ALIVE ones are out of reach. */
+static bool reaches_owners(const struct henge_transfers *transfers) {
+    const struct service_env *env = transfers->env;
+    if (transfers->role[0] == '\0') {
+        return counter_get(env->gossip.has_majority) != 0;
+    }
+    return strcmp(transfers->role, env->config->role) != 0 ||
+           counter_get(env->gossip.has_role_majority) != 0;
+}
+
+void roster_publish_majority(struct henge_transfers *transfers) {
+    const bool sees_majority = transfers->reaches_holders && reaches_owners(transfers);
+    /* Relaxed: nothing else is read through it. Other threads keep the line cached. */
+    if (atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed) != sees_majority) {
+        atomic_store_explicit(&transfers->sees_majority, sees_majority, memory_order_relaxed);
+    }
 }
 
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view) {
@@ -321,6 +340,7 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     }
     transfers->own_stores = own_stores;
     evaluate_peers(transfers);
+    roster_publish_majority(transfers);
     transfers->view_number = henge_view_number(view);
     if (transfers->released_view == 0) {
         transfers->released_view = transfers->view_number;

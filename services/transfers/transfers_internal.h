@@ -129,6 +129,7 @@ struct henge_transfers {
     bool has_legacy;       /* a member that is up predates handoffs */
     bool has_had_peers;    /* another member has been known */
     bool missing_changed;  /* since they were last reported to the link */
+    bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;
 
     /* Set when the rings or the holders change, and handled later in the same poll. */
@@ -242,6 +243,8 @@ bool ownership_change(struct henge_transfers *transfers, const struct store_ring
 
 /* roster.c */
 void roster_note(struct henge_transfers *transfers, const struct store_note *note);
+/* Updates henge_transfers_sees_majority, which can change without a new view. */
+void roster_publish_majority(struct henge_transfers *transfers);
 void roster_mark_out(struct henge_transfers *transfers, struct store_peer *peer);
 bool roster_scan(struct henge_transfers *transfers, const struct henge_view *view);
 

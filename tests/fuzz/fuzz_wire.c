@@ -2,6 +2,7 @@
  * same bytes. */
 #include "core/storage/key_set.h"
 #include "membership/state/record.h"
+#include "membership/wire/owners_wire.h"
 #include "membership/wire/ring_wire.h"
 #include "membership/wire/wire.h"
 #include "tests/fuzz/fuzz.h"
@@ -36,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     DECODE(wire_broadcast);
     DECODE(wire_ring);
     DECODE(wire_offer);
+    DECODE(wire_owners);
     struct wire_ring topology;
     reader = bytes_reader_of(data, size);
     (void)wire_topology_get(&reader, &topology);

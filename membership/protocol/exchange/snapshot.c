@@ -104,7 +104,8 @@ struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
 static void set_next(struct snapshot *snapshot, const struct update *update) {
     snapshot->next_id = MEMBER_ID_NONE;
     snapshot->next = *update;
-    snapshot->next.has_age = update->has_age && !snapshot->state->withholds_ages;
+    snapshot->next.has_age = update->has_age && !(snapshot->state->withholds_ages &&
+                                                  update->liveness.status == HENGE_DEAD);
     snapshot->next_bytes = wire_update_bytes(&snapshot->next);
 }
 

@@ -20,8 +20,8 @@ void partition_healing_deinit(struct partition_healing *healing) {
                    healing->former_capacity * sizeof(*healing->former), HENGE_MEMORY_MEMBER);
 }
 
-bool partition_healing_is_former(const struct partition_healing *healing,
-                                 const struct henge_address *address) {
+static bool is_former(const struct partition_healing *healing,
+                      const struct henge_address *address) {
     for (uint32_t i = 0; i < healing->former_count; i++) {
         if (memcmp(&healing->former[i], address, sizeof(*address)) == 0) {
             return true;
@@ -32,7 +32,7 @@ bool partition_healing_is_former(const struct partition_healing *healing,
 
 void partition_healing_former_add(struct partition_healing *healing, struct node_state *state,
                                   const struct henge_address *address) {
-    if (address->family == 0 || partition_healing_is_former(healing, address)) {
+    if (address->family == 0 || is_former(healing, address)) {
         return;
     }
     /* When the list is full, the new address replaces a random one, because the latest is not

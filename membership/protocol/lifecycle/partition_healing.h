@@ -35,8 +35,6 @@ struct partition_healing {
 
 void partition_healing_init(struct partition_healing *healing, struct memory *memory);
 void partition_healing_deinit(struct partition_healing *healing);
-bool partition_healing_is_former(const struct partition_healing *healing,
-                                 const struct henge_address *address);
 /* Adds the address of a former peer. An address of family 0 is ignored. */
 void partition_healing_former_add(struct partition_healing *healing, struct node_state *state,
                                   const struct henge_address *address);

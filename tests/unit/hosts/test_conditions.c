@@ -150,8 +150,9 @@ static void split_and_heal(int members, int minority) {
     for (int ms = 0; ms < DETECT_MS; ms += 500) {
         hosts_run(500);
         (void)conditions_of(0);
-        cr_assert_null(strstr(remedies, "evict"), "after %d ms: %s", ms, remedies);
+        cr_assert_null(strstr(remedies, "evict h"), "after %d ms: %s", ms, remedies);
     }
+    cr_expect_not_null(strstr(remedies, "only if they are gone for good, 'henge evict --dead'"));
     expect_sides(minority);
     cr_expect(next_event(HENGE_PARTITIONED).is_partitioned);
     hosts_run(LONG_MS);

@@ -223,9 +223,11 @@ Test(majority, a_spreading_failure_replaces_no_owner) {
     add(3, SERVER);
     add(1, SERVER);
     host_stop(1);
-    for (int ms = 0; ms < SETTLED_MS && get_down(0) == 0; ms += 250) {
+    for (int ms = 0; ms < SETTLED_MS && host_stats(0).members_suspect == 0; ms += 250) {
         run(250);
     }
+    run(2750); /* host 1 dies before the next failure is detected */
+    cr_assert_eq(get_down(0), 0);
     crash(2, 2);
     cr_assert(has(0, "no_majority") && has(3, "no_majority"));
 }

@@ -171,7 +171,7 @@ static bool only_the_first_seed(struct cluster *cluster, uint32_t from, uint32_t
     (void)cluster;
     (void)message;
     (void)bytes;
-    return (from != 1 && from != 2) || to != 50;
+    return from == 0 || to != 50;
 }
 
 Test(seeds, one_that_refuses_does_not_end_the_join_while_others_may_accept) {

@@ -8,10 +8,9 @@ enum {
     ADMITS = 1 << 0,
     CONFIRMS_SUSPICION = 1 << 1,
     CLEARS_SUSPICION = 1 << 2,
-    IS_DEATH = 1 << 3,
-    REVIVES_SLOT = 1 << 4,
-    ENDS_DEATH = 1 << 5,
-    REFUTES_DEATH = 1 << 6
+    REVIVES_SLOT = 1 << 3,
+    ENDS_DEATH = 1 << 4,
+    REFUTES_DEATH = 1 << 5
 };
 
 static struct cluster *cluster;
@@ -36,7 +35,6 @@ static int derive(struct member_transition transition) {
     return ADMITS * transition_admits(&transition) +
            CONFIRMS_SUSPICION * transition_confirms_suspicion(&transition) +
            CLEARS_SUSPICION * transition_clears_suspicion(&transition) +
-           IS_DEATH * transition_is_death(&transition) +
            REVIVES_SLOT * transition_revives_slot(&transition) +
            ENDS_DEATH * transition_ends_death(&transition) +
            REFUTES_DEATH * transition_refutes_death(&transition);
@@ -63,7 +61,7 @@ Test(transition, follows_a_member_through_one_generation) {
     cr_assert_eq(derive(merge(HENGE_SUSPECT, 1, MERGE_GOSSIP)), CONFIRMS_SUSPICION);
     cr_assert_eq(derive(merge(HENGE_SUSPECT, 2, MERGE_GOSSIP)), 0);
     cr_assert_eq(derive(merge(HENGE_ALIVE, 3, MERGE_GOSSIP)), CLEARS_SUSPICION);
-    cr_assert_eq(derive(merge(HENGE_DEAD, 3, MERGE_GOSSIP)), IS_DEATH);
+    cr_assert_eq(derive(merge(HENGE_DEAD, 3, MERGE_GOSSIP)), 0);
     cr_assert_eq(derive(merge(HENGE_DEAD, 4, MERGE_GOSSIP)), 0);
     cr_assert_eq(derive(merge(HENGE_ALIVE, 5, MERGE_GOSSIP)),
                  REVIVES_SLOT | ENDS_DEATH | REFUTES_DEATH);

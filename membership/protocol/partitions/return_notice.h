@@ -6,22 +6,24 @@
  *
  * The first transmission is delayed at random, so that the member receives about 500 notices per
  * second in a cluster of any size. Gossip thread only. */
-#ifndef MEMBERSHIP_PROTOCOL_LIVENESS_RETURN_NOTICE_H
-#define MEMBERSHIP_PROTOCOL_LIVENESS_RETURN_NOTICE_H
+#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_RETURN_NOTICE_H
+#define MEMBERSHIP_PROTOCOL_PARTITIONS_RETURN_NOTICE_H
 
 #include "membership/protocol/exchange/message_io.h"
 
-enum { RETURN_NOTICE_TRIES = 8 }; /* over 32 periods; older releases never acknowledge */
+/* A member can return through a third party while its link to this node stays broken, so only a
+ * member that may never acknowledge gets a limited number of tries. The interval doubles from a
+ * quarter of a period to eight periods. */
+enum { RETURN_NOTICE_TRIES = 8, RETURN_NOTICE_DOUBLINGS = 5 };
 
 struct return_notice {
     uint64_t name_hash;
-    struct liveness liveness; /* as the notice states it */
+    struct liveness liveness; /* the incarnation that was dead, with the status ALIVE */
     uint64_t returned_ns;
     uint64_t due_ns;
     uint32_t dead_ms;
-    uint16_t voters, side;
     uint8_t kind; /* NOTICE_RETURNED or NOTICE_FOUND */
-    bool was_kept;
+    bool was_kept, had_majority;
     uint8_t tries;
 };
 

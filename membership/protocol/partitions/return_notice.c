@@ -1,5 +1,7 @@
 /* return_notice.c - see return_notice.h. */
-#include "membership/protocol/liveness/return_notice.h"
+#include "membership/protocol/partitions/return_notice.h"
+#include "base/min_max.h"
+#include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/node_state.h"
 
 #define SPREAD_PER_MEMBER_NS (2 * NS_PER_MS)
@@ -33,9 +35,10 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     const uint64_t first_ns = return_notices_deadline(notices);
     struct return_notice *entry = find(notices, notice->name_hash);
     /* The new notice also covers an earlier death that was never acknowledged. */
-    const uint32_t earlier_ms =
-        entry != NULL && entry->liveness.generation == notice->liveness.generation ? entry->dead_ms
-                                                                                   : 0;
+    const bool has_earlier =
+        entry != NULL && entry->liveness.generation == notice->liveness.generation;
+    const uint32_t earlier_ms = has_earlier ? entry->dead_ms : 0;
+    const bool had_majority = has_earlier && entry->had_majority;
     entry = entry != NULL ? entry : take(notices, state);
     if (entry == NULL) {
         return;
@@ -43,6 +46,7 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     *entry = *notice;
     entry->dead_ms = earlier_ms > notice->dead_ms ? earlier_ms : notice->dead_ms;
     entry->was_kept &= earlier_ms == 0;
+    entry->had_majority |= had_majority;
     entry->tries = 0;
     entry->returned_ns = state->now_ns;
     entry->due_ns = state->now_ns +
@@ -94,21 +98,23 @@ static const struct member *recipient(const struct node_state *state,
 
 static void transmit(struct return_notice *notice, struct node_state *state,
                      const struct member *member) {
-    const struct update update = {
+    struct update update = {
         .name_hash = notice->name_hash,
         .liveness = notice->liveness,
         .has_age = true,
         .age_ms = notice->dead_ms,
         .notice = {.kind = notice->kind,
                    .was_kept = notice->was_kept,
-                   .has_voters = true,
-                   .voters = notice->voters,
-                   .side = notice->side,
+                   .had_majority = notice->had_majority,
+                   .states_majority = true,
                    .id = id_of(notice),
                    .ago_ms = update_age_ms(state->now_ns - notice->returned_ns)}};
+    older_peers_complete_notice(state, &update);
     if (token_bucket_take(&state->notices, state->now_ns) &&
         message_send_update(state, &update, &member->record->address)) {
-        notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << notice->tries++);
+        const int doublings = min_of((int)notice->tries, RETURN_NOTICE_DOUBLINGS);
+        notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << doublings);
+        notice->tries = (uint8_t)min_of(notice->tries + 1, RETURN_NOTICE_TRIES);
     } else {
         notice->due_ns = state->now_ns + NS_PER_S / NOTICES_PER_S;
     }
@@ -133,7 +139,9 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
         if (member != NULL && node_state_is_active(state)) {
             transmit(notice, state, member);
         }
-        if (member == NULL || notice->tries == RETURN_NOTICE_TRIES ||
+        if (member == NULL ||
+            (notice->tries == RETURN_NOTICE_TRIES &&
+             older_peer_may_not_acknowledge(member->record)) ||
             !node_state_is_active(state)) {
             drop(notices, state, notice);
         } else {

@@ -1,0 +1,46 @@
+/* inheritance.h - fetches the list of owners (owner_list.h) and the evictions from a peer.
+ *
+ *     OWNERS request ------------>    by datagram, one page at a time
+ *     <------------- OWNERS page      newcomers, then missing owners, then evictions
+ *
+ * Live members come with the table, and a node sees the rest happen. So it inherits only what
+ * happened before it met its cluster, and only for SETTLING_PERIODS after that. An absence starts
+ * that over. An outdated list, such as one from an old disk, therefore cannot spread to the nodes
+ * that know better. Gossip thread only. */
+#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
+#define MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
+
+#include "membership/protocol/exchange/message_io.h"
+#include "membership/state/node_state.h"
+#include "membership/wire/owners_wire.h"
+
+struct inheritance {
+    uint64_t met_ns; /* when this node met its cluster, or TIME_NEVER */
+    uint64_t due_ns; /* the earliest time for the next request */
+    uint64_t source; /* the name hash of the peer that is being asked, or 0 */
+    uint32_t cursor; /* of the page that it is being asked for */
+    uint8_t tries;   /* for that page */
+    uint8_t fetched; /* complete lists since met_ns; saturates */
+};
+
+void inheritance_init(struct inheritance *inheritance);
+/* The first request is sent after `delay_ns`. */
+void inheritance_begin(struct inheritance *inheritance, const struct node_state *state,
+                       uint64_t delay_ns);
+bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state);
+
+/* `side` is this node's, here and below. */
+void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side);
+uint64_t inheritance_deadline(const struct inheritance *inheritance, const struct node_state *state,
+                              enum side side);
+void inheritance_answer(const struct inheritance *inheritance, struct node_state *state,
+                        enum side side, const struct incoming_message *incoming,
+                        const struct wire_owners *request);
+/* Returns true if this is the page that was asked for, and moves on to the next. */
+bool inheritance_take_page(struct inheritance *inheritance, const struct node_state *state,
+                           uint64_t sender, const struct wire_owners *page);
+/* The entry for an OWNER_DEAD or OWNER_LEFT. Its strings point into the item. */
+struct missing_member inheritance_entry_of(const struct node_state *state,
+                                           const struct wire_owner *item);
+
+#endif

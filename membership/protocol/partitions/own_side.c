@@ -1,0 +1,190 @@
+/* own_side.c - see own_side.h. */
+#include "membership/protocol/partitions/own_side.h"
+#include "membership/state/owner_list.h"
+
+void own_side_init(struct own_side *side) {
+    const struct standing alone = {.has_majority = true, .lost_ns = TIME_NEVER};
+    *side = (struct own_side){.cluster = alone, .role = alone, .history.current = SIDE_MAJORITY};
+}
+
+void own_side_deinit(struct own_side *side, const struct node_state *state) {
+    quorum_check_deinit(&side->cluster.quorum_check, state);
+    quorum_check_deinit(&side->role.quorum_check, state);
+}
+
+static enum side side_in(const struct node_state *state, enum group group,
+                         const struct sample *sample) {
+    return side_of(state->owners.groups[group], sample_count_of(sample, state, group));
+}
+
+enum side own_side_among_voters(const struct own_side *side, const struct node_state *state) {
+    return side_in(state, owner_list_electorate(&state->owners), side->cluster.quorum_check.result);
+}
+
+static enum group deciding_group(const struct node_state *state) {
+    return side_in(state, GROUP_OWNERS, NULL) == SIDE_MINORITY
+               ? GROUP_OWNERS
+               : owner_list_electorate(&state->owners);
+}
+
+struct head_count own_side_head_count(const struct own_side *side, const struct node_state *state) {
+    const enum group group = deciding_group(state);
+    const struct head_count count = state->owners.groups[group];
+    const uint32_t reached =
+        reached_estimate(count, sample_count_of(side->cluster.quorum_check.result, state, group));
+    return (struct head_count){reached, count.suspect + count.alive - reached, count.missing};
+}
+
+static uint64_t belief_deadline(const struct standing *standing, const struct node_state *state) {
+    return standing->has_majority && standing->lost_ns != TIME_NEVER
+               ? standing->lost_ns + SILENT_PERIODS * state->settings.probe_period_ns
+               : TIME_NEVER;
+}
+
+static enum side update_standing(struct standing *standing, const struct node_state *state,
+                                 enum group group, const struct sample *sample) {
+    const enum side side = side_in(state, group, sample);
+    if (side != SIDE_MINORITY) {
+        standing->lost_ns = TIME_NEVER;
+        standing->has_majority |= side == SIDE_MAJORITY;
+        return side;
+    }
+    const struct head_count count = state->owners.groups[group];
+    standing->lost_ns = time_earlier(standing->lost_ns, state->now_ns);
+    /* There is nothing to wait for if not even the suspects would make a majority. */
+    if (belief_deadline(standing, state) <= state->now_ns ||
+        !is_majority(count.alive + count.suspect, head_count_total(count))) {
+        standing->has_majority = false;
+    }
+    return side;
+}
+
+void own_side_update(struct own_side *side, const struct node_state *state) {
+    const struct sample *sample = side->cluster.quorum_check.result;
+    const struct sample *role_sample = side->role.quorum_check.result;
+    if (side->history.current != SIDE_MAJORITY) {
+        side->history.lacked_majority_ns = state->now_ns;
+    }
+    side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
+    (void)update_standing(&side->role, state, GROUP_ROLE,
+                          role_sample != NULL ? role_sample : sample);
+    if (side->presumes_minority) {
+        side->history.current = SIDE_MINORITY;
+        side->cluster.has_majority = side->role.has_majority = false;
+    }
+}
+
+void own_side_inherit_minority(struct own_side *side) {
+    side->presumes_minority = side->wants_quorum_check = true;
+}
+
+void own_side_healed(struct own_side *side, const struct node_state *state) {
+    if (side->history.current != SIDE_MAJORITY) {
+        side->history.healed_ns[side->history.current] = state->now_ns;
+    }
+}
+
+/* A paused process is a minority of one. */
+void own_side_paused(struct own_side *side, const struct node_state *state) {
+    side->history.healed_ns[SIDE_MINORITY] = side->history.lacked_majority_ns = state->now_ns;
+}
+
+/* Quorum checks. */
+
+void own_side_answered(struct own_side *side, const struct identity_answer *answer) {
+    quorum_check_answered(&side->cluster.quorum_check, answer);
+    quorum_check_answered(&side->role.quorum_check, answer);
+}
+
+void own_side_prove(struct own_side *side, struct node_state *state, uint64_t since_ns) {
+    struct quorum_check *check = &side->cluster.quorum_check;
+    if (check->open == NULL && (check->result == NULL || check->result->started_ns < since_ns) &&
+        !state->is_udp_blocked) {
+        quorum_check_start(check, state, owner_list_electorate(&state->owners));
+    }
+}
+
+uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state *state) {
+    const struct quorum_check *check = &side->cluster.quorum_check;
+    const struct sample *sample = check->open != NULL ? check->open : check->result;
+    const enum group group = owner_list_electorate(&state->owners);
+    return sample != NULL && is_majority(sample_count_of(sample, state, group).answered,
+                                         head_count_total(state->owners.groups[group]))
+               ? sample->started_ns
+               : TIME_NEVER;
+}
+
+/* A result is valid for one period, and no other quorum check starts during that time. */
+static uint64_t renewal_deadline(const struct own_side *side, const struct node_state *state) {
+    const struct quorum_check *check = &side->cluster.quorum_check;
+    if (check->open != NULL || side->role.quorum_check.open != NULL) {
+        return TIME_NEVER;
+    }
+    if (check->result != NULL) {
+        return check->due_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
+    }
+    return side->wants_quorum_check ? 0 : TIME_NEVER;
+}
+
+/* True if the table alone would show a majority that the quorum check does not. */
+static bool contradicts_table(const struct quorum_check *check, const struct node_state *state,
+                              enum group group) {
+    return side_in(state, group, check->result) < side_in(state, group, NULL);
+}
+
+static void renew_quorum_checks(struct own_side *side, struct node_state *state) {
+    const struct owner_list *list = &state->owners;
+    const enum group electorate = owner_list_electorate(list);
+    /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. */
+    const bool is_still_needed =
+        state->isolation.failed > 0 &&
+        (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
+         contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
+    const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked;
+    side->wants_quorum_check = false;
+    if (starts) {
+        quorum_check_start(&side->cluster.quorum_check, state, electorate);
+    } else {
+        quorum_check_discard(&side->cluster.quorum_check, state);
+    }
+    /* A sample of the whole cluster may contain no member of a small role. */
+    if (starts && list->groups[GROUP_ROLE].alive < list->groups[electorate].alive) {
+        quorum_check_start(&side->role.quorum_check, state, GROUP_ROLE);
+    } else {
+        quorum_check_discard(&side->role.quorum_check, state);
+    }
+}
+
+void own_side_step(struct own_side *side, struct node_state *state, const struct wire_claim *claim,
+                   uint64_t watermark_ns) {
+    if (own_side_deadline(side, state) > state->now_ns && !own_side_wants_watermark(side, state)) {
+        return;
+    }
+    const enum side before = own_side_among_voters(side, state);
+    if (renewal_deadline(side, state) <= state->now_ns) {
+        renew_quorum_checks(side, state);
+    }
+    quorum_check_step(&side->cluster.quorum_check, state, claim, watermark_ns);
+    quorum_check_step(&side->role.quorum_check, state, claim, watermark_ns);
+    side->presumes_minority &= side->cluster.quorum_check.open != NULL;
+    if (own_side_among_voters(side, state) > before) {
+        own_side_healed(side, state);
+    }
+    own_side_update(side, state);
+}
+
+bool own_side_wants_watermark(const struct own_side *side, const struct node_state *state) {
+    return quorum_check_wants_watermark(&side->cluster.quorum_check, state) ||
+           quorum_check_wants_watermark(&side->role.quorum_check, state);
+}
+
+static uint64_t standing_deadline(const struct standing *standing, const struct node_state *state) {
+    return time_earlier(quorum_check_deadline(&standing->quorum_check, state),
+                        belief_deadline(standing, state));
+}
+
+uint64_t own_side_deadline(const struct own_side *side, const struct node_state *state) {
+    return time_earlier(renewal_deadline(side, state),
+                        time_earlier(standing_deadline(&side->cluster, state),
+                                     standing_deadline(&side->role, state)));
+}

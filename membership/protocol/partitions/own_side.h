@@ -1,0 +1,56 @@
+/* own_side.h - whether this node reaches a majority of the owners (owner_list.h), now and recently.
+ *
+ * It needs a majority of the voters, so that newcomers cannot create one, and also of all owners,
+ * since other nodes may already have confirmed the newcomers. It reaches the members that are
+ * ALIVE, less those that a quorum check (quorum_check.h) shows to be out of reach. A failed probe starts
+ * a quorum check, so a healthy cluster has none. Gossip thread only. */
+#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
+#define MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
+
+#include "membership/protocol/partitions/quorum_check.h"
+#include "membership/protocol/partitions/verdict.h"
+
+/* This node's position in one group. */
+struct standing {
+    struct quorum_check quorum_check;
+    /* Follows the side, but survives SILENT_PERIODS in a minority, since a suspicion or a brief
+     * outage may be all that there is to it. */
+    bool has_majority;
+    uint64_t lost_ns; /* since when it has been in a minority, or TIME_NEVER */
+};
+
+struct own_side {
+    struct standing cluster, role;
+    struct side_history history; /* in the whole cluster */
+    bool wants_quorum_check;
+    bool presumes_minority; /* until that check has ended */
+};
+
+void own_side_init(struct own_side *side);
+void own_side_deinit(struct own_side *side, const struct node_state *state);
+/* Call this after any change of the list of owners. */
+void own_side_update(struct own_side *side, const struct node_state *state);
+/* Call this when contact with running members has been restored, before own_side_update. */
+void own_side_healed(struct own_side *side, const struct node_state *state);
+/* Call this when this process was paused for long enough to be declared dead. */
+void own_side_paused(struct own_side *side, const struct node_state *state);
+/* Call this when the node has joined through a minority. Its table may not show that yet. */
+void own_side_inherit_minority(struct own_side *side);
+void own_side_answered(struct own_side *side, const struct identity_answer *answer);
+
+/* The side in the electorate alone, which is what confirms the list of owners. */
+enum side own_side_among_voters(const struct own_side *side, const struct node_state *state);
+/* The group in which this node does worst. Members that seem ALIVE but are probably out of reach
+ * count as suspects. */
+struct head_count own_side_head_count(const struct own_side *side, const struct node_state *state);
+/* Starts a quorum check now, unless one is in progress or has started since `since_ns`. */
+void own_side_prove(struct own_side *side, struct node_state *state, uint64_t since_ns);
+/* When the latest quorum check started if most of the electorate has answered it, or else TIME_NEVER. */
+uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state *state);
+
+void own_side_step(struct own_side *side, struct node_state *state, const struct wire_claim *claim,
+                   uint64_t watermark_ns);
+bool own_side_wants_watermark(const struct own_side *side, const struct node_state *state);
+uint64_t own_side_deadline(const struct own_side *side, const struct node_state *state);
+
+#endif

@@ -1,0 +1,55 @@
+/* quorum_check.h - asks a random sample of the voters whether they can hear this node.
+ *
+ * A member counts as ALIVE until some probe of it has failed. The smaller a minority is, the fewer
+ * probes it sends, so a single node would need minutes to suspect half of a large cluster. A quorum
+ * check takes a period and a half at any size, which is less than the shortest suspicion. A node
+ * therefore knows its side of a partition before it declares the other side dead.
+ *
+ * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
+ * no member's status. Gossip thread only. */
+#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_QUORUM_CHECK_H
+#define MEMBERSHIP_PROTOCOL_PARTITIONS_QUORUM_CHECK_H
+
+#include "membership/protocol/exchange/identity_query.h"
+#include "membership/state/node_state.h"
+
+enum {
+    QUORUM_CHECK_SAMPLE = 32,
+    QUORUM_CHECK_TRIES =
+        6 /* at 10% packet loss, a member misses all of them once in 20,000 times */
+};
+
+struct sample {
+    uint64_t started_ns; /* also the nonce */
+    uint32_t count;
+    struct sampled {
+        uint64_t name_hash, generation;
+        uint32_t slot;
+        bool has_answered;
+    } members[QUORUM_CHECK_SAMPLE];
+};
+
+/* The samples are NULL while the cluster is healthy. */
+struct quorum_check {
+    struct sample *open;   /* the quorum check in progress */
+    struct sample *result; /* the last one, until the caller discards it */
+    uint64_t due_ns;       /* of the next try; afterwards, when the quorum check ended */
+    uint32_t tries;
+};
+
+void quorum_check_deinit(struct quorum_check *check, const struct node_state *state);
+/* Draws a sample of the group's ALIVE members. Does nothing if out of memory. O(members). */
+void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group);
+void quorum_check_answered(struct quorum_check *check, const struct identity_answer *answer);
+/* Sends the queries that are due, and ends the quorum check once all have answered or timed out. */
+void quorum_check_step(struct quorum_check *check, struct node_state *state,
+                       const struct wire_claim *claim, uint64_t watermark_ns);
+bool quorum_check_wants_watermark(const struct quorum_check *check, const struct node_state *state);
+uint64_t quorum_check_deadline(const struct quorum_check *check, const struct node_state *state);
+void quorum_check_discard(struct quorum_check *check, const struct node_state *state);
+
+/* Counts those sampled processes that are still ALIVE members of the group. NULL counts as empty. */
+struct sample_count sample_count_of(const struct sample *sample, const struct node_state *state,
+                                    enum group group);
+
+#endif

@@ -1,0 +1,141 @@
+/* membership/state/replacements.c - see replacements.h. */
+#include "membership/state/replacements.h"
+#include "base/min_max.h"
+#include "base/mutant.h"
+
+/* An owner that joined longer before a death has grown the cluster. */
+#define OVERLAP_MAX_NS (3600 * NS_PER_S)
+/* Members that start together do not replace each other. A generation is a start time. */
+enum { SENIORITY_MIN_MS = 10000 };
+
+static void note_arrival(struct node_state *state, const struct record *record) {
+    struct replacements *replacements = &state->replacements;
+    if (replacements->substitutes < state->owners.vacancies && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
+        replacements->substitutes++;
+    } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
+        replacements->spare_generation = record->generation;
+        replacements->spare_ns = state->now_ns;
+    }
+}
+
+static void note_death(struct node_state *state, const struct record *record) {
+    struct replacements *replacements = &state->replacements;
+    const bool has_spare =
+        replacements->spare_generation >= record->generation + SENIORITY_MIN_MS &&
+        state->now_ns - replacements->spare_ns <= OVERLAP_MAX_NS;
+    if (has_spare || MUTANT(REPLACED_WITHOUT_SUCCESSOR)) {
+        replacements->substitutes++;
+        replacements->spare_generation = 0;
+        owner_list_propose(state);
+    }
+}
+
+void replacements_follow(struct node_state *state, const struct member_change *change,
+                         bool is_new_name) {
+    struct replacements *replacements = &state->replacements;
+    if (state->owners.is_placed) {
+        return;
+    }
+    const struct record *record = member_at(state, change->slot)->record;
+    const bool was_live = !change->is_new && change->before_status < HENGE_DEAD;
+    const bool was_owner =
+        was_live &&
+        record_has_weight(change->before_record != NULL ? change->before_record : record);
+    const bool is_owner = change->status != HENGE_LEFT && record_has_weight(record);
+    const bool is_newcomer =
+        (is_new_name || was_live) && !state->table.slots[change->slot].is_confirmed;
+    /* A substitute is not needed for a member that has returned or was evicted. */
+    replacements->substitutes = min_of(replacements->substitutes, state->owners.vacancies);
+    if (was_owner && !is_owner) {
+        replacements->spare_generation = 0; /* it has replaced this owner, which withdrew */
+    } else if (was_owner && change->status == HENGE_DEAD) {
+        note_death(state, record);
+    } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
+               (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
+        note_arrival(state, record);
+    }
+}
+
+static bool is_vacancy(const struct missing_member *entry) {
+    return entry->kind != MISSING_LEFT && entry->has_weight && !entry->is_replaced;
+}
+
+static void replace(struct node_state *state, struct missing_member *entry) {
+    struct missing_member replaced = *entry;
+    replaced.is_replaced = true;
+    owner_list_update(state, entry, &replaced);
+    state->replacements.substitutes -= state->replacements.substitutes > 0;
+}
+
+/* Nodes adopt each other's replacements, so all must choose the same member. They may have seen the
+ * deaths in different orders. */
+static struct missing_member *first_vacancy(const struct missing *missing, uint64_t before_ns) {
+    struct missing_member *first = NULL, *entry;
+    for (uint32_t index = 0; (entry = missing_next(missing, &index)) != NULL;) {
+        if (is_vacancy(entry) && entry->noted_ns <= before_ns &&
+            (first == NULL || entry->id.name_hash < first->id.name_hash)) {
+            first = entry;
+        }
+    }
+    return first;
+}
+
+void replacements_confirm(struct node_state *state, uint64_t before_ns) {
+    struct missing_member *entry;
+    while (state->replacements.substitutes > 0 &&
+           (entry = first_vacancy(&state->owners.missing, before_ns)) != NULL) {
+        replace(state, entry);
+    }
+    if (before_ns >= state->owners.last_proposal_ns) {
+        state->replacements.substitutes = 0;
+    }
+}
+
+void replacements_adopt(struct node_state *state, const struct dead_member_id *id) {
+    struct missing_member *entry = missing_find(&state->owners.missing, id->name_hash);
+    if (entry != NULL && is_vacancy(entry) && entry->id.generation <= id->generation) {
+        replace(state, entry);
+    }
+}
+
+void replacements_expire(struct node_state *state) {
+    const uint64_t delay_ns = MUTANT(REPLACED_DURING_DELAY) ? 0 : state->settings.removal_delay_ns;
+    struct missing_member *entry;
+    for (uint32_t index = 0; state->owners.replaced > 0 &&
+                             (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
+        if (entry->is_replaced && entry->has_weight &&
+            state->now_ns - entry->since_ns >= delay_ns) {
+            struct missing_member expired = *entry;
+            expired.has_weight = false;
+            owner_list_update(state, entry, &expired);
+        }
+    }
+}
+
+bool replacements_are_complete(const struct node_state *state) {
+    const struct owner_list *list = &state->owners;
+    const struct head_count voters = list->groups[GROUP_VOTERS];
+    if (voters.alive + voters.suspect > 0 || !owner_list_includes(state, GROUP_OWNERS, 0)) {
+        return false;
+    }
+    /* The survivors are the voters that this node has met. The last one may only be restarting. */
+    uint32_t survivors = 0;
+    const struct missing_member *entry;
+    for (uint32_t index = 0; (entry = missing_next(&list->missing, &index)) != NULL;) {
+        if (entry->is_confirmed &&
+            state->now_ns - entry->since_ns < SETTLING_PERIODS * state->settings.probe_period_ns) {
+            return false;
+        }
+        survivors += is_vacancy(entry) && entry->is_confirmed && !entry->is_inherited;
+    }
+    return !is_majority(survivors, voters.missing) && owner_list_newcomers(list) >= survivors;
+}
+
+void replacements_start_over(struct node_state *state) {
+    struct missing_member *entry;
+    for (uint32_t index = 0; (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
+        if (is_vacancy(entry) && entry->is_confirmed) {
+            replace(state, entry);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+/* membership/wire/owners_wire.h - the OWNERS message, which passes on the part of the list of
+ * owners that the member table lacks (inheritance.h). The conventions of wire.h apply.
+ *
+ *     u8   kind
+ *     u8   only in a page: bit 0: the sender has a majority, and nothing is in doubt;
+ *          bit 1: it is in a minority
+ *     u32  cursor: where this page starts; 0 for the first
+ *     u32  in a request: members that have been missing for fewer ms may be omitted
+ *          in a page: the cursor of the next page, or 0 if there is none
+ *     ...  items, up to the end of the message, each:
+ *          u8   kind
+ *          u8   bytes that follow
+ *          u64  name hash
+ *          u64  generation
+ *          EVICTED, DEAD and LEFT:  u32 ms since that happened
+ *          EVICTED:        u64 name hash of the member on which the eviction was issued
+ *          DEAD and LEFT:  u8 bit 0: it has a weight; bit 1: it is confirmed; bit 2: it is replaced
+ *                          u64 role hash, 19 address, u8 n and n bytes name, likewise the zone
+ *
+ * Unknown kinds, and trailing bytes of an item, belong to a later version and are skipped. */
+#ifndef MEMBERSHIP_WIRE_OWNERS_WIRE_H
+#define MEMBERSHIP_WIRE_OWNERS_WIRE_H
+
+#include "membership/wire/wire.h"
+
+enum owners_kind {
+    OWNERS_REQUEST,
+    OWNERS_PAGE,
+    OWNERS_REPLACEMENTS /* answers a DEPARTURE_QUERY, with OWNER_REPLACED items */
+};
+
+struct wire_owners {
+    uint8_t kind; /* enum owners_kind */
+    bool is_settled, is_minority;
+    uint32_t cursor;
+    union {
+        uint32_t age_min_ms, next_cursor;
+    };
+};
+
+enum owner_item_kind { OWNER_NEWCOMER, OWNER_REPLACED, OWNER_EVICTED, OWNER_DEAD, OWNER_LEFT };
+
+struct wire_owner {
+    uint8_t kind; /* enum owner_item_kind */
+    bool has_weight, is_confirmed, is_replaced;
+    uint32_t age_ms;
+    uint64_t name_hash, generation, evictor, role_hash;
+    struct henge_address address;
+    char name[HENGE_NAME_BYTES], zone[HENGE_LABEL_BYTES];
+};
+
+void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *message);
+/* Also validates the items, but leaves the reader before the first. */
+bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out);
+/* Returns false, and leaves the writer as it was, if the item does not fit. */
+bool wire_owner_put(struct bytes_writer *writer, const struct wire_owner *item);
+/* Returns false at the end of the message, or if the item is malformed. */
+bool wire_owner_get(struct bytes_reader *reader, struct wire_owner *item_out);
+
+#endif
