@@ -1,9 +1,9 @@
-/* I20 to I24 on incidents made by hand: what violates each, and where its preconditions end. */
+/* I20 to I26 on incidents made by hand: what violates each, and where its preconditions end. */
 #include "tools/sim/checkers/checker.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-enum { HOSTS = 6 };
+enum { HOSTS = 6, SPARES = 4 /* which start later, if at all */ };
 
 static struct watch watch;
 static const struct checker *checker;
@@ -24,17 +24,22 @@ TestSuite(incidents, .fini = finish);
 /* A new cluster that has long agreed. */
 static void begin(const struct checker *tested) {
     finish();
-    cr_assert(watch_init(&watch, NULL, HOSTS));
+    cr_assert(watch_init(&watch, NULL, HOSTS + SPARES));
     watch.period_ns = NS_PER_S;
     watch.suspicion_min_ns = 3 * NS_PER_S;
     watch.suspicion_max_ns = 18 * NS_PER_S;
     watch.settle_ns = 23 * NS_PER_S;
+    watch.tombstone_ns = 3600 * NS_PER_S;
+    watch.incidents.sides.notice_ns = 15 * NS_PER_S;
     watch.is_quiet = true;
+    for (uint32_t host = 0; host < HOSTS + SPARES; host++) {
+        watch.incidents.sides.hosts[host].is_owner = true;
+    }
     for (uint32_t host = 0; host < HOSTS; host++) {
         watch_boot(&watch, host, false);
     }
     watch.counts.agreed_since_ns = 0;
-    watch.now_ns = 100 * NS_PER_S;
+    watch.now_ns = watch.incidents.due_ns = 100 * NS_PER_S;
     checker = tested;
     state = calloc(1, checker->state_bytes + 1);
     cr_assert(state != NULL && (checker->init == NULL || checker->init(&watch, state)));
@@ -47,7 +52,7 @@ static void cut(struct sim_hosts from, struct sim_hosts to, uint64_t seconds) {
 }
 
 static void split(uint32_t border, uint64_t seconds) {
-    const struct sim_hosts lower = {0, border, 1}, upper = {border, HOSTS - border, 1};
+    const struct sim_hosts lower = {0, border, 1}, upper = {border, HOSTS + SPARES - border, 1};
     cut(lower, upper, seconds);
     cut(upper, lower, seconds);
 }
@@ -55,6 +60,28 @@ static void split(uint32_t border, uint64_t seconds) {
 static void crash(uint32_t host) {
     watch_action(&watch, &(struct sim_action){.kind = SIM_CRASH, .who = {host, 1, 1}});
     watch_boot(&watch, host, true);
+}
+
+static void make_routers(uint32_t first) {
+    for (uint32_t host = first; host < HOSTS; host++) {
+        watch.incidents.sides.hosts[host].is_owner = false;
+    }
+}
+
+static void start(uint32_t host, uint32_t seed) {
+    watch_boot(&watch, host, false);
+    incident_sight(&watch, host, seed, HENGE_ALIVE);
+}
+
+static void restart(uint32_t host, uint32_t seed) {
+    watch_action(&watch, &(struct sim_action){.kind = SIM_RESTART, .who = {host, 1, 1}});
+    watch_boot(&watch, host, true);
+    start(host, seed);
+}
+
+/* Lets the actions so far take effect. */
+static void end_instant(void) {
+    watch_advance(&watch, watch.now_ns + 1);
 }
 
 /* Each of the following returns whether it caused a violation. */
@@ -69,7 +96,9 @@ static bool sees(uint32_t host, uint32_t subject, uint8_t status) {
     const struct member_change change = {.before_status =
                                              status == HENGE_DEAD ? HENGE_SUSPECT : HENGE_ALIVE,
                                          .status = status,
+                                         .is_evicted = status == HENGE_LEFT,
                                          .origin = CHANGE_DETECTED};
+    end_instant();
     checker->on_change(
         &watch, state,
         &(struct sight){.change = &change, .host = host, .subject = subject, .status = status});
@@ -78,6 +107,7 @@ static bool sees(uint32_t host, uint32_t subject, uint8_t status) {
 
 static bool rejoins(uint32_t host) {
     const struct member_change change = {.payload_changed = true, .origin = CHANGE_SELF};
+    end_instant();
     checker->on_change(
         &watch, state,
         &(struct sight){.change = &change, .host = host, .subject = host, .is_joining = true});
@@ -85,18 +115,27 @@ static bool rejoins(uint32_t host) {
 }
 
 static bool publishes(uint32_t host) {
+    end_instant();
     checker->on_event(&watch, state, host, SIM_NOBODY,
                       &(struct henge_event){.type = HENGE_RING_CHANGED});
     return take_violations();
 }
 
 static bool counts_absence(uint32_t host) {
+    end_instant();
     checker->on_absence(&watch, state, host);
     return take_violations();
 }
 
+static bool claims(uint32_t host, bool has_majority) {
+    end_instant();
+    watch.hosts[host].claims_majority = has_majority;
+    checker->on_step(&watch, state, host);
+    return take_violations();
+}
+
 static bool waits(uint64_t seconds) {
-    watch.now_ns += seconds * NS_PER_S;
+    watch_advance(&watch, watch.now_ns + seconds * NS_PER_S);
     if (checker->on_sample != NULL) {
         checker->on_sample(&watch, state);
     }
@@ -116,12 +155,12 @@ Test(incidents, i20_a_short_cut_allows_only_suspicions) {
 Test(incidents, i20_a_long_cut_allows_deaths_until_soon_after_its_end) {
     begin(&checker_evidence);
     split(3, 5);
-    cr_expect_not(waits(7) || sees(0, 5, HENGE_DEAD) || publishes(0));
+    cr_expect_not(waits(6) || sees(0, 5, HENGE_DEAD) || publishes(0));
     waits(1);
     cr_expect(sees(0, 5, HENGE_DEAD));
 }
 
-Test(incidents, only_a_lone_fault_in_a_settled_cluster_is_judged) {
+Test(incidents, other_faults_overlaps_and_unsettled_clusters_excuse_a_ring) {
     begin(&checker_evidence);
     split(3, 2);
     watch_action(&watch, &(struct sim_action){.kind = SIM_PAUSE, .who = {1, 1, 1}});
@@ -130,7 +169,7 @@ Test(incidents, only_a_lone_fault_in_a_settled_cluster_is_judged) {
     split(3, 2);
     waits(1);
     split(3, 2);
-    cr_expect_not(publishes(0));
+    cr_expect_not(waits(2) || publishes(0));
     begin(&checker_evidence);
     watch.counts.agreed_since_ns = WATCH_NEVER;
     split(3, 2);
@@ -153,10 +192,10 @@ Test(incidents, i21_protects_the_majority_from_itself) {
 Test(incidents, i21_allows_doubt_while_the_sides_are_unclear) {
     begin(&checker_majority);
     split(4, 10);
-    cr_expect_not(sees(0, 1, HENGE_SUSPECT) || counts_absence(1));
+    cr_expect_not(waits(10) || sees(0, 1, HENGE_SUSPECT) || counts_absence(1));
     cr_expect(rejoins(1));
     begin(&checker_majority);
-    cut((struct sim_hosts){0, 5, 1}, (struct sim_hosts){5, 1, 1}, 60);
+    cut((struct sim_hosts){0, 5, 1}, (struct sim_hosts){5, 1 + SPARES, 1}, 60);
     cr_expect_not(sees(0, 1, HENGE_SUSPECT));
     cr_expect(sees(0, 1, HENGE_DEAD));
     begin(&checker_majority);
@@ -177,7 +216,7 @@ Test(incidents, i22_simultaneous_crashes_are_batched) {
 
 Test(incidents, i22_a_ring_is_not_held_back_forever) {
     begin(&checker_batching);
-    watch.hosts[2].ring_held_ns = 24 * NS_PER_S;
+    watch.hosts[2].ring_held_ns = 28 * NS_PER_S;
     cr_expect_not(waits(1));
     watch.hosts[2].ring_held_ns++;
     cr_expect(waits(1));
@@ -185,12 +224,12 @@ Test(incidents, i22_a_ring_is_not_held_back_forever) {
 
 Test(incidents, i23_routers_cannot_outvote_owners) {
     begin(&checker_routers);
-    watch.incident.routers = (struct sim_hosts){2, 4, 1};
+    make_routers(2);
     split(2, 10);
     cr_expect(counts_absence(0) && rejoins(1) && sees(0, 1, HENGE_DEAD));
     cr_expect_not(counts_absence(2) || sees(0, 2, HENGE_DEAD) || sees(2, 0, HENGE_DEAD));
     begin(&checker_routers);
-    watch.incident.routers = (struct sim_hosts){3, 3, 1};
+    make_routers(3);
     split(2, 10);
     cr_expect_not(counts_absence(0));
 }
@@ -199,7 +238,85 @@ Test(incidents, i24_every_absent_owner_must_find_out) {
     begin(&checker_absences);
     split(4, 10);
     cr_expect_not(sees(0, 4, HENGE_DEAD) || sees(0, 5, HENGE_DEAD) || sees(5, 0, HENGE_DEAD));
-    cr_expect_not(counts_absence(4) || waits(32));
+    cr_expect_not(counts_absence(4) || waits(24));
     cr_expect(waits(1));
     cr_expect(watch.violations_count == 1 && watch.kept[0].host == 5);
+}
+
+Test(incidents, i21_follows_restarts_and_later_cuts) {
+    begin(&checker_majority);
+    split(4, 20);
+    restart(0, 1);
+    waits(22);
+    cr_expect(counts_absence(0) && rejoins(0));
+    split(2, 20); /* only 2 and 3 have been in both majorities */
+    cr_expect_not(waits(21) || counts_absence(0) || counts_absence(5));
+    cr_expect(counts_absence(2));
+    waits(20);
+    split(2, 20);
+    cr_expect(counts_absence(5));
+}
+
+Test(incidents, i21_only_counts_the_absences_of_a_leaky_cut) {
+    begin(&checker_majority);
+    cut((struct sim_hosts){1, 4, 1}, (struct sim_hosts){5, 1, 1}, 60);
+    cut((struct sim_hosts){5, 1, 1}, (struct sim_hosts){1, 4, 1}, 60);
+    cr_expect_not(counts_absence(1) || counts_absence(5));
+    cr_expect_eq(watch.counts.needless_absences, 1);
+}
+
+Test(incidents, i24_needs_a_majority_that_remembers) {
+    begin(&checker_absences);
+    split(4, 60);
+    cr_expect_not(sees(0, 5, HENGE_DEAD) || waits(10));
+    restart(0, 1);
+    cr_expect(waits(100));
+    split(4, 60);
+    cr_expect_not(sees(0, 5, HENGE_DEAD) || sees(5, 4, HENGE_DEAD) || waits(10));
+    for (uint32_t host = 0; host < 4; host++) {
+        crash(host);
+    }
+    cr_expect_not(waits(100));
+}
+
+Test(incidents, i25_a_minority_cannot_grow_into_a_majority) {
+    begin(&checker_claims);
+    split(4, 100);
+    cr_expect_not(waits(14) || claims(5, true) || claims(0, true));
+    cr_expect(claims(0, false));
+    for (uint32_t host = HOSTS; host < HOSTS + SPARES; host++) {
+        start(host, 5);
+    }
+    cr_expect_not(waits(30) || claims(4, false));
+    cr_expect(claims(5, true) && claims(HOSTS, true) && claims(1, false));
+    waits(100);
+    cr_expect(claims(HOSTS + 1, false));
+}
+
+Test(incidents, i25_crashed_owners_count_until_they_may_be_replaced) {
+    begin(&checker_claims);
+    crash(4);
+    crash(5);
+    cr_expect(claims(0, false));
+    crash(3);
+    cr_expect(!waits(16) && claims(1, true));
+    begin(&checker_claims);
+    crash(5);
+    start(HOSTS, 0);
+    waits(60);
+    crash(HOSTS);
+    waits(60);
+    crash(4);
+    crash(3);
+    cr_expect_not(waits(16) || claims(1, true) || claims(1, false));
+}
+
+Test(incidents, i26_a_restart_does_not_undo_an_eviction) {
+    begin(&checker_evictions);
+    split(5, 60);
+    for (uint32_t host = 0; host < 4; host++) {
+        cr_expect_not(sees(4, 5, HENGE_ALIVE) || sees(host, 5, HENGE_LEFT) || waits(6));
+    }
+    restart(0, 1);
+    cr_expect(sees(0, 5, HENGE_ALIVE));
 }

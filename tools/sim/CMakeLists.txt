@@ -17,8 +17,9 @@ add_library(sim_checkers STATIC
     checkers/i17_broadcasts.c checkers/i18_installed.c checkers/watch.c checkers/watch_faults.c
     checkers/i19_committed.c checkers/watch_columns.c checkers/watch_reach.c
     checkers/i20_evidence.c checkers/i21_majority.c checkers/i22_batching.c checkers/i23_routers.c
-    checkers/i24_absences.c checkers/incident.c)
-target_link_libraries(sim_checkers PUBLIC sim reach m)
+    checkers/i24_absences.c checkers/i25_claims.c checkers/i26_evictions.c
+    checkers/cuts.c checkers/incident.c checkers/sides.c)
+target_link_libraries(sim_checkers PUBLIC sim m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 
 # What faults cost a storage engine. It does not depend on the simulator.
@@ -40,7 +41,7 @@ add_custom_command(OUTPUT ${catalog}
     COMMENT "Writing the catalog of scenarios")
 add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
     scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
-    scenario/swarm_correlated.c command_scenario.c report/detection.c
+    scenario/swarm_correlated.c scenario/swarm_sequence.c command_scenario.c report/detection.c
     report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 

@@ -134,13 +134,16 @@ Test(impact, routers_do_not_make_a_majority) {
 
 Test(impact, both_halves_are_absent) {
     cut(10, 0xf0);
-    impact_death(impact, 0, 7);
-    impact_death(impact, 7, 0);
+    for (uint32_t i = 0; i < 4; i++) {
+        impact_death(impact, i, 7);
+        impact_death(impact, 4 + i, 0);
+    }
+    impact_death(impact, 7, 1); /* only a minority has it dead */
     cut(20, 0);
     impact_absence(impact, 7);
     finish();
     cr_expect(majority->members == 0 && reachable->dead == 0);
-    cr_expect(result.absences.real == 2 && result.absences.missed == 1);
+    cr_expect(result.absences.real == 3 && result.absences.missed == 1);
     cr_expect_eq(result.absences.false_all, 0);
 }
 

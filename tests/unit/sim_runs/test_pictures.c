@@ -115,6 +115,7 @@ Test(pictures, json_has_its_keys) {
                                        "events",
                                        "violations",
                                        "violations_count",
+                                       "needless_absences",
                                        "converged",
                                        "converged_ms",
                                        "verdicts",

@@ -18,6 +18,7 @@ struct sight {
     uint64_t payload_generation;
     uint32_t payload_version;
     bool is_joining;
+    bool is_outdated; /* the subject has a later generation by now */
 };
 
 /* Returns whether a known host has just taken this status. */
@@ -28,7 +29,9 @@ static inline bool sight_enters(const struct sight *sight, uint8_t status) {
 
 /* Returns whether a node has made itself JOINING. */
 static inline bool sight_leaves_ring(const struct sight *sight) {
-    return sight->subject == sight->host && sight->is_joining && sight->change->payload_changed;
+    const struct record *before = sight->change->before_record;
+    return sight->subject == sight->host && sight->is_joining && sight->change->payload_changed &&
+           (before == NULL || before->ring_state != HENGE_RING_JOINING);
 }
 
 struct packet_sight {
@@ -85,5 +88,7 @@ extern const struct checker checker_majority;    /* I21 */
 extern const struct checker checker_batching;    /* I22 */
 extern const struct checker checker_routers;     /* I23 */
 extern const struct checker checker_absences;    /* I24 */
+extern const struct checker checker_claims;      /* I25 */
+extern const struct checker checker_evictions;   /* I26 */
 
 #endif

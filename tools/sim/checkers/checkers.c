@@ -12,6 +12,7 @@
  *     I19 checkers/i19_committed.c     I20 checkers/i20_evidence.c
  *     I21 checkers/i21_majority.c      I22 checkers/i22_batching.c
  *     I23 checkers/i23_routers.c       I24 checkers/i24_absences.c
+ *     I25 checkers/i25_claims.c        I26 checkers/i26_evictions.c
  *
  * What they share is in checkers/watch.h. */
 #include "tools/sim/checkers/checkers.h"
@@ -50,23 +51,27 @@ const struct invariant checkers_invariants[CHECKERS_INVARIANTS] = {
     {22, false, "I22 one-ring", "simultaneous crashes are batched, and no ring waits forever"},
     {23, false, "I23 only-owners", "a fault that hits only routers costs the owners nothing"},
     {24, true, "I24 absences", "an owner that was dead to the majority finds out"},
+    {25, false, "I25 one-majority",
+     "a minority soon knows that it is one, and the majority never thinks so"},
+    {26, false, "I26 evictions", "an evicted process stays out, even if the others restart"},
 };
 
-enum { LISTED = 23 };
+enum { LISTED = 25 };
 static const struct checker *const listed[LISTED] = {
     &checker_monotone,  &checker_tombstone,  &checker_semilattice, &checker_issued,
     &checker_ring,      &checker_lookup,     &checker_events,      &checker_verdicts,
     &checker_waking,    &checker_bounds,     &checker_strangers,   &checker_crashes,
     &checker_agreement, &checker_quiescence, &checker_restarts,    &checker_broadcasts,
     &checker_installed, &checker_committed,  &checker_evidence,    &checker_majority,
-    &checker_batching,  &checker_routers,    &checker_absences,
+    &checker_batching,  &checker_routers,    &checker_absences,    &checker_claims,
+    &checker_evictions,
 };
 
 /* What only profile henge promises. */
-static const uint32_t strict_only = CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) |
-                                    CHECKERS_BIT(13) | CHECKERS_BIT(14) | CHECKERS_BIT(15) |
-                                    CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) |
-                                    CHECKERS_BIT(22) | CHECKERS_BIT(23) | CHECKERS_BIT(24);
+static const uint32_t strict_only =
+    CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) | CHECKERS_BIT(13) | CHECKERS_BIT(14) |
+    CHECKERS_BIT(15) | CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) | CHECKERS_BIT(22) |
+    CHECKERS_BIT(23) | CHECKERS_BIT(24) | CHECKERS_BIT(25) | CHECKERS_BIT(26);
 
 struct checkers {
     struct watch watch;
@@ -99,8 +104,13 @@ static void note_own(struct watch *watch, const struct sight *sight) {
         facts->raised_ns = watch->now_ns;
         facts->raises++;
     }
+    if (facts->is_joining != sight->is_joining) {
+        facts->is_joining = sight->is_joining;
+        facts->ring_state_ns = watch->now_ns;
+    }
     bool is_leaving = sight->status >= HENGE_DEAD;
     if (facts->is_leaving != is_leaving) {
+        incident_running(watch, sight->host, !is_leaving);
         facts->is_leaving = is_leaving;
         facts->was_faulty = true;
         watch->up_count += is_leaving ? UINT32_MAX : 1;
@@ -125,7 +135,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
                       const struct member_change *change) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     const struct member *member =
         membership_member(sim_gossip(sim, host)->membership, change->slot);
     struct sight sight = {
@@ -142,8 +152,12 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
         note_own(watch, &sight);
     } else if (sight.subject != SIM_NOBODY) {
         note_acquaintance(watch, &sight, member);
+        sight.is_outdated = sight.generation != watch->hosts[sight.subject].issued[0].generation;
+        if (watch->incidents.judging == JUDGING_ON && !sight.is_outdated) {
+            incident_sight(watch, host, sight.subject, sight.status);
+        }
     }
-#pragma GCC unroll 23
+#pragma GCC unroll 25
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -155,10 +169,10 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
                      const struct henge_event *event) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
-#pragma GCC unroll 23
+#pragma GCC unroll 25
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -170,7 +184,7 @@ static void on_broadcast(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_broadcast != NULL) {
             listed[i]->on_broadcast(watch, checkers->states[i], host, message);
@@ -200,18 +214,19 @@ static void note_views(struct checkers *checkers, uint32_t host) {
         }
     }
     facts->absences = node->views.absences;
+    facts->claims_majority = membership_has_majority(node->membership);
 }
 
 static void on_step(void *context, struct sim *sim, uint32_t host) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     if (!watch->hosts[host].is_up) {
         return;
     }
     note_joined(watch, host);
     note_views(checkers, host);
-#pragma GCC unroll 23
+#pragma GCC unroll 25
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);
@@ -225,7 +240,7 @@ static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, 
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
     struct packet_sight packet = {from, to, channel, message, bytes};
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_send != NULL) {
             listed[i]->on_send(watch, checkers->states[i], &packet);
@@ -236,7 +251,7 @@ static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, 
 static void on_action(void *context, struct sim *sim, const struct sim_action *action,
                       bool is_end) {
     struct checkers *checkers = context;
-    checkers->watch.now_ns = sim_now_ns(sim);
+    watch_advance(&checkers->watch, sim_now_ns(sim));
     if (is_end) {
         return; /* known from its beginning: how long it lasts */
     }
@@ -246,7 +261,7 @@ static void on_action(void *context, struct sim *sim, const struct sim_action *a
 static void on_boot(void *context, struct sim *sim, uint32_t host, bool is_end) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(sim);
+    watch_advance(watch, sim_now_ns(sim));
     if (is_end) { /* while the host's table can still be looked at */
         for (size_t i = 0; i < LISTED; i++) {
             if (listed[i]->on_boot != NULL) {
@@ -279,10 +294,15 @@ static void take_settings(struct watch *watch, struct sim *sim) {
                              network->delay_ns + network->delay_random_ns > WATCH_DELAY_LIGHT_NS;
     watch->is_quiet = network->loss_ppm == 0 &&
                       network->delay_ns + network->delay_random_ns <= WATCH_DELAY_QUIET_NS;
-    watch->incident.routers =
-        config->weight > 0 ? settings->routers : (struct sim_hosts){0, settings->hosts, 1};
+    for (uint32_t host = 0; host < settings->hosts; host++) {
+        watch->incidents.sides.hosts[host].is_owner = sim_is_owner(sim, host);
+    }
+    watch->incidents.sides.notice_ns =
+        INCIDENT_NOTICE_PERIODS *
+            time_later(watch->period_ns * (1 + watch->skipped_periods), NS_PER_S) +
+        config->suspicion_tolerance_ms * NS_PER_MS;
     if (watch->is_heavy_always || settings->topology_stores > 0) {
-        watch->incident.kind = INCIDENT_UNJUDGED;
+        watch->incidents.judging = JUDGING_OVER;
     }
     /* Until there is a table to ask. */
     watch->suspicion_min_ns = 3 * watch->period_ns;
@@ -298,7 +318,9 @@ struct checkers *checkers_create(struct sim *sim, uint32_t mask) {
     }
     struct watch *watch = &checkers->watch;
     bool ok = watch_init(watch, sim, sim_settings(sim)->hosts);
-    take_settings(watch, sim);
+    if (ok) {
+        take_settings(watch, sim);
+    }
     watch->mask = watch->is_strict ? mask : mask & ~strict_only;
     for (size_t i = 0; i < LISTED && ok; i++) {
         checkers->states[i] = calloc(1, listed[i]->state_bytes + 1);
@@ -337,7 +359,7 @@ void checkers_destroy(struct checkers *checkers) {
 
 void checkers_healed(struct checkers *checkers) {
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(watch->sim);
+    watch_advance(watch, sim_now_ns(watch->sim));
     watch->is_healed = true;
     watch->healed_ns = watch->now_ns;
     watch->counts.converged_after_ns =
@@ -359,7 +381,7 @@ uint64_t checkers_deadline_ns(const struct checkers *checkers) {
 
 void checkers_finish(struct checkers *checkers) {
     struct watch *watch = &checkers->watch;
-    watch->now_ns = sim_now_ns(watch->sim);
+    watch_advance(watch, sim_now_ns(watch->sim));
     checkers->sample_ns = 0;
     sample(checkers);
     for (size_t i = 0; i < LISTED; i++) {

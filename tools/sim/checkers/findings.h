@@ -4,10 +4,10 @@
 
 #include "tools/sim/engine/sim.h"
 
-enum { CHECKERS_INVARIANTS = 24, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
+enum { CHECKERS_INVARIANTS = 26, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
-    uint8_t number; /* 1..24, as in docs/testing.md */
+    uint8_t number; /* from 1, as in docs/testing.md */
     bool is_liveness;
     const char *name;        /* "I8 no-false-death" */
     const char *description; /* one line */
@@ -25,7 +25,7 @@ struct violation {
 
 /* Which invariants are judged: bit 1 << number. */
 #define CHECKERS_BIT(number) (UINT32_C(1) << (number))
-#define CHECKERS_ALL UINT32_C(0x1fffffe)
+#define CHECKERS_ALL (CHECKERS_BIT(CHECKERS_INVARIANTS + 1) - CHECKERS_BIT(1))
 
 /* Events that are counted, but are not violations. `verdicts` counts the times that a node itself
  * declared a member dead, as opposed to learning of the death through gossip. */
@@ -35,6 +35,7 @@ struct checkers_counts {
     uint64_t false_positives_healthy; /* FP-: and by one that never was either */
     uint64_t verdicts_about_down;     /* about a host that is down: right */
     uint64_t verdicts_about_faulty;   /* about one that is up, but was in the fault set */
+    uint64_t needless_absences; /* counted by a member that an incident has spared (incident.h) */
     /* All up hosts hold the same members, who are the up hosts, and equal rings: since when, and
      * how long after checkers_healed that first was so; UINT64_MAX = is not so, was never so. */
     uint64_t agreed_since_ns;

@@ -1,8 +1,8 @@
 /* tools/sim/checkers/i22_batching.c - I22: one event gives one ring, and no ring waits forever.
  *
- * If up to half of the members crash in an incident (incident.h) on a quiet network, no node
- * publishes a ring while it still suspects one of them. A crash that it has not heard of by then
- * takes another ring.
+ * If up to half of the members crash together on a quiet network, and nothing else happens in that
+ * incident (incident.h), no node publishes a ring while it still suspects one of them. A crash that
+ * it has not heard of by then takes another ring.
  *
  * Under any faults, a node outside the fault set holds a ring back for at most the longest
  * suspicion and one period per member, beyond the delays that I5 allows. */
@@ -28,12 +28,22 @@ static void deinit(struct watch *watch, void *state) {
     free(own->hosts);
 }
 
+static bool is_one_crash(const struct watch *watch) {
+    const struct incident *incident = &watch->incidents.current;
+    return watch->incidents.judging == JUDGING_ON && incident->crashes > 0 &&
+           incident->changed_ns == incident->begin_ns && incident->link_changes == 0 &&
+           !incident->has_churn && !incident->inherits_rings;
+}
+
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     struct batching *own = state;
     struct suspects *suspects = &own->hosts[sight->host];
-    if (watch->incident.kind != INCIDENT_CRASH || !sight_enters(sight, sight->status) ||
+    if (!is_one_crash(watch) || !sight_enters(sight, sight->status) ||
         watch->hosts[sight->subject].is_up) {
         return;
+    }
+    if (suspects->since_ns < watch->incidents.current.begin_ns) {
+        suspects->count = 0;
     }
     if (sight->status == HENGE_SUSPECT && suspects->count++ == 0) {
         suspects->since_ns = watch->now_ns;
@@ -45,11 +55,10 @@ static void on_event(struct watch *watch, void *state, uint32_t host, uint32_t s
                      const struct henge_event *event) {
     const struct batching *own = state;
     const struct suspects *suspects = &own->hosts[host];
-    const struct incident *incident = &watch->incident;
-    const bool is_judged = incident->kind == INCIDENT_CRASH && watch->is_quiet &&
-                           2 * incident->crashes <= incident->hosts;
-    if (is_judged && event->type == HENGE_RING_CHANGED && suspects->count > 0 &&
-        suspects->since_ns < watch->now_ns) {
+    const struct incident *incident = &watch->incidents.current;
+    if (event->type == HENGE_RING_CHANGED && is_one_crash(watch) && watch_is_quiet(watch) &&
+        incident->crashes <= watch->up_count && suspects->count > 0 &&
+        suspects->since_ns >= incident->begin_ns && suspects->since_ns < watch->now_ns) {
         watch_report(watch, 22, host, subject,
                      "a new ring while %u of %u crashed members are suspected", suspects->count,
                      incident->crashes);

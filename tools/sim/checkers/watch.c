@@ -14,11 +14,11 @@ bool watch_init(struct watch *watch, struct sim *sim, uint32_t hosts) {
     watch->counts.agreed_since_ns = WATCH_NEVER;
     watch->counts.converged_after_ns = WATCH_NEVER;
     return watch->hosts != NULL && watch->column_of != NULL && watch->columns != NULL &&
-           watch_reach_init(watch) && incident_init(&watch->incident, hosts);
+           watch_reach_init(watch) && incidents_init(&watch->incidents, hosts);
 }
 
 void watch_deinit(struct watch *watch) {
-    incident_deinit(&watch->incident);
+    incidents_deinit(&watch->incidents);
     watch_reach_deinit(watch);
     free(watch->column_of);
     free(watch->columns);

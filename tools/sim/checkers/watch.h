@@ -57,7 +57,10 @@ struct host_facts {
     struct ordered_boot ordered[WATCH_BOOTS_MAX];
     uint32_t ordered_next;
     uint32_t absences;
-    uint64_t ring_held_ns; /* the age of its oldest unpublished ring change, at its last step */
+    bool claims_majority; /* at its last step */
+    bool is_joining;
+    uint64_t ring_state_ns; /* when is_joining last changed */
+    uint64_t ring_held_ns;  /* the age of its oldest unpublished ring change, at its last step */
 };
 
 struct watch {
@@ -115,7 +118,7 @@ struct watch {
     uint32_t *queue;
     uint64_t components_ns;
 
-    struct incident incident;
+    struct incidents incidents;
 
     struct checkers_counts counts;
     struct violation kept[CHECKERS_KEPT];
@@ -125,6 +128,13 @@ struct watch {
 
 bool watch_init(struct watch *watch, struct sim *sim, uint32_t hosts);
 void watch_deinit(struct watch *watch);
+
+static inline void watch_advance(struct watch *watch, uint64_t now_ns) {
+    watch->now_ns = now_ns;
+    if (watch->incidents.due_ns < now_ns) {
+        incident_catch_up(watch);
+    }
+}
 
 /* Something is wrong. `format` says what; host and subject may be SIM_NOBODY. */
 __attribute__((format(printf, 5, 6))) void watch_report(struct watch *watch, uint8_t invariant,
@@ -145,6 +155,8 @@ void watch_calm(struct watch *watch);
 bool watch_in_fault_set(const struct watch *watch, uint32_t host);
 /* Loss of more than 10 % each way, now or a settle ago: I8 only counts. */
 bool watch_is_heavy(const struct watch *watch);
+/* is_quiet, and no action has added loss so far. */
+bool watch_is_quiet(const struct watch *watch);
 
 /* watch_reach.c: may liveness be asked for? */
 bool watch_reach_init(struct watch *watch);

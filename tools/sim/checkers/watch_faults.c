@@ -119,15 +119,9 @@ static struct ordered_boot order_of(const struct watch *watch, const struct host
     return (struct ordered_boot){.through = SIM_NOBODY};
 }
 
-static bool is_settled(const struct watch *watch) {
-    const uint64_t since_ns = watch->counts.agreed_since_ns;
-    return watch->up_count == watch->hosts_count && since_ns != WATCH_NEVER &&
-           since_ns + watch->period_ns <= watch->now_ns;
-}
-
 void watch_action(struct watch *watch, const struct sim_action *action) {
     uint64_t end_ns = end_of(watch, action);
-    incident_action(&watch->incident, action, watch->now_ns, is_settled(watch));
+    incident_action(watch, action);
     if (action->kind == SIM_START || action->kind == SIM_RESTART) {
         note_order(watch, action);
     }
@@ -180,6 +174,8 @@ void watch_action(struct watch *watch, const struct sim_action *action) {
 void watch_boot(struct watch *watch, uint32_t host, bool is_end) {
     struct host_facts *facts = &watch->hosts[host];
     watch->last_act_ns = watch->now_ns;
+    incident_running(watch, host, !is_end);
+    facts->is_joining = false;
     if (is_end) {
         watch->up_count -= facts->is_up && !facts->is_leaving;
         facts->is_up = false;
@@ -242,6 +238,10 @@ bool watch_in_fault_set(const struct watch *watch, uint32_t host) {
         }
     }
     return !facts->is_up || facts->is_leaving;
+}
+
+bool watch_is_quiet(const struct watch *watch) {
+    return watch->is_quiet && watch->network_ns[SIM_LOSS] == 0;
 }
 
 bool watch_is_heavy(const struct watch *watch) {

@@ -22,8 +22,12 @@ void impact_death(struct impact *impact, uint32_t observer, uint32_t subject) {
     if (makes_absent(&impact->reach, observer, subject)) {
         member->tally.was_absent = true;
         member->may_count_absence = true;
+        member->deaths += impact->reach.members[observer].is_owner;
+        /* What a minority concludes obliges no member, but an even split has no minority. */
+        const bool is_binding = reach_in_majority(&impact->reach, observer) ||
+                                2 * member->deaths >= impact->reach.owners;
         /* A member may learn of its death before the last observer does. */
-        member->owes_absence = !member->has_counted;
+        member->owes_absence |= is_binding && !member->has_counted;
     }
 }
 
@@ -41,6 +45,7 @@ void impact_absences_truth(struct impact *impact, const struct reach *next) {
         struct impact_member *member = &impact->members[i];
         if (reach_in_majority(&impact->reach, i) && !reach_in_majority(next, i)) {
             member->has_counted = false;
+            member->deaths = 0;
         }
         /* A new process knows that it was away, so it need not count an absence. */
         if (next->members[i].state == REACH_DOWN && next->members[i].has_run) {

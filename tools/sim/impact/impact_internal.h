@@ -33,6 +33,7 @@ struct impact_member {
     bool may_count_absence; /* it has been absent or down */
     bool has_counted;       /* since it last lost the majority */
     bool owes_absence;
+    uint32_t deaths; /* seen by owners, since it last lost the majority */
 
     struct impact_tally { /* since the mark */
         bool was_flagged[SCOPES], was_dead[SCOPES], has_left_ring[SCOPES];

@@ -1,6 +1,7 @@
 /* tools/sim/impact/reach.c - see reach.h. */
 #include "tools/sim/impact/reach.h"
 #include "base/hash.h"
+#include "membership/rules/majority.h"
 #include <stdlib.h>
 
 static const struct reach_member ungrouped = {.group = {REACH_NONE, REACH_NONE, REACH_NONE}};
@@ -65,12 +66,14 @@ static void find_sides(struct reach *reach, const struct reach_truth *truth) {
             reach->scratch[working++] = i;
         }
     }
+    reach->owners = owners;
     reach->majority = REACH_NONE;
     for (uint32_t at = 0; at < working;) {
         uint32_t *list = reach->scratch + at;
         const uint32_t size = gather_side(truth, list, working - at);
         label_side(reach, list, size);
-        if (owners > 0 ? 2 * reach->members[list[0]].side_owners > owners : 2 * size > running) {
+        if (owners > 0 ? is_majority(reach->members[list[0]].side_owners, owners)
+                       : is_majority(size, running)) {
             reach->majority = reach_side(reach, list[0]);
         }
         at += size;

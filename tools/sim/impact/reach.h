@@ -47,6 +47,7 @@ struct reach_member {
 struct reach {
     uint32_t count;
     uint32_t majority; /* a side, or REACH_NONE */
+    uint32_t owners;   /* that are running */
     uint64_t changes;
     struct reach_member *members;
     uint32_t *scratch;

@@ -129,6 +129,7 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     json_object_set_new(object, "wall_s", json_real((double)result->wall_ms / 1000));
     set(object, "events", result->events);
     set(object, "violations_count", result->violations_count);
+    set(object, "needless_absences", result->counts.needless_absences);
     json_object_set_new(object, "violations", violations_json(result));
     json_object_set_new(object, "liveness_unjudged",
                         result->liveness_unjudged != NULL ? json_string(result->liveness_unjudged)

@@ -32,6 +32,7 @@ struct report_head {
  *                             verdicts_on_faulty those about faulty hosts that are up
  *   false_positives           verdicts about healthy members; false_positives_healthy are those
  *                             made by healthy nodes
+ *   needless_absences         counted by members that had stayed in the majority, as I21 defines it
  *   dead_seen_healthy, dead_seen_faulty
  *                             nodes that marked a running member dead, directly or through gossip
  *   crashes, undetected       crashed hosts; pairs of a host that is still down and a live node

@@ -1,6 +1,7 @@
 /* tools/sim/scenario/swarm_correlated.c - see swarm_correlated.h. */
 #include "tools/sim/scenario/swarm_correlated.h"
 #include "base/hash.h"
+#include "tools/sim/scenario/swarm_sequence.h"
 
 enum { RECOVERY_PERIODS = 30, RECOVERY_MIN_S = 20, OVERLAPPING_MAX = 3 };
 
@@ -77,16 +78,21 @@ static void add_fault(struct drawing *drawing, const struct sim_action *fault) {
     }
 }
 
+/* Delays the first `count` actions, except for the initial starts. */
+static void postpone(struct scenario *scenario, size_t count, uint64_t delay_ns) {
+    for (size_t i = 0; i < count; i++) {
+        scenario->actions[i].at_ns += scenario->actions[i].at_ns > 0 ? delay_ns : 0;
+    }
+    scenario->duration_ns += delay_ns;
+}
+
 /* Afterwards the crashed hosts start again, so that the postponed faults find a whole cluster. */
 static void add_incident(struct drawing *drawing, uint64_t at_ns) {
     struct scenario *scenario = drawing->scenario;
     const struct sim_action fault = draw_fault(drawing, at_ns);
     const uint64_t length_ns = fault.duration_ns + time_later(RECOVERY_PERIODS * drawing->period_ns,
                                                               RECOVERY_MIN_S * NS_PER_S);
-    for (size_t i = 0; i < scenario->count; i++) {
-        scenario->actions[i].at_ns += scenario->actions[i].at_ns > 0 ? at_ns + length_ns : 0;
-    }
-    scenario->duration_ns += at_ns + length_ns;
+    postpone(scenario, scenario->count, at_ns + length_ns);
     add_fault(drawing, &fault);
     struct sim_action crash = fault;
     if (fault.kind == SIM_CUT && chance(drawing, 25)) {
@@ -129,7 +135,13 @@ void swarm_correlate(struct scenario *scenario, uint64_t from_ns, uint64_t until
         }
         add_fault(&drawing, &fault);
     }
-    if (chance(&drawing, 50) && !(scenario->fixed & SCENARIO_FIXED_DURATION)) {
+    if (scenario->fixed & SCENARIO_FIXED_DURATION) {
+        return;
+    }
+    if (chance(&drawing, 50)) {
         add_incident(&drawing, from_ns);
+    } else if (settings->hosts >= SWARM_SEQUENCE_HOSTS_MIN && chance(&drawing, 70)) {
+        const size_t count = scenario->count;
+        postpone(scenario, count, swarm_sequence(scenario, &drawing.random, from_ns));
     }
 }
