@@ -47,7 +47,7 @@ enum mutant {
     MUTANT_BATCH_ENDLESS,
     MUTANT_ROUTERS_VOTE,
     MUTANT_EVERY_MINORITY_REJOINS,
-    MUTANT_WITNESSES_IGNORED,
+    MUTANT_QUORUM_UNCHECKED,
     /* Who counts toward a majority; tests/unit/hosts/test_majority.c finds them. */
     MUTANT_MAJORITY_COUNTS_ROUTERS,
     MUTANT_MAJORITY_IGNORES_INSTALLED,

@@ -126,7 +126,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
     state->now_ns = now_ns;
     switch (report->kind) {
     case REPORT_PROBE_FAILED:
-        membership->own_side.wants_quorum_check = true;
+        membership->own_side.wants_quorum_check |= !MUTANT(QUORUM_UNCHECKED);
         if (is_current && member->version == report->version) {
             suspect(membership, member, slot);
             suspicion_probed(state, slot, report->flag, report->is_port_closed);

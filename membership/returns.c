@@ -120,7 +120,10 @@ void returns_declared_dead(struct membership *membership, const struct update *d
     const struct pause *pause = &membership->pause;
     const bool has_resumed =
         pause->until_ns > absence_relevant_since(state, TIME_NEVER, state->now_ns);
-    struct death_report report = {.reporter = sender, .versions = death->liveness.version + 1};
+    struct death_report report = {.reporter = sender,
+                                  .versions = death->liveness.version + 1,
+                                  .is_removal = death->age_ms * NS_PER_MS >=
+                                                state->settings.removal_delay_ns};
     older_peers_complete_report(state, &membership->own_side, death,
                                 has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
     apply_report(membership, &report);
@@ -133,9 +136,9 @@ static void receive_return_notice(struct membership *membership, const struct up
     if (!absence_read_notice(state, update, sender, &report)) {
         return;
     }
-    if (!update->notice.states_majority) {
-        report.had_majority =
-            older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender);
+    if (!update->notice.states_majority &&
+        older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender)) {
+        report.claim = CLAIMS_MAJORITY;
     }
     apply_report(membership, &report);
 }

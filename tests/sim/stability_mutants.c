@@ -86,8 +86,10 @@ static const struct rule {
     {MUTANT_ROUTERS_VOTE, "routers do not outvote servers", majority_is_unharmed,
      "nodes 22\n routers last 16\n duration 70\n at 10 mark\n"
      "at 10 cut first 6 from last 16 for 40\n"},
-    {MUTANT_WITNESSES_IGNORED, "a rack that has not noticed its partition finds out",
-     absences_are_found,
+    {MUTANT_QUORUM_UNCHECKED, "a small minority does not take itself for the majority",
+     majority_is_unharmed,
+     "nodes 100\n duration 50\n at 10 mark\n at 10 cut last 5 from not last 5 for 16\n"},
+    {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
     /* Faults in combination. */
     {MUTANT_NONE, "short partitions do not add up", nobody_dies,

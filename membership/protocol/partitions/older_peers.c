@@ -65,10 +65,13 @@ void older_peers_complete_report(const struct node_state *state, const struct ow
         return;
     }
     const struct head_count count = own_side_head_count(side, state);
-    report->had_majority = is_majority(count.suspect + count.missing, head_count_total(count)) ||
-                           (is_majority(count.alive, head_count_total(count)) &&
-                            member_is_witness(state, report->reporter));
-    report->dead_ns = death->has_age ? death->age_ms * NS_PER_MS
-                                     : estimated_dead_ns(state, report->reporter, pause_ns);
-    report->is_removal = report->dead_ns >= state->settings.removal_delay_ns;
+    if (is_majority(count.suspect + count.missing, head_count_total(count)) ||
+        (is_majority(count.alive, head_count_total(count)) &&
+         member_is_witness(state, report->reporter))) {
+        report->claim = CLAIMS_MAJORITY;
+    }
+    if (!death->has_age) {
+        report->is_removal = estimated_dead_ns(state, report->reporter, pause_ns) >=
+                             state->settings.removal_delay_ns;
+    }
 }
