@@ -52,9 +52,10 @@ static bool has_returned(const struct node_state *state, uint32_t slot) {
 static bool is_away(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot = table_find(&state->table, name_hash);
     if (slot == NO_SLOT) {
-        return missing_find(&state->owners.missing, name_hash) != NULL;
+        return missing_find(&state->owners.missing, name_hash) != NULL ||
+               tombstones_find(&state->tombstones, name_hash) != NULL;
     }
-    return member_at(state, slot)->status == HENGE_DEAD || is_silent(state, slot) ||
+    return member_at(state, slot)->status >= HENGE_DEAD || is_silent(state, slot) ||
            has_returned(state, slot);
 }
 
