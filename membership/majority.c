@@ -31,7 +31,9 @@ static bool is_forming(const struct membership *membership) {
 
 static void confirm(struct membership *membership, uint64_t before_ns) {
     struct node_state *state = &membership->state;
-    if (state->owners.first_proposal_ns <= before_ns) {
+    /* A majority of half a list proves nothing. */
+    if (state->owners.first_proposal_ns <= before_ns &&
+        !inheritance_is_partial(&membership->inheritance)) {
         owner_list_confirm(state, before_ns);
         replacements_confirm(state, before_ns);
     }

@@ -120,10 +120,7 @@ void returns_declared_dead(struct membership *membership, const struct update *d
     const struct pause *pause = &membership->pause;
     const bool has_resumed =
         pause->until_ns > absence_relevant_since(state, TIME_NEVER, state->now_ns);
-    struct death_report report = {.reporter = sender,
-                                  .versions = death->liveness.version + 1,
-                                  .is_removal = death->age_ms * NS_PER_MS >=
-                                                state->settings.removal_delay_ns};
+    struct death_report report = {.reporter = sender, .versions = death->liveness.version + 1};
     older_peers_complete_report(state, &membership->own_side, death,
                                 has_resumed ? pause->until_ns - pause->from_ns : 0, &report);
     apply_report(membership, &report);
@@ -136,10 +133,12 @@ static void receive_return_notice(struct membership *membership, const struct up
     if (!absence_read_notice(state, update, sender, &report)) {
         return;
     }
-    if (!update->notice.states_majority &&
-        older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender)) {
-        report.claim = CLAIMS_MAJORITY;
+    if (!update->notice.states_majority) {
+        report.had_majority =
+            older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender);
     }
+    /* A member that has not heard of its eviction yet speaks for no majority. */
+    report.had_majority &= merge_held_update(state, sender, false).proof.kind != PROOF_EVICTED;
     apply_report(membership, &report);
 }
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "membership/state/dissemination_bound.h"
+#include "membership/state/owner_list.h"
 #include "membership/state/suspicion.h"
 
 void absence_new_generation(struct absence *absence) {
@@ -37,7 +38,7 @@ bool absence_read_notice(const struct node_state *state, const struct update *up
     const bool is_late = ago_ns >= SETTLING_PERIODS * state->settings.probe_period_ns;
     *report_out =
         (struct death_report){.reporter = sender,
-                              .claim = notice->had_majority ? CLAIMS_MAJORITY : CLAIMS_MINORITY,
+                              .had_majority = notice->had_majority,
                               .is_removal = !is_starting && !is_late && !notice->was_kept &&
                                             dead_ns >= state->settings.removal_delay_ns,
                               .versions = is_earlier ? 0 : update->liveness.version + 1,
@@ -72,8 +73,10 @@ struct absence_result absence_reported(struct absence *absence, const struct nod
         state, report->dead_ns, report->returned_ns != 0 ? report->returned_ns : state->now_ns);
     const bool was_unnoticed =
         has_seen_no_fault(returns, state, since_ns) && member_is_witness(state, report->reporter);
-    const enum verdict verdict =
-        verdict_of(side_since(history, since_ns), report->claim, was_unnoticed);
+    /* Of two voters, neither has a majority without the other, so the one that noticed prevails. */
+    const bool prevails =
+        report->had_majority || (was_unnoticed && owner_list_electorate_size(&state->owners) == 2);
+    const enum verdict verdict = verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
     struct absence_result result = {0};
     if (verdict == VERDICT_PRESENT || !node_state_is_active(state)) {
         return result;

@@ -21,8 +21,8 @@ struct absence {
 
 /* Another member has considered this node dead. */
 struct death_report {
-    uint64_t reporter; /* its name hash, or 0 if unknown */
-    enum reporter_claim claim;
+    uint64_t reporter;    /* its name hash, or 0 if unknown */
+    bool had_majority;    /* as far as the report says */
     bool is_removal;      /* it has also removed this node from its ring */
     uint32_t versions;    /* one more than the version declared dead; 0 for an earlier generation */
     uint64_t dead_ns;     /* for at least this long */

@@ -23,8 +23,8 @@ void inheritance_init(struct inheritance *inheritance) {
 
 void inheritance_begin(struct inheritance *inheritance, const struct node_state *state,
                        uint64_t delay_ns) {
-    *inheritance =
-        (struct inheritance){.met_ns = state->now_ns, .due_ns = state->now_ns + delay_ns};
+    *inheritance = (struct inheritance){
+        .met_ns = state->now_ns, .due_ns = state->now_ns + delay_ns, .heard = inheritance->heard};
 }
 
 bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state) {
@@ -52,6 +52,11 @@ uint64_t inheritance_deadline(const struct inheritance *inheritance, const struc
                                                                            : TIME_NEVER;
 }
 
+static bool can_answer(const struct member *member) {
+    return member->status == HENGE_ALIVE &&
+           (record_features(member->record) & HENGE_FEATURE_OWNER_LIST) != 0;
+}
+
 /* A random peer that can answer, preferably one that did not start together with this node. Returns
  * 0 if there is none. */
 static uint64_t choose_source(struct node_state *state) {
@@ -64,8 +69,7 @@ static uint64_t choose_source(struct node_state *state) {
             member_at(state, table->live[(first + i) % table->live_count]);
         const bool is_senior =
             member_generation(member) + lead_ms < member_generation(member_own(state));
-        if ((is_senior || source == 0) && member->status == HENGE_ALIVE &&
-            (record_features(member->record) & HENGE_FEATURE_OWNER_LIST) != 0) {
+        if ((is_senior || source == 0) && can_answer(member)) {
             source = member->record->name_hash;
             if (is_senior) {
                 break;
@@ -95,6 +99,12 @@ void inheritance_step(struct inheritance *inheritance, struct node_state *state,
     if (inheritance->source == 0 || inheritance->tries == PAGE_TRIES) {
         inheritance->source = is_wanted(inheritance, state, side) ? choose_source(state) : 0;
         inheritance->cursor = inheritance->tries = 0;
+    } else if (inheritance->cursor == 0) {
+        /* In a minority, most members that seem ALIVE may be out of reach. */
+        const uint32_t heard = table_find(&state->table, inheritance->heard);
+        if (heard != NO_SLOT && heard != 0 && can_answer(member_at(state, heard))) {
+            inheritance->source = inheritance->heard;
+        }
     }
     const uint32_t slot = table_find(&state->table, inheritance->source);
     if (slot == NO_SLOT) {
@@ -116,9 +126,12 @@ void inheritance_step(struct inheritance *inheritance, struct node_state *state,
 
 bool inheritance_take_page(struct inheritance *inheritance, const struct node_state *state,
                            uint64_t sender, const struct wire_owners *page) {
-    if (sender != inheritance->source || page->cursor != inheritance->cursor) {
+    /* Several peers may have been asked for the first page. */
+    if (inheritance->source == 0 || page->cursor != inheritance->cursor ||
+        (page->cursor != 0 && sender != inheritance->source)) {
         return false;
     }
+    inheritance->source = sender;
     if (page->next_cursor > page->cursor && inheritance_is_open(inheritance, state)) {
         inheritance->cursor = page->next_cursor;
         inheritance->tries = 0;

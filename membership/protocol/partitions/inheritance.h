@@ -18,6 +18,7 @@ struct inheritance {
     uint64_t met_ns; /* when this node met its cluster, or TIME_NEVER */
     uint64_t due_ns; /* the earliest time for the next request */
     uint64_t source; /* the name hash of the peer that is being asked, or 0 */
+    uint64_t heard;  /* that of the sender of the last message; set by the caller */
     uint32_t cursor; /* of the page that it is being asked for */
     uint8_t tries;   /* for that page */
     uint8_t fetched; /* complete lists since met_ns; saturates */
@@ -28,6 +29,10 @@ void inheritance_init(struct inheritance *inheritance);
 void inheritance_begin(struct inheritance *inheritance, const struct node_state *state,
                        uint64_t delay_ns);
 bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state);
+/* True while only some pages of a list have arrived. */
+static inline bool inheritance_is_partial(const struct inheritance *inheritance) {
+    return inheritance->source != 0 && inheritance->cursor != 0;
+}
 
 /* `side` is this node's, here and below. */
 void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side);

@@ -65,13 +65,10 @@ void older_peers_complete_report(const struct node_state *state, const struct ow
         return;
     }
     const struct head_count count = own_side_head_count(side, state);
-    if (is_majority(count.suspect + count.missing, head_count_total(count)) ||
-        (is_majority(count.alive, head_count_total(count)) &&
-         member_is_witness(state, report->reporter))) {
-        report->claim = CLAIMS_MAJORITY;
-    }
-    if (!death->has_age) {
-        report->is_removal = estimated_dead_ns(state, report->reporter, pause_ns) >=
-                             state->settings.removal_delay_ns;
-    }
+    report->had_majority = is_majority(count.suspect + count.missing, head_count_total(count)) ||
+                           (is_majority(count.alive, head_count_total(count)) &&
+                            member_is_witness(state, report->reporter));
+    const uint64_t dead_ns = death->has_age ? death->age_ms * NS_PER_MS
+                                            : estimated_dead_ns(state, report->reporter, pause_ns);
+    report->is_removal = dead_ns >= state->settings.removal_delay_ns;
 }

@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "membership/protocol/partitions/older_peers.h"
 #include "membership/state/node_state.h"
+#include <string.h>
 
 #define SPREAD_PER_MEMBER_NS (2 * NS_PER_MS)
 
@@ -97,7 +98,7 @@ static const struct member *recipient(const struct node_state *state,
 }
 
 static void transmit(struct return_notice *notice, struct node_state *state,
-                     const struct member *member) {
+                     const struct henge_address *address) {
     struct update update = {
         .name_hash = notice->name_hash,
         .liveness = notice->liveness,
@@ -111,12 +112,23 @@ static void transmit(struct return_notice *notice, struct node_state *state,
                    .ago_ms = update_age_ms(state->now_ns - notice->returned_ns)}};
     older_peers_complete_notice(state, &update);
     if (token_bucket_take(&state->notices, state->now_ns) &&
-        message_send_update(state, &update, &member->record->address)) {
+        message_send_update(state, &update, address)) {
         const int doublings = min_of((int)notice->tries, RETURN_NOTICE_DOUBLINGS);
         notice->due_ns = state->now_ns + (state->settings.probe_period_ns / 4 << doublings);
         notice->tries = (uint8_t)min_of(notice->tries + 1, RETURN_NOTICE_TRIES);
     } else {
         notice->due_ns = state->now_ns + NS_PER_S / NOTICES_PER_S;
+    }
+}
+
+void return_notices_contacted(struct return_notices *notices, struct node_state *state,
+                              const struct incoming_message *incoming) {
+    const struct packet_source *source = incoming->source;
+    struct return_notice *notice = find(notices, incoming->header.source_name_hash);
+    const struct member *member = notice != NULL ? recipient(state, notice) : NULL;
+    if (member != NULL && source->stream == 0 &&
+        memcmp(&source->address, &member->record->address, sizeof(source->address)) != 0) {
+        transmit(notice, state, &source->address);
     }
 }
 
@@ -137,7 +149,7 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
         }
         const struct member *member = recipient(state, notice);
         if (member != NULL && node_state_is_active(state)) {
-            transmit(notice, state, member);
+            transmit(notice, state, &member->record->address);
         }
         if (member == NULL ||
             (notice->tries == RETURN_NOTICE_TRIES &&

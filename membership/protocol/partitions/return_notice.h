@@ -42,6 +42,10 @@ void return_notice_acknowledge(struct node_state *state, const struct update *up
                                const struct incoming_message *incoming);
 void return_notices_acknowledged(struct return_notices *notices, const struct node_state *state,
                                  const struct update *acknowledgement);
+/* Call this for every message. A member that advertises an unreachable address may still receive
+ * replies, so it gets its notice as one. */
+void return_notices_contacted(struct return_notices *notices, struct node_state *state,
+                              const struct incoming_message *incoming);
 void return_notices_step(struct return_notices *notices, struct node_state *state);
 uint64_t return_notices_deadline(const struct return_notices *notices);
 

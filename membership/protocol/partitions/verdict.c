@@ -14,12 +14,13 @@ bool has_had_majority_since(const struct side_history *history, uint64_t since_n
     return history->current == SIDE_MAJORITY && history->lacked_majority_ns <= since_ns;
 }
 
-enum verdict verdict_of(enum side own_side, enum reporter_claim claim, bool was_unnoticed) {
-    if (was_unnoticed && claim != CLAIMS_MINORITY) {
+enum verdict verdict_of(enum side own_side, bool reporter_had_majority, bool was_unnoticed) {
+    if (own_side == SIDE_MAJORITY && !reporter_had_majority) {
+        return VERDICT_PRESENT;
+    }
+    if ((own_side == SIDE_MINORITY || was_unnoticed) &&
+        (reporter_had_majority || MUTANT(EVERY_MINORITY_REJOINS))) {
         return VERDICT_OUTVOTED;
     }
-    if (own_side == SIDE_MINORITY && (claim == CLAIMS_MAJORITY || MUTANT(EVERY_MINORITY_REJOINS))) {
-        return VERDICT_OUTVOTED;
-    }
-    return own_side == SIDE_MAJORITY && claim != CLAIMS_MAJORITY ? VERDICT_PRESENT : VERDICT_ABSENT;
+    return VERDICT_ABSENT;
 }

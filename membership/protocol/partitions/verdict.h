@@ -8,17 +8,14 @@
  *     Unclear      Absent                         Absent
  *     Majority     Absent                         Present
  *
- * That presumes a partition. If the member has not noticed any fault, then it is the faulty one,
- * and is outvoted by any reporter that does not admit to a minority.
+ * In the last two rows, a reporter's majority is in dispute, and either party may be wrong. A member
+ * that has not noticed any fault has no grounds for a dispute, so it is outvoted there too.
  *
  * Neither party needs to know who else was on which side, so the sides may overlap. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_VERDICT_H
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_VERDICT_H
 
 #include "membership/rules/majority.h"
-
-/* A notice states the reporter's side, whereas a gossiped DEAD does not. */
-enum reporter_claim { CLAIMS_NOTHING, CLAIMS_MINORITY, CLAIMS_MAJORITY };
 
 enum verdict {
     VERDICT_PRESENT, /* it has missed nothing */
@@ -42,6 +39,6 @@ enum side side_since(const struct side_history *history, uint64_t since_ns);
 /* Whether this node may tell others that it has had a majority since that time. */
 bool has_had_majority_since(const struct side_history *history, uint64_t since_ns);
 
-enum verdict verdict_of(enum side own_side, enum reporter_claim claim, bool was_unnoticed);
+enum verdict verdict_of(enum side own_side, bool reporter_had_majority, bool was_unnoticed);
 
 #endif
