@@ -103,3 +103,8 @@ Test(impact_runs, a_link_delay_has_a_direction_and_an_end) {
     run("duration 12\nat 5 link-delay 0 80ms to rest for 2\nat 10 mark\nat 10 metadata 0");
     cr_expect_lt(result.figures.dissemination.max_ns, 80 * NS_PER_MS);
 }
+
+Test(impact_runs, a_minority_does_not_grow_into_the_majority) {
+    run("nodes 5\nduration 40\nat 0 start 0..2\nat 10 cut 0..1 from 2..4\nat 20 start 3..4 through 2");
+    cr_expect(majority->members == 2 && impact->absences.real == 1);
+}

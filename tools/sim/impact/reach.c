@@ -51,7 +51,16 @@ static void label_side(struct reach *reach, const uint32_t *list, uint32_t size)
     }
 }
 
-static void find_sides(struct reach *reach, const struct reach_truth *truth) {
+static uint32_t admitted_owners(const struct reach *reach, const uint32_t *list, uint32_t size) {
+    uint32_t owners = 0;
+    for (uint32_t i = 0; i < size; i++) {
+        owners += reach->members[list[i]].is_owner && reach->members[list[i]].is_admitted;
+    }
+    return owners;
+}
+
+static void find_sides(const struct reach *last, struct reach *reach,
+                       const struct reach_truth *truth) {
     uint32_t working = 0;
     uint32_t running = 0;
     uint32_t owners = 0;
@@ -60,8 +69,10 @@ static void find_sides(struct reach *reach, const struct reach_truth *truth) {
         *member = ungrouped;
         member->state = truth->state(truth->context, i);
         member->is_owner = truth->is_owner(truth->context, i);
+        member->is_admitted =
+            last->members[i].is_admitted || (last->changes == 0 && member->state != REACH_DOWN);
         running += member->state != REACH_DOWN;
-        owners += member->state != REACH_DOWN && member->is_owner;
+        owners += member->state != REACH_DOWN && member->is_owner && member->is_admitted;
         if (member->state == REACH_WORKING) {
             reach->scratch[working++] = i;
         }
@@ -72,7 +83,7 @@ static void find_sides(struct reach *reach, const struct reach_truth *truth) {
         uint32_t *list = reach->scratch + at;
         const uint32_t size = gather_side(truth, list, working - at);
         label_side(reach, list, size);
-        if (owners > 0 ? is_majority(reach->members[list[0]].side_owners, owners)
+        if (owners > 0 ? is_majority(admitted_owners(reach, list, size), owners)
                        : is_majority(size, running)) {
             reach->majority = reach_side(reach, list[0]);
         }
@@ -102,7 +113,7 @@ static void group_by_history(struct reach *reach) {
 
 bool reach_advance(const struct reach *last, const struct reach_truth *truth, struct reach *next) {
     bool differs = false;
-    find_sides(next, truth);
+    find_sides(last, next, truth);
     next->changes = last->changes + 1;
     for (uint32_t i = 0; i < next->count; i++) {
         const struct reach_member *before = &last->members[i];
@@ -110,6 +121,7 @@ bool reach_advance(const struct reach *last, const struct reach_truth *truth, st
         const uint32_t side = reach_side(next, i);
         differs |= member->state != before->state || side != reach_side(last, i);
         member->has_run = before->has_run || member->state != REACH_DOWN;
+        member->is_admitted |= reach_in_majority(next, i);
         member->history = before->history;
         if (member->has_run && !reach_in_majority(next, i)) {
             const uint64_t place = next->changes << 32 | (side != REACH_NONE ? side : i);

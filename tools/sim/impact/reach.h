@@ -1,9 +1,10 @@
 /* tools/sim/impact/reach.h - which members can really reach each other, and which always could.
  *
  * A side is a set of working members that are connected by two-way links, directly or through each
- * other. A member that is down or impaired is on no side. The majority is the side with more than
- * half of the running owners, or of all running members if there are no owners. A member is healthy
- * if it has been in the majority ever since it first ran. One thread. */
+ * other. A member that is not working is on no side. The majority is the side with more than half
+ * of the running owners, or of all running members if there are no owners. An owner that starts
+ * later counts only once it has been in the majority, so a minority cannot grow into one. A member
+ * is healthy if it has been in the majority ever since it first ran. One thread. */
 #ifndef TOOLS_SIM_IMPACT_REACH_H
 #define TOOLS_SIM_IMPACT_REACH_H
 
@@ -38,6 +39,7 @@ struct reach_member {
     enum reach_state state;
     bool is_owner;
     bool has_run;
+    bool is_admitted; /* it ran from the start, or has been in the majority */
     uint32_t side_owners;
     uint64_t history; /* 0 while it is healthy, and then a hash of the sides that it was on */
     /* The lowest member that it is paired with in each scope, possibly itself, or REACH_NONE. */
@@ -47,7 +49,7 @@ struct reach_member {
 struct reach {
     uint32_t count;
     uint32_t majority; /* a side, or REACH_NONE */
-    uint32_t owners;   /* that are running */
+    uint32_t owners;   /* that count toward the majority */
     uint64_t changes;
     struct reach_member *members;
     uint32_t *scratch;
