@@ -247,7 +247,7 @@ Test(incidents, i21_follows_restarts_and_later_cuts) {
     begin(&checker_majority);
     split(4, 20);
     restart(0, 1);
-    waits(22);
+    waits(26);
     cr_expect(counts_absence(0) && rejoins(0));
     split(2, 20); /* only 2 and 3 have been in both majorities */
     cr_expect_not(waits(21) || counts_absence(0) || counts_absence(5));
@@ -255,6 +255,19 @@ Test(incidents, i21_follows_restarts_and_later_cuts) {
     waits(20);
     split(2, 20);
     cr_expect(counts_absence(5));
+}
+
+Test(incidents, i21_a_returning_minority_does_not_count_immediately) {
+    begin(&checker_majority);
+    split(4, 20);
+    waits(21);
+    crash(3);
+    cr_expect_not(counts_absence(0));
+    begin(&checker_majority);
+    split(4, 20);
+    waits(26);
+    crash(3);
+    cr_expect(counts_absence(0));
 }
 
 Test(incidents, i21_only_counts_the_absences_of_a_leaky_cut) {

@@ -73,6 +73,13 @@ static void change_links(struct watch *watch, uint64_t now_ns) {
         incident->shortest_ns = time_earlier(incident->shortest_ns, now_ns - incident->links_ns);
     }
     incident->links_ns = now_ns;
+    for (uint32_t i = 0; i < watch->hosts_count; i++) {
+        struct side_host *host = &incidents->sides.hosts[i];
+        if (host->place != PLACE_MAJORITY) {
+            host->contact_ns =
+                now_ns + INCIDENT_SPREAD_PERIODS * time_later(watch->period_ns, NS_PER_S);
+        }
+    }
     incidents->have_links_changed = false;
     if (!cuts_regroup(cuts, watch->hosts_count, now_ns)) {
         incidents->judging = JUDGING_OVER;

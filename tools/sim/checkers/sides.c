@@ -25,7 +25,7 @@ static void take_census(const struct true_sides *sides, uint64_t now_ns, struct 
     for (uint32_t i = 0; i < sides->count; i++) {
         const struct side_host *host = &sides->hosts[i];
         count_owner(&census->all, host);
-        if (is_present(host, now_ns)) {
+        if (is_present(host, now_ns) && host->contact_ns <= now_ns) {
             count_owner(&census->present[sides->cuts.group_of[i]], host);
         }
         if (is_present(host, now_ns) || host->is_running) {

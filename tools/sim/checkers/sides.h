@@ -22,6 +22,9 @@ struct side_host {
     uint64_t list_ns;  /* when its process got the list */
     /* A process that starts or restarts counts for its side until then, even without the list. */
     uint64_t grace_ns;
+    /* After a partition, sides take a while to find each other. It adds to no majority until
+     * then. */
+    uint64_t contact_ns;
 
     enum place place;
     uint64_t place_ns; /* since when */
