@@ -1,7 +1,8 @@
 /* reclaim.c - see reclaim.h.
  *
  * An expired key takes a turn in its queue, where it is deleted like one that a client has found
- * expired. That leaves a tombstone.
+ * expired. That leaves a tombstone. The key waits if an absent owner may have a renewal that the
+ * others have lost (primary.c).
  *
  * A tombstone's age is not enough to collect it, because an owner that missed the deletion would
  * bring the key back. And removing a tombstone exposes its deletion, so that must have committed.
@@ -83,11 +84,26 @@ static void follow_copy(struct henge_shard *shard, struct reclaim *reclaim,
 
 /* --- An expired key --- */
 
-/* Deletions that can only time out would take the place of those that could succeed. */
-static uint64_t expiry_ready_ns(const struct henge_shard *shard, uint64_t hash) {
+/* Answers from earlier epochs are ignored, because only an attempt may bring a newer one. */
+static bool awaits_absent_owner(struct henge_shard *shard, const struct henge_quorum *quorum,
+                                const struct henge_record *record) {
+    if (version_epoch(record->version) >= quorum->since_epoch ||
+        MUTANT(BACKGROUND_TRUSTS_OUTDATED)) {
+        return false;
+    }
+    const struct standing standing = standing_of(shard, quorum, record->hash, shard->epoch);
+    const struct votes expected = {.needed = quorum->needed[HENGE_RING_CURRENT],
+                                   .cast = standing.running,
+                                   .unverified = standing.outdated};
+    return !votes_are_conclusive(expected, standing.holders);
+}
+
+/* Deletions that can only fail would take the place of those that could succeed. */
+static uint64_t expiry_ready_ns(struct henge_shard *shard, const struct henge_record *record) {
     struct henge_quorum quorum;
     bool has_quorum = false;
-    if (henge_quorum_begin(shard->view, hash, &quorum) == HENGE_OK) {
+    if (henge_quorum_begin(shard->view, record->hash, &quorum) == HENGE_OK &&
+        !awaits_absent_owner(shard, &quorum, record)) {
         for (uint32_t i = 0; i < quorum.count && !has_quorum; i++) {
             has_quorum = henge_view_is_up(shard->view, quorum.slots[i]) &&
                          henge_quorum_add(&quorum, quorum.slots[i]);
@@ -323,8 +339,7 @@ uint64_t reclaim_ready_ns(struct henge_shard *shard, const struct henge_record *
     if (!garbage_is_own(shard, record->hash)) {
         return TIME_NEVER;
     }
-    return record->is_deleted ? tombstone_ready_ns(shard, record)
-                              : expiry_ready_ns(shard, record->hash);
+    return record->is_deleted ? tombstone_ready_ns(shard, record) : expiry_ready_ns(shard, record);
 }
 
 void reclaim_begin(struct henge_shard *shard, struct garbage_key *key) {

@@ -34,13 +34,18 @@ static bool reply(struct henge_shard *shard, struct respondent respondent, const
     return status != HENGE_FULL;
 }
 
+/* A relay passes the flags on. */
+static uint64_t flags_of(const struct continuity *own, const struct answer *answer) {
+    const bool is_unverified = answer->is_unverified || !continuity_is_verified(own);
+    const bool may_be_outdated = answer->may_be_outdated || continuity_may_be_outdated(own);
+    return (is_unverified ? ANSWER_IS_UNVERIFIED : 0U) |
+           (may_be_outdated ? ANSWER_MAY_BE_OUTDATED : 0U);
+}
+
 /* Returns false if it has neither sent nor kept the answer. */
 static bool reply_or_keep(struct henge_shard *shard, struct respondent respondent,
                           const struct answer *answer) {
-    /* A relay passes the flag on. */
-    const uint64_t flags = answer->is_unverified || !continuity_is_verified(&shard->continuity)
-                               ? ANSWER_IS_UNVERIFIED
-                               : 0;
+    const uint64_t flags = flags_of(&shard->continuity, answer);
     const uint64_t header[] = {htole64(flags << 32 | answer->status), htole64(answer->next)};
     const size_t size = sizeof(header) + answer->body_bytes;
     const struct charge charge = charge_of(BUDGET_ANSWERS, sender_id(respondent.id), size);

@@ -293,6 +293,7 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
         const uint64_t word = bytes_get_u64(&reader);
         answer.status = (uint32_t)word;
         answer.is_unverified = (word >> 32 & ANSWER_IS_UNVERIFIED) != 0;
+        answer.may_be_outdated = answer.is_unverified || (word >> 32 & ANSWER_MAY_BE_OUTDATED) != 0;
         answer.next = bytes_get_u64(&reader);
         answer.body = reader.at;
         answer.body_bytes = bytes_left(&reader);
@@ -300,6 +301,7 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
     }
     if (answer.status != ANSWER_NONE) {
         call->target->verified_epoch = answer.is_unverified ? 0 : shard->epoch;
+        call->target->outdated_epoch = answer.may_be_outdated ? shard->epoch : 0;
     }
     call_end(shard, call, &answer);
     return true;

@@ -41,6 +41,7 @@ struct peer_link {
     uint64_t served_ns;      /* when it last sent a request as a primary */
     uint64_t reached_epoch;  /* of the last join or return in which it accepted a connection */
     uint64_t verified_epoch; /* of its last answer; 0 if that was unverified */
+    uint64_t outdated_epoch; /* of its last answer, if that may have been outdated; or 0 */
     bool is_full;            /* the last call_send has failed for lack of capacity */
     /* round.c: the ballots that wait for capacity, by enum work_class. */
     struct list_link blocked[WORK_LARGE + 1];

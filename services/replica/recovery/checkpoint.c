@@ -150,7 +150,7 @@ static void closed(struct henge_shard *shard, void *owner, const struct answer *
     checkpoint->is_closed = true;
     checkpoint->is_sealed =
         answer->status == ANSWER_DONE &&
-        (continuity_is_verified(&shard->continuity) || MUTANT(STOP_SEALS_UNVERIFIED));
+        (!continuity_may_be_outdated(&shard->continuity) || MUTANT(STOP_SEALS_UNVERIFIED));
 }
 
 /* A snapshot may have any of the unsynced writes, so the seal follows a sync. */

@@ -96,6 +96,14 @@ bool owner_is_available(struct henge_shard *shard, uint32_t slot, enum request_k
  * kind. In the sets, bit i stands for slots[i]. */
 struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quorum,
                       uint32_t unverified, enum request_kind kind);
+/* What is known about a key's current owners without asking them, in the same kind of sets. */
+struct standing {
+    uint32_t holders;  /* they are not empty */
+    uint32_t running;  /* of those; even one that is marked down may answer */
+    uint32_t outdated; /* possibly, according to their last answers in or after `epoch` */
+};
+struct standing standing_of(struct henge_shard *shard, const struct henge_quorum *quorum,
+                            uint64_t hash, uint64_t epoch);
 /* Rule 10: returns whether the other owners may have a write that this shard's storage has lost. */
 static inline bool may_have_lost_writes(const struct henge_shard *shard,
                                         const struct henge_quorum *quorum) {

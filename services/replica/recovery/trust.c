@@ -49,6 +49,30 @@ struct votes votes_in(struct henge_shard *shard, const struct henge_quorum *quor
     return votes;
 }
 
+static bool may_be_outdated(struct henge_shard *shard, uint32_t slot, uint64_t hash,
+                            uint64_t epoch) {
+    if (slot == shard->self) {
+        return continuity_may_be_outdated(&shard->continuity);
+    }
+    const struct peer_link *link = link_for(shard, slot, hash);
+    return link != NULL && link->outdated_epoch >= epoch;
+}
+
+struct standing standing_of(struct henge_shard *shard, const struct henge_quorum *quorum,
+                            uint64_t hash, uint64_t epoch) {
+    struct standing standing = {0};
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        const uint32_t slot = quorum->slots[i], bit = quorum->voters[HENGE_RING_CURRENT] & 1U << i;
+        const struct topology_member *owner = roster_at(shard->view, slot);
+        if (owner == NULL || !member_is_empty(owner)) {
+            standing.holders |= bit;
+            standing.running |= henge_view_is_up(shard->view, slot) ? bit : 0;
+            standing.outdated |= may_be_outdated(shard, slot, hash, epoch) ? bit : 0;
+        }
+    }
+    return standing;
+}
+
 enum list_grade trust_grade_list(const struct peer_link *link, uint64_t token) {
     const uint64_t since = MUTANT(READY_OUTLIVES_TOKEN) ? 1 : token;
     if (link == NULL) {

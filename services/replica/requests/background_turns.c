@@ -30,6 +30,16 @@ bool turn_take(struct henge_shard *shard, struct turn *turn, const struct henge_
     return true;
 }
 
+bool batch_is_background(const struct key_queue *queue) {
+    BATCH_FOR_EACH(operation, queue) {
+        if (!operation->is_completed &&
+            (operation->duty == DUTY_NONE || operation->duty == DUTY_READ)) {
+            return false;
+        }
+    }
+    return !MUTANT(BACKGROUND_TRUSTS_OUTDATED);
+}
+
 bool turns_end_loads(struct henge_shard *shard, struct key_queue *queue, bool is_damaged) {
     const struct henge_result damaged = {HENGE_NOT_EXECUTED, .status = HENGE_SYSTEM};
     const struct henge_result loaded = {.outcome = HENGE_DONE};

@@ -31,24 +31,33 @@ bool findings_add(struct henge_shard *shard, struct findings *findings,
         findings->broken |= (uint32_t)(answer->status == ANSWER_STORAGE_ERROR) << index;
         return false;
     }
-    if (is_own ? !continuity_is_verified(&shard->continuity) : answer->is_unverified) {
+    const struct continuity *own = &shard->continuity;
+    const bool is_unverified = is_own ? !continuity_is_verified(own) : answer->is_unverified;
+    const bool may_be_outdated = is_own ? continuity_may_be_outdated(own) : answer->may_be_outdated;
+    if (findings->is_background ? may_be_outdated : is_unverified) {
         findings->unverified |= 1U << index;
     }
     return keep_newest(shard, answer->is_unverified ? &findings->newer : &result->newer, answer);
 }
 
 bool findings_conclude(struct henge_shard *shard, struct findings *findings,
-                       const struct henge_quorum *quorum, bool has_stalled,
+                       const struct henge_quorum *quorum, uint64_t hash, bool has_stalled,
                        struct round_result *result) {
     if (findings->unverified == 0) {
         return true;
     }
     struct votes votes = votes_in(shard, quorum, findings->unverified, REQUEST_READ);
+    if (findings->is_background) {
+        const struct standing standing = standing_of(shard, quorum, hash, shard->epoch);
+        votes.available = standing.running;
+        result->is_inconclusive = !votes_are_conclusive(votes, standing.holders);
+    }
     votes.available &= has_stalled && !MUTANT(READ_AWAITS_SLOW_OWNER) ? 0 : ~findings->broken;
     if (!votes_suffice(votes) && !MUTANT(UNVERIFIED_VOTE_COUNTS)) {
         return false;
     }
-    if (!votes_are_verified(votes) && votes.cast != quorum->voters[HENGE_RING_CURRENT]) {
+    if (!findings->is_background && !votes_are_verified(votes) &&
+        votes.cast != quorum->voters[HENGE_RING_CURRENT]) {
         announcements_note_unverified_read(shard);
     }
     /* If a verified quorum lacks the record, it is an orphan or its tombstone has been

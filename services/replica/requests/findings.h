@@ -7,6 +7,7 @@
 
 /* A zeroed struct has none. In the sets, bit i stands for the quorum's slots[i]. */
 struct findings {
+    bool is_background; /* then any storage that may be outdated counts as unverified */
     uint32_t unverified;
     uint32_t broken;          /* their storages have failed, so they are not waited for */
     struct byte_buffer newer; /* the newest record of the other owners that are unverified */
@@ -20,7 +21,7 @@ bool findings_add(struct henge_shard *shard, struct findings *findings,
 /* Call this once the votes form a quorum. Returns whether the round may end, and then completes
  * result->newer. With `has_stalled`, the owners that have yet to answer count as unavailable. */
 bool findings_conclude(struct henge_shard *shard, struct findings *findings,
-                       const struct henge_quorum *quorum, bool has_stalled,
+                       const struct henge_quorum *quorum, uint64_t hash, bool has_stalled,
                        struct round_result *result);
 
 #endif

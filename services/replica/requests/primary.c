@@ -9,6 +9,10 @@
  * which a READ round finds. On an unverified storage, such a round also has to confirm a trusted
  * copy from an earlier token.
  *
+ * Whatever a batch writes supersedes all versions from earlier tokens, including one that only an
+ * absent owner still has. So if some owner's storage may be outdated, background work builds on
+ * such a version only after a conclusive READ (votes.h).
+ *
  * A batch that changes nothing needs only a barrier or a lease (leases.h) if its base is trusted.
  * Any other base is rewritten under a new version, so that no failed write can supersede it later.
  * All rounds of one attempt use the same token.
@@ -227,6 +231,7 @@ SLOW_PATH static void read_versions(struct henge_shard *shard, struct key_queue 
     }
     COUNT(shard, read_rounds, 1);
     options.kind = REQUEST_READ;
+    options.is_background = batch_is_background(queue);
     options.record = &queue->question;
     start(shard, queue, options);
 }
@@ -305,6 +310,10 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     if (!take_result(shard, queue, result)) {
         return;
     }
+    if (result->is_inconclusive) {
+        queue_fail_batch(shard, queue, HENGE_TIMEOUT);
+        return;
+    }
     if (result->newer.size > 0) {
         byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
     }
@@ -374,10 +383,16 @@ static bool may_trust_absence(struct henge_shard *shard, const struct key_queue 
                                        leases_cover(shard, &queue->quorum, queue->hash));
 }
 
+static bool needs_conclusive_read(struct henge_shard *shard, const struct key_queue *queue) {
+    return !is_single_request(queue) && batch_is_background(queue) &&
+           standing_of(shard, &queue->quorum, queue->hash, 1).outdated != 0;
+}
+
 static void choose_base(struct henge_shard *shard, struct key_queue *queue) {
     const bool is_absent = queue->base.size == 0;
     const bool may_be_outdated =
-        may_have_lost_writes(shard, &queue->quorum) && !is_base_current(queue);
+        (may_have_lost_writes(shard, &queue->quorum) || needs_conclusive_read(shard, queue)) &&
+        !is_base_current(queue);
     const bool is_trusted = (!may_be_outdated && (!is_absent || may_trust_absence(shard, queue)) &&
                              is_base_trusted(shard, queue)) ||
                             (is_absent && MUTANT(ABSENCE_TRUSTED)) ||

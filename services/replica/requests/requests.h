@@ -42,6 +42,7 @@ struct round_result {
     enum henge_status status;
     bool is_same;                /* READ, CHECK: every owner that voted has the request's version */
     bool is_own_same;            /* READ: this shard has that version too */
+    bool is_inconclusive;        /* READ in the background: a silent owner may have a newer one */
     uint16_t differing;          /* CHECK: a bit for each slot of the quorum that has another */
     uint32_t fenced;             /* the other owners that have not admitted the request */
     const struct call *own_call; /* NULL once this shard's own request has been answered */
@@ -58,6 +59,7 @@ struct round_options {
     bool needs_all;     /* wait for every owner; a READ leaves out those that are marked down */
     bool is_persistent; /* the caller uses round_repeat, so a transient failure is not final */
     bool has_own_vote;  /* the caller has just read the local copy */
+    bool is_background; /* READ: no client waits for it, so it needs conclusive votes (votes.h) */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
 };
@@ -360,6 +362,8 @@ struct turn {
  * `ended`, unless the shard is destroyed first. The turn fails unless this shard is the primary. */
 bool turn_take(struct henge_shard *shard, struct turn *turn, const struct henge_record *key,
                enum duty duty, turn_ended *ended);
+/* Returns whether no client is waiting for the batch. */
+bool batch_is_background(const struct key_queue *queue);
 /* Completes the batch's loads. Returns whether it has other operations. */
 bool turns_end_loads(struct henge_shard *shard, struct key_queue *queue, bool is_damaged);
 

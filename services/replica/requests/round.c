@@ -74,7 +74,7 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
 static bool conclude(struct henge_shard *shard, struct round *round) {
     if (round->stalled_ns == 0 ||
         (round->request.kind == REQUEST_READ &&
-         !findings_conclude(shard, &round->findings, &round->quorum,
+         !findings_conclude(shard, &round->findings, &round->quorum, round->hash,
                             shard->now_ns >= round->stalled_ns, &round->result))) {
         return false;
     }
@@ -314,6 +314,7 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
                             .ended = options->ended,
                             .owner = options->owner,
                             .needs_own_vote = is_required(shard, options, shard->self),
+                            .findings.is_background = options->is_background,
                             .result.is_same = true};
     /* A round that needs every owner relies on arriving after the earlier direct writes. */
     round->request.is_ordered = options->needs_all;

@@ -79,6 +79,12 @@ static inline bool continuity_is_verified(const struct continuity *continuity) {
     return continuity->verification == VERIFICATION_DONE;
 }
 
+/* A comparison that has skipped an owner verifies the storage for clients, so that keys stay
+ * available. But that owner may have writes which all the others have lost. */
+static inline bool continuity_may_be_outdated(const struct continuity *continuity) {
+    return !continuity_is_verified(continuity) || continuity->has_skipped_owner;
+}
+
 /* Returns whether continuity_note_up has yet to be called. */
 static inline bool continuity_awaits_up(const struct continuity *continuity) {
     return continuity->state != CONTINUITY_PROVEN;

@@ -3,7 +3,10 @@
  *
  * Any two majorities share an owner, but that may be one whose storage is unverified
  * (continuity.h) and has lost the write. The write is then still on another owner. So an unverified
- * answer counts only once all other owners have answered too, except for those that cannot. */
+ * answer counts only once all other owners have answered too, except for those that cannot.
+ *
+ * That exception keeps keys available to clients, at the risk of superseding the write. Background
+ * work can wait instead, so it needs votes that are *conclusive*. */
 #ifndef SERVICES_REPLICA_RULES_VOTES_H
 #define SERVICES_REPLICA_RULES_VOTES_H
 
@@ -25,6 +28,12 @@ static inline bool votes_are_verified(struct votes votes) {
 static inline bool votes_suffice(struct votes votes) {
     return votes_are_verified(votes) || ((uint32_t)__builtin_popcount(votes.cast) >= votes.needed &&
                                          (votes.available & ~votes.cast) == 0);
+}
+
+/* `holders` are the owners that have a disk. */
+static inline bool votes_are_conclusive(struct votes votes, uint32_t holders) {
+    votes.available = holders;
+    return votes_suffice(votes);
 }
 
 #endif

@@ -38,7 +38,7 @@ struct shard_offer {
 struct shard_offer shard_offer_of(const struct henge_member *member, bool shares_messenger);
 bool protocol_has_request(enum shard_protocol protocol, enum request_kind kind);
 /* Returns whether a request has uninitialized padding in place of its flags. kv's answers have it
- * too, but their only flag, ANSWER_IS_UNVERIFIED, merely makes a primary more cautious. */
+ * too, but their flags merely make a primary more cautious. */
 bool legacy_has_padding(enum shard_protocol sender, enum request_kind kind);
 
 /* --- Copying a range --- */

@@ -91,8 +91,8 @@ enum answer_status {
     ANSWER_NONE = 255  /* the request has failed; only a relay sends this, if it is in doubt */
 };
 
-/* Releases up to 0.3.0 set none, and ignore them. */
-enum answer_flag { ANSWER_IS_UNVERIFIED = 1 << 0 };
+/* Releases up to 0.3.0 set none, and ignore them. Those up to 0.5.0 know only the first. */
+enum answer_flag { ANSWER_IS_UNVERIFIED = 1 << 0, ANSWER_MAY_BE_OUTDATED = 1 << 1 };
 
 struct answer {
     uint32_t status; /* enum answer_status */
@@ -103,9 +103,10 @@ struct answer {
     /* The request has had no effect. If the answer would have to wait and its budget is used up,
      * it is replaced by a REJECTED whose `next` is its size. */
     bool is_repeatable;
-    bool is_in_doubt;   /* ANSWER_NONE: the member may have executed the request */
-    bool is_unverified; /* the storage of its sender may have lost writes: see votes.h */
-    bool is_rerouted;   /* ANSWER_NONE: a gateway has abandoned it on a failing link */
+    bool is_in_doubt;     /* ANSWER_NONE: the member may have executed the request */
+    bool is_unverified;   /* the storage of its sender may have lost writes: see votes.h */
+    bool may_be_outdated; /* it is unverified, or was verified without some owner */
+    bool is_rerouted;     /* ANSWER_NONE: a gateway has abandoned it on a failing link */
 };
 
 static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {

@@ -9,7 +9,7 @@ endforeach()
 foreach(name application changes clients damage directed expiry faults firewalls garbage inspect
         behind leases lists
         load orphans pages rebuilds records recovery refills relays repairs scenario shape silence slowness
-        clocks restores rollbacks stage scans storage walk)
+        clocks renewals restores rollbacks stage scans storage walk)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -45,6 +45,8 @@ endforeach()
 henge_seeds(seeds 30)
 henge_sim_test(data_oracle_restores TIER ci
     PROGRAM data_oracle ARGUMENTS --replica --only restores --seeds ${seeds})
+henge_sim_test(data_oracle_restored_renewals TIER ci SANITIZED long
+    PROGRAM data_oracle ARGUMENTS --replica --only restores --only expiry --seeds ${seeds})
 # Owners stay behind for as long as the overload lasts.
 henge_sim_test(data_oracle_overload_behind TIER ci SANITIZED long
     PROGRAM data_oracle ARGUMENTS --replica --only overload --seed 16)
@@ -268,6 +270,8 @@ if(TARGET mutant_protocol)
         # Receipts refuse the copies that lack a collected deletion, and no others.
         FORGETS_WITHOUT_RECEIPTS=restores RECEIPTS_NOT_LOADED=restores RECEIPT_IGNORES_RUN=restores
         RECEIPT_TOO_OLD=restores RECEIPT_TOO_NEW=restores
+        # Restored disks do not expire a key whose renewal an absent owner may have.
+        BACKGROUND_TRUSTS_OUTDATED=restores,expiry
         # A page is confirmed, needs a ready primary and intact storage, and leaves to gets the keys
         # that are in the gap or listed at any time.
         PAGE_UNCONFIRMED:page_of_deposed_primary PAGE_WITHOUT_LISTS:page_without_list

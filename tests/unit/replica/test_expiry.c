@@ -2,6 +2,7 @@
  * covers them under faults. */
 #include "services/replica/requests/requests.h"
 #include "tests/support/replicas.h"
+#include "tests/support/tier.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -432,4 +433,119 @@ Test(expiry, a_tracked_absence_survives_the_collection_of_an_earlier_tombstone) 
     cr_assert_gt(records(), 0);
     REPLICAS_AWAIT(records() == 0);
     cr_expect_eq(check_absence(tracked), HENGE_OK);
+}
+
+/* --- Storages that may be outdated --- */
+
+enum { LIFETIME_MS = 10000, ABSENCE_MS = 20000 };
+
+static const struct henge_record *copy_on(uint32_t member) {
+    return replicas_find(member, &key, sizeof(key));
+}
+
+/* Only the returned member keeps the key's renewal, and it stays down. */
+static uint32_t restore_two_members(void) {
+    uint8_t bytes[64];
+    form(MEMBERS);
+    const uint32_t intact = (replicas_primary(&key, sizeof(key)) + 1) % MEMBERS;
+    (void)put("old", (struct henge_terms){.ttl_ms = LIFETIME_MS});
+    replicas_run(100);
+    struct henge_record old = *copy_on(intact);
+    old.key = &key;
+    old.value = memcpy(bytes, old.value, old.value_bytes);
+    (void)put("new", (struct henge_terms){.ttl_ms = HOUR_MS});
+    replicas_run(LIFETIME_MS);
+    replicas_close(&replicas.members[intact]);
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        if (i != intact) {
+            replicas_lose(i, &key, sizeof(key));
+            replicas_store(i, old);
+            restart(i, true);
+        }
+    }
+    replicas_run(ABSENCE_MS);
+    return intact;
+}
+
+static void expect_renewal_from(uint32_t intact) {
+    struct replica_member *member = &replicas.members[intact];
+    cr_assert_eq(replicas_open(member, member->shards), HENGE_OK);
+    REPLICAS_AWAIT(replicas_are_settled());
+    replicas_run(LIFETIME_MS);
+    const struct reply reply = get();
+    cr_expect_str_eq((const char *)reply.value, "new");
+}
+
+Test(expiry, restored_members_wait_for_an_absent_owner, TIER_CI) {
+    expect_renewal_from(restore_two_members());
+}
+
+Test(expiry, restored_members_still_wait_after_a_graceful_restart, TIER_CI) {
+    const uint32_t intact = restore_two_members();
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        struct replica_member *member = &replicas.members[i];
+        if (i != intact) {
+            member->may_end = true;
+            henge_replica_stop(member->replica, 5000);
+            REPLICAS_AWAIT(member->status == HENGE_STOPPED);
+            restart(i, true);
+            replicas_run(ABSENCE_MS);
+        }
+    }
+    expect_renewal_from(intact);
+}
+
+static struct henge_shard *primary_shard(void) {
+    const struct replica_member *member = &replicas.members[replicas_primary(&key, sizeof(key))];
+    return henge_replica_shard(member->replica,
+                               henge_shard_of(henge_ring_hash(&key, sizeof(key)), member->shards));
+}
+
+static void turn_done(struct henge_shard *shard, struct turn *turn, const struct key_queue *queue) {
+    (void)shard;
+    (void)turn;
+    cr_expect_null(queue);
+    in_flight--;
+}
+
+/* Settling and the collection of tombstones rewrite keys. */
+Test(expiry, restored_members_rewrite_nothing_in_the_background, TIER_CI) {
+    const uint32_t intact = restore_two_members();
+    const struct henge_record record = {
+        .hash = henge_ring_hash(&key, sizeof(key)), .key = &key, .key_bytes = sizeof(key)};
+    struct turn turn;
+    in_flight++;
+    cr_assert(turn_take(primary_shard(), &turn, &record, DUTY_REWRITE, turn_done));
+    REPLICAS_AWAIT(in_flight == 0);
+    expect_renewal_from(intact);
+}
+
+/* It has missed the renewal, and its only running co-owner has lost it. */
+Test(expiry, an_intact_primary_waits_if_its_co_owner_was_restored, TIER_CI) {
+    const uint32_t intact = restore_two_members();
+    primary_shard()->continuity.has_skipped_owner = false;
+    replicas_run(ABSENCE_MS);
+    expect_renewal_from(intact);
+}
+
+Test(expiry, restored_members_expire_what_they_have_written_since, TIER_CI) {
+    const uint32_t restored = (restore_two_members() + 1) % MEMBERS;
+    cr_assert_eq(put("a", (struct henge_terms){.ttl_ms = 100}).result.outcome, HENGE_DONE);
+    REPLICAS_AWAIT(copy_on(restored)->is_deleted);
+}
+
+/* On a full disk, a verification may be unable to end until expiry has freed some space. */
+Test(expiry, needs_no_verification_if_all_owners_answer, TIER_CI) {
+    form(MEMBERS);
+    cr_assert_eq(put("a", (struct henge_terms){.ttl_ms = LIFETIME_MS}).result.outcome, HENGE_DONE);
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        restart(i, true);
+        for (uint32_t j = 0; j < replicas.members[i].shards; j++) {
+            struct henge_shard *shard = henge_replica_shard(replicas.members[i].replica, j);
+            shard->continuity.verification = VERIFICATION_DRAINING;
+            shard->continuity.last_call = UINT64_MAX;
+        }
+    }
+    REPLICAS_AWAIT(records() == 0);
+    cr_expect_not(continuity_is_verified(&primary_shard()->continuity));
 }

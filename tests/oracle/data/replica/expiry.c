@@ -8,6 +8,7 @@
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/clocks.h"
 #include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/renewals.h"
 #include "tests/oracle/data/replica/scans.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
@@ -45,6 +46,7 @@ static bool is_expired(uint64_t expires_ms, uint64_t now_ms) {
 
 void expiry_choose(const struct directed *directed, bool is_eligible) {
     is_directed = directed != NULL && directed_find(expiry_scenarios, directed->name) != NULL;
+    is_directed |= renewals_are_selected();
     has_old_engine = only_selects("old_engine", false);
     has_terms = is_directed || has_old_engine ||
                 (is_eligible &&
@@ -58,6 +60,10 @@ void expiry_choose(const struct directed *directed, bool is_eligible) {
         memory_init(&memory, NULL);
         value_of_version = map_of(&memory, HENGE_MEMORY_CORE);
     }
+}
+
+void expiry_set_lifetime(uint64_t ttl_ms) {
+    directed_ttl_ms = ttl_ms;
 }
 
 bool expiry_is_allowed(uint32_t member) {

@@ -15,6 +15,8 @@ extern const struct directed expiry_scenarios[];
 /* Decides whether the seed uses any of this, and from when on. */
 void expiry_choose(const struct directed *directed, bool is_eligible);
 void expiry_tick(void);
+/* In a directed or a restoring seed, sets the lifetime of the following puts. 0: none. */
+void expiry_set_lifetime(uint64_t ttl_ms);
 
 /* Returns the terms of an operation that has begun, or NULL. A conditional one's action becomes the
  * update that it amounts to, and `seen` the value that it must find. */

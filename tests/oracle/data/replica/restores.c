@@ -9,6 +9,7 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/inspect.h"
+#include "tests/oracle/data/replica/renewals.h"
 #include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
@@ -91,6 +92,7 @@ static void write_keys(void) {
     for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
         (void)submit(key, ACTION_PUT);
     }
+    renewals_begin();
     world_run(MARGIN_MS);
     for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
         doomed[key].owners = view_owners(world.members, key).current;
@@ -129,6 +131,7 @@ static void delete_and_take_snapshots(void) {
                 doomed[key].deleted_ms = world.now_ms;
             }
         }
+        renewals_step();
         world_run(STEP_MS);
     }
 }
@@ -157,6 +160,9 @@ static void note_witnesses(uint32_t key) {
 
 static void restore(void) {
     late = roll(3) == 0 ? set_of(roll(world.stores_used)) : 0;
+    if (renewals_are_selected() && set_count(everyone() & ~restored) == 1 && roll(2) == 0) {
+        late = everyone() & ~restored;
+    }
     const member_set crashed = roll(2) == 0 ? everyone() : restored | late;
     if (crashed == everyone()) {
         tally("restarts of all members", "with the restore");
@@ -175,6 +181,7 @@ static void restore(void) {
     for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
         note_witnesses(key);
     }
+    renewals_note_restore(restored);
     tally("tombstones", collected_ms == 0                       ? "all kept"
                         : replica_settings.tombstone_age_s == 0 ? "collected early"
                                                                 : "collected at their age");
@@ -294,6 +301,7 @@ static void check_false_reports(void) {
 }
 
 static void check_disks(void) {
+    renewals_check_disks();
     for (uint32_t key = 0; key < DOOMED_KEYS; key++) {
         for (uint32_t i = 0; i < world.stores_used && failures == 0; i++) {
             if (set_has(doomed[key].witnesses, i) && model.hosts[i].disk[key].value != 0 &&
@@ -307,7 +315,7 @@ static void check_disks(void) {
 static void run_clients(uint32_t duration_ms) {
     for (uint32_t ms = 0; ms < duration_ms && failures == 0; ms += STEP_MS) {
         (void)submit(roll(DOOMED_KEYS), ACTION_GET);
-        (void)submit(DOOMED_KEYS + roll(MANAGED_KEYS - DOOMED_KEYS), ACTION_PUT);
+        (void)submit(DOOMED_KEYS + roll(renewals_first_key() - DOOMED_KEYS), ACTION_PUT);
         for (uint32_t tick = 0; tick < STEP_MS / TICK_MS; tick++) {
             world_run(TICK_MS);
             note_rewrites();
@@ -353,6 +361,9 @@ static void check_reads(void) {
 
 void restores_run(void) {
     restored = roll(2) == 0 ? set_of(roll(world.stores_used)) : 1 + roll(everyone());
+    if (renewals_are_selected() && roll(2) == 0) {
+        restored = everyone() & ~set_of(roll(world.stores_used));
+    }
     if (roll(5) == 0) {
         restart_cluster("before the snapshots");
     }
@@ -375,6 +386,9 @@ void restores_run(void) {
     run_clients(SETTLE_MS);
     check_reads();
     check_false_reports();
+    if (refused == 0 && !needs_import()) {
+        renewals_check_recovery();
+    }
     for (uint32_t count = set_count(restored & ~refused); count > 0; count--) {
         tally("restored disks", "running");
     }
