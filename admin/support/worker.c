@@ -21,6 +21,8 @@ enum {
     MAINTENANCE_LAST_MS = 16000
 };
 
+#define UNSAVED_CONDITION "admin.members_not_saved"
+
 struct worker_job {
     uint64_t client;
     worker_function *run;
@@ -49,6 +51,7 @@ struct worker {
     /* The worker thread's own. The main thread only sets is_stopping, with the lock held. */
     struct worker_context context;
     struct saved_file unwritten[WORKER_FILE_COUNT]; /* failed; retried with each maintenance */
+    bool has_unsaved_condition;
     uint64_t maintenance_due_ms;
     unsigned maintenance_pause_ms;
 };
@@ -86,6 +89,19 @@ static void maintenance_run(struct worker *worker) {
                                        : MAINTENANCE_LAST_MS;
 }
 
+/* It is defined only when needed, because it takes one of the application's conditions. */
+static void unsaved_raise(struct worker *worker, const char *path, int error) {
+    struct henge_node *node = worker->context.node;
+    char cause[HENGE_CONDITION_TEXT_BYTES];
+    (void)snprintf(cause, sizeof(cause), "cannot write %.200s: %s", path, strerror(error));
+    worker->has_unsaved_condition |=
+        henge_condition_define(node, UNSAVED_CONDITION, HENGE_SEVERITY_WARNING, false) ==
+            HENGE_OK &&
+        henge_condition_raise(node, UNSAVED_CONDITION, cause,
+                              "make data_dir writable, or free some space. Until then, a restart "
+                              "forgets which members are down") == HENGE_OK;
+}
+
 static void file_write(struct worker *worker, enum worker_file which) {
     pthread_mutex_lock(&worker->lock);
     struct saved_file file = worker->files[which];
@@ -105,6 +121,8 @@ static void file_write(struct worker *worker, enum worker_file which) {
     bool is_written = text != NULL && atomic_file_write(file.path, text, bytes);
     if (!is_written && !has_failed) {
         admin_log(HENGE_LOG_WARN, "cannot write %s: %s; retrying", file.path, strerror(errno));
+    } else if (!is_written && !worker->is_halted) {
+        unsaved_raise(worker, file.path, errno);
     }
     free(text);
     if (is_written) {
@@ -117,6 +135,12 @@ static void file_write(struct worker *worker, enum worker_file which) {
 static void files_write(struct worker *worker) {
     file_write(worker, WORKER_FILE_FORMER);
     file_write(worker, WORKER_FILE_KNOWN);
+    if (worker->has_unsaved_condition && !worker->is_halted &&
+        worker->unwritten[WORKER_FILE_FORMER].document == NULL &&
+        worker->unwritten[WORKER_FILE_KNOWN].document == NULL) {
+        worker->has_unsaved_condition =
+            henge_condition_clear(worker->context.node, UNSAVED_CONDITION) != HENGE_OK;
+    }
 }
 
 /* Waits, with the lock held, for a job, the end, the next try to join, or the next maintenance. */

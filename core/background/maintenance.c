@@ -22,6 +22,7 @@ void maintenance_open(struct henge_node *node) {
     files->keys = node->runtime->keys.configured.id != 0 ? &node->runtime->keys : NULL;
     files->log = &node->runtime->maintainer.log;
     files->memory = &node->runtime->maintainer.memory;
+    files->unsaved = &node->services.unsaved;
     node_files_open(files, wall_ms);
     node->first_generation = files->generations.latest;
 }

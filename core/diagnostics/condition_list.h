@@ -55,6 +55,7 @@
     NODE(STORAGE_DAMAGED, storage_damaged, WARNING) \
     NODE(VIEW_FILE_STALE, view_file_stale, WARNING) \
     NODE(DATA_DIR_MISSING, data_dir_missing, WARNING) \
+    NODE(DATA_DIR_UNWRITABLE, data_dir_unwritable, WARNING, .hold_ms = UNSAVED_HOLD_MS) \
     NODE(READER_STALLED, reader_stalled, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(VIEWS_BLOCKED, views_blocked, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(MEMBERS_STALLED, members_stalled, WARNING) \

@@ -5,6 +5,7 @@
 #ifndef CORE_DIAGNOSTICS_SERVICE_COUNTERS_H
 #define CORE_DIAGNOSTICS_SERVICE_COUNTERS_H
 
+#include "core/diagnostics/unsaved_files.h"
 #include "core/node/counters.h"
 #include "henge/replica.h"
 
@@ -42,6 +43,7 @@ struct replica_counters {
 struct service_counters {
     struct topology_counters topology;
     struct replica_counters replica;
+    struct unsaved_files unsaved; /* including those of the node itself */
 };
 
 #endif

@@ -17,7 +17,8 @@ static uint32_t storage_faults(const struct henge_node *node) {
     const struct service_counters *services = &node->services;
     return (uint32_t)((counter_get(&services->replica.faults) & ~(uint64_t)FAULT_OPERATIONS) |
                       counter_get(&services->replica.space_faults) |
-                      counter_get(&services->topology.faults));
+                      counter_get(&services->topology.faults) |
+                      (unsaved_files_error(&services->unsaved) != 0 ? FAULT_UNSAVED_FILES : 0U));
 }
 
 static bool has_failing_operations(const struct fault_report *report, uint32_t peer_id) {

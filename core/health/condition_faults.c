@@ -219,6 +219,25 @@ void data_dir_missing_describe(const struct henge_node *node, struct henge_condi
                           "directory. Keep any old one until the topology has settled");
 }
 
+bool data_dir_unwritable_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_UNSAVED_FILES);
+}
+
+void data_dir_unwritable_describe(const struct henge_node *node,
+                                  struct henge_condition_state *out) {
+    const int error = unsaved_files_error(&node->services.unsaved);
+    struct item_list list = {0};
+    char text[128];
+    list_reporters(node, FAULT_UNSAVED_FILES, &list);
+    CONDITION_CAUSE(out, "files in data_dir cannot be saved on %.260s%s%.60s",
+                    list.count > 0 ? list.text : "a member", error != 0 ? "; on this node: " : "",
+                    error != 0 ? strerror_r(error, text, sizeof(text)) : "");
+    CONDITION_REMEDY(out, "make the directory writable, or free some space; henge keeps retrying. "
+                          "Until then, a restart can lose recent state, and the co-owners in a "
+                          "replicated store may be unable to collect tombstones");
+}
+
 /* --- Disk space --- */
 
 bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns) {

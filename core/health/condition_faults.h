@@ -28,6 +28,8 @@ bool clock_skew_holds(const struct henge_node *node, uint64_t now_ns);
 void clock_skew_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool descriptors_low_holds(const struct henge_node *node, uint64_t now_ns);
 void descriptors_low_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool data_dir_unwritable_holds(const struct henge_node *node, uint64_t now_ns);
+void data_dir_unwritable_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns);

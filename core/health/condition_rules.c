@@ -25,6 +25,7 @@ enum {
     READER_HOLD_MS = 2000,      /* lets readers catch up after the whole process was paused */
     /* A single failover also makes a repair and some operations fail. */
     BEHIND_HOLD_MS = 5000, /* longer than the catch-up after a routine restart */
+    UNSAVED_HOLD_MS = 5000,
     REPAIR_HOLD_MS = 60000,
     BACKLOG_HOLD_MS = 60000,
     OPERATIONS_HOLD_MS = 15000,

@@ -40,6 +40,7 @@ enum fault_flag {
     FAULT_FEW_DESCRIPTORS = 1 << 24, /* its process is close to its limit on open files */
     FAULT_CLOCK_SKEW = 1 << 25,      /* its wall clock disagrees with those of its co-owners */
     FAULT_DELETIONS_LOST = 1 << 26,  /* it has served from a rolled-back disk without an owner */
+    FAULT_UNSAVED_FILES = 1 << 27,   /* it cannot save a file in its data_dir */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
     FAULTS_BROKEN_STORAGE = FAULT_STORAGE_ERROR | FAULT_DISK_HUNG,

@@ -155,7 +155,8 @@ static void generation_log(const struct node_files *files, uint64_t clock_ms) {
 
 static bool is_written(const char *suffix, enum henge_status status, struct failure *failure) {
     if (status != HENGE_OK && failure->suffix == NULL) {
-        *failure = (struct failure){.suffix = suffix, .reason = errno};
+        *failure = (struct failure){.suffix = suffix,
+                                    .reason = status == HENGE_NO_MEMORY ? ENOMEM : errno};
     }
     return status == HENGE_OK;
 }
@@ -174,7 +175,7 @@ static enum henge_status round_end(struct node_files *files, const struct failur
                       files->config->data_dir);
             log_pace_end(&files->failures);
         }
-        files->is_failing = false;
+        unsaved_files_note(files->unsaved, &files->is_failing, 0);
         return HENGE_OK;
     }
     const struct data_file file = file_of(files, failure->suffix);
@@ -185,7 +186,7 @@ static enum henge_status round_end(struct node_files *files, const struct failur
                   "%s: %s. The node keeps running and will retry. Until then, %s", name, text,
                   risk_of(failure->suffix));
     }
-    files->is_failing = true;
+    unsaved_files_note(files->unsaved, &files->is_failing, failure->reason);
     return HENGE_SYSTEM;
 }
 

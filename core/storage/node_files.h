@@ -12,6 +12,7 @@
 
 #include "base/log_pace.h"
 #include "base/runtime_clock.h"
+#include "core/diagnostics/unsaved_files.h"
 #include "core/storage/data_file.h"
 #include "core/storage/key_set.h"
 #include "membership/state/installed_ring.h"
@@ -24,6 +25,7 @@ struct node_files {
     const struct runtime_clock *clock;
     const struct henge_log *log;
     struct memory *memory;
+    struct unsaved_files *unsaved;
     struct shared_keys *keys; /* NULL if there are no keys to save */
 
     _Atomic uint64_t keys_digest; /* digest of the saved set; relaxed, read by the gossip thread */

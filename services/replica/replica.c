@@ -218,6 +218,7 @@ void henge_replica_destroy(struct henge_replica *replica) {
     load_close(replica);
     space_close(replica);
     (void)offload_close(&replica->member.epoch_job.offload);
+    unsaved_files_note(&replica->env->counters->unsaved, &replica->member.is_epoch_failing, 0);
     (void)offload_close(&replica->member.lease_job.offload);
     for (uint32_t i = 0; i < replica->options.shards && replica->shards[i] != NULL; i++) {
         if (replica->shards[i]->fd >= 0) {

@@ -206,6 +206,9 @@ void henge_topology_destroy(struct henge_topology *topology) {
         node_topology_set_ready_epoch(node, 0);
         node_topology_set_run_epoch(node, 0);
         health_withdraw(topology);
+        struct unsaved_files *unsaved = &topology->env->counters->unsaved;
+        unsaved_files_note(unsaved, &topology->placement.is_pin_failing, 0);
+        unsaved_files_note(unsaved, &topology->readiness.is_save_failing, 0);
         /* Without a report, the member is marked down immediately. */
         if (topology->report_text[0] != '\0' &&
             henge_node_set_metadata(node, TOPOLOGY_REPORT_KEY, NULL) == HENGE_NO_MEMORY) {

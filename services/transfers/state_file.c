@@ -153,7 +153,8 @@ static void save(struct henge_transfers *transfers) {
                   "forgets which members hold data",
                   file.name, path, strerror_r(reason, text, sizeof(text)));
     }
-    transfers->has_save_failed = !is_saved;
+    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->has_save_failed,
+                       is_saved ? 0 : reason);
 }
 
 void state_file_step(struct henge_transfers *transfers) {

@@ -183,6 +183,7 @@ static void detach(struct henge_transfers *transfers) {
     if (transfers->is_open) {
         progress_end(transfers);
     }
+    unsaved_files_note(&transfers->env->counters->unsaved, &transfers->has_save_failed, 0);
     store_notes_clear(&transfers->outgoing, transfers->env->memory);
     (void)store_call(transfers, &call);
 }

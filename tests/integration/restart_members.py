@@ -59,7 +59,9 @@ def scenario(work):
     start(work, "n1")
     await_value(lambda: saved(work, "n2"), ["n1", "n3"])
     await_value(lambda: f"cannot write {work}/n1.members" in running["n1"].log(), True)
+    await_value(lambda: "admin.members_not_saved" in health()[2], True)
     os.rmdir(f"{work}/n1.members")
+    await_value(lambda: "admin.members_not_saved" in health()[2], False)
     await_value(lambda: saved(work), ["n2", "n3"])
     crash_all()
 

@@ -212,6 +212,7 @@ Test(data_dir, on_a_full_disk_does_not_stop_a_daemon_from_starting) {
     daemon_spawn(&daemons[0], directory, "n", flags, with_full_disk);
     cr_assert(daemon_wait_up(&daemons[0]));
     cr_expect(log_has("n", "cannot write .*/n.generation.: No space left on device (free"));
+    cr_expect(log_wait("n", "data_dir_unwritable"));
     snprintf(path, sizeof(path), "/proc/%d/root%s/rest", (int)daemons[0].pid, data);
     cr_assert_eq(unlink(path), 0);
     cr_expect(log_wait("n", "is writable again"));

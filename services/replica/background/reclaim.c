@@ -208,11 +208,16 @@ static uint64_t backoff_ns(const struct henge_shard *shard, struct henge_record_
     return min_of(age_ns, garbage_age_ns(shard)) / BACKOFF_DIVISOR;
 }
 
-static void note_waiting(struct reclaims *reclaims, uint64_t written_ns, uint64_t retry_ns) {
+/* Returns when to try again, and shows the wait in tombstone_wait_ms until then. */
+static uint64_t postpone(struct henge_shard *shard, struct henge_record_version version) {
+    struct reclaims *reclaims = &shard->garbage.reclaims;
+    const uint64_t written_ns = shard_steady_ns(shard) - age_of(shard, version);
+    const uint64_t retry_ns = shard_steady_ns(shard) + backoff_ns(shard, version);
     if (reclaims->waiting_until_ns == 0 || written_ns <= reclaims->waiting_since_ns) {
         reclaims->waiting_since_ns = written_ns;
         reclaims->waiting_until_ns = retry_ns + RETRY_NS;
     }
+    return retry_ns;
 }
 
 static uint64_t tombstone_ready_ns(struct henge_shard *shard, const struct henge_record *record) {
@@ -226,18 +231,13 @@ static uint64_t tombstone_ready_ns(struct henge_shard *shard, const struct henge
                           (age_of(shard, record->version) >= garbage_age_ns(shard) ||
                            is_from_another_clock(shard, record->version) ||
                            may_collect_early(shard, &quorum, record));
-    if (is_ready) {
-        return now_ns;
-    }
-    const uint64_t retry_ns = now_ns + backoff_ns(shard, record->version);
-    note_waiting(&shard->garbage.reclaims, now_ns - age_of(shard, record->version), retry_ns);
-    return retry_ns;
+    return is_ready ? now_ns : postpone(shard, record->version);
 }
 
 /* --- Collecting it --- */
 
 static void retry(struct henge_shard *shard, struct reclaim *reclaim) {
-    retry_after(shard, reclaim, backoff_ns(shard, reclaim->key->version));
+    reclaim_end(shard, reclaim, postpone(shard, reclaim->key->version));
 }
 
 static bool send_round(struct henge_shard *shard, struct reclaim *reclaim, enum request_kind kind,

@@ -1,7 +1,9 @@
 /* services/replica/member/epoch_file.c - see epoch_file.h. */
 #include "services/replica/member/epoch_file.h"
+#include "base/file_replace.h"
 #include "core/storage/data_file.h"
 #include "services/replica/tasks/offloading.h"
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +11,7 @@
 #include <unistd.h>
 
 enum { FILE_BYTES = 2 * 17 };
+#define RETRY_NS NS_PER_S
 
 static struct data_file file_of(const struct henge_config *config) {
     return (struct data_file){
@@ -30,14 +33,15 @@ uint64_t epoch_file_read(const struct henge_config *config, uint64_t disk_id) {
 /* Overwriting in place needs no free space, and a single sector is not torn. After a failure, an
  * older epoch stays in the file, which is safe. */
 static void write_run(struct offload *offload) {
-    const struct file_job *job = (struct file_job *)offload;
+    struct file_job *job = (struct file_job *)offload;
     const struct data_file file = file_of(job->config);
     char path[DATA_PATH_BYTES], text[FILE_BYTES + 1];
     const int fd = open(data_file_path(&file, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    job->error = fd >= 0 ? 0 : errno;
     if (fd >= 0) {
         (void)snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 "\n", job->disk_id,
                        job->epoch);
-        (void)!write(fd, text, FILE_BYTES);
+        job->error = file_write_all(fd, text, FILE_BYTES) ? 0 : errno;
         (void)close(fd);
     }
 }
@@ -45,12 +49,21 @@ static void write_run(struct offload *offload) {
 void epoch_file_step(struct henge_replica *replica) {
     struct local_member *member = &replica->member;
     struct file_job *job = &member->epoch_job;
-    (void)offload_take(&job->offload);
-    if (member->unwritten_epoch != 0 && !job->offload.is_pending) {
+    const uint64_t now_ns = replica->shards[0]->now_ns;
+    if (offload_take(&job->offload)) {
+        unsaved_files_note(&replica->env->counters->unsaved, &member->is_epoch_failing, job->error);
+        member->epoch_retry_ns = now_ns + RETRY_NS;
+    }
+    if (job->offload.is_pending) {
+        return;
+    }
+    if (member->unwritten_epoch != 0) {
         job->config = replica->env->config;
         job->disk_id = member->saved.disk_id;
         job->epoch = member->unwritten_epoch;
         member->unwritten_epoch = 0;
-        offload_begin(&job->offload, shard_offloading(replica->shards[0]), write_run);
+    } else if (!member->is_epoch_failing || now_ns < member->epoch_retry_ns) {
+        return;
     }
+    offload_begin(&job->offload, shard_offloading(replica->shards[0]), write_run);
 }

@@ -12,7 +12,8 @@
 
 /* Returns 0 if there is no valid file for this disk. Blocks. */
 uint64_t epoch_file_read(const struct henge_config *config, uint64_t disk_id);
-/* Starts to write member.unwritten_epoch, if there is one, once the previous write has ended. */
+/* Starts to write member.unwritten_epoch, if there is one, once the previous write has ended.
+ * Also retries one that has failed. */
 void epoch_file_step(struct henge_replica *replica);
 
 #endif

@@ -199,6 +199,7 @@ static void end_save(struct henge_shard *shard) {
                   "disk and its free space",
                   data_file_path(&name, path), strerror_r(file->job.error, cause, sizeof(cause)));
     }
+    unsaved_files_note(&shard->replica->env->counters->unsaved, &file->is_failing, file->job.error);
     file->saved = has_failed ? file->saved : file->saving;
     file->retry_ns = has_failed ? shard->now_ns + RETRY_NS : 0;
     byte_buffer_free(&shard->blocks, &file->job.text);
@@ -228,6 +229,7 @@ void receipt_file_step(struct henge_shard *shard) {
 void receipt_file_free(struct henge_shard *shard) {
     struct receipt_file *file = &shard->receipt_file;
     (void)offload_close(&file->job.offload);
+    unsaved_files_note(&shard->replica->env->counters->unsaved, &file->is_failing, 0);
     byte_buffer_free(&shard->blocks, &file->job.text);
     byte_buffer_free(&shard->blocks, &file->held);
 }

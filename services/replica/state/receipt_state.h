@@ -27,6 +27,7 @@ struct receipt_file {
         int error;
     } job;
     enum disk_origin origin;
+    bool is_failing;        /* for unsaved_files_note */
     uint64_t changes;       /* counts those of the last two fields */
     uint64_t saving, saved; /* the values of that count */
     uint64_t retry_ns;      /* 0 unless the last save has failed */

@@ -370,6 +370,7 @@ struct file_job {
     struct offload offload;
     const struct henge_config *config;
     uint64_t disk_id, epoch; /* epoch_file.c */
+    int error;
 };
 
 /* What only shard 0 uses. */
@@ -384,6 +385,8 @@ struct local_member {
     uint64_t attempted_epoch; /* the last that the storages were asked to save */
     uint64_t unwritten_epoch; /* that they have saved, and NAME.storage lacks; or 0 */
     struct file_job epoch_job, lease_job;
+    uint64_t epoch_retry_ns;
+    bool is_epoch_failing;
     bool has_old_records;
     uint64_t lease_wait_ns;  /* when the previous process's promises end; 0: they have */
     uint32_t saved_lease_ms; /* as found in data_dir */

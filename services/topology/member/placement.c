@@ -25,6 +25,7 @@
 #include "services/topology/member/topology_internal.h"
 #include "services/transfers/marker.h"
 #include "services/transfers/state_file.h"
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,13 +73,17 @@ static void pin_run(struct offload *offload) {
                               job->cluster_id, salt_hash(job->cluster_id, job->config->ring_salt),
                               job->assumed_epoch);
     job->is_written = data_file_write(&file, text, (size_t)size) == HENGE_OK;
+    job->error = job->is_written ? 0 : errno;
 }
 
 /* An epoch that names this run shows that a majority has the same salt. */
 static void pin_write(struct henge_topology *topology) {
     struct placement *placement = &topology->placement;
     struct pin_job *job = &placement->pin_job;
-    (void)offload_take(&job->offload);
+    if (offload_take(&job->offload)) {
+        unsaved_files_note(&topology->env->counters->unsaved, &placement->is_pin_failing,
+                           job->error);
+    }
     if (job->offload.is_pending || job->is_written || placement->is_pinned ||
         topology->readiness.run_epoch == 0 || topology->env->config->data_dir[0] == '\0' ||
         salt_tag_exists(topology->record->cluster_id) || topology->now_ns < placement->pin_ns) {

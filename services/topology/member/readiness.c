@@ -170,6 +170,7 @@ static void save_end(struct henge_topology *topology) {
     const bool has_identity = job->content.identity.disk_id == readiness->identity.disk_id;
     char path[DATA_PATH_BYTES];
     member_file_release(&topology->memory, &job->content);
+    unsaved_files_note(&topology->env->counters->unsaved, &readiness->is_save_failing, job->error);
     if (job->error == 0) {
         if (readiness->file == MEMBER_FILE_FAILING) {
             log_write(log_of(topology), HENGE_LOG_INFO, "%s: %s is writable again", file.name,

@@ -62,6 +62,7 @@ struct readiness {
     enum member_file_state file;
     struct save_job save;
     uint64_t failed_ns, save_ns; /* while it is failing: since when, and when to retry */
+    bool is_save_failing;        /* for unsaved_files_note */
     struct log_pace save_log;
     struct lock_file directory; /* from member_directory_hold */
 

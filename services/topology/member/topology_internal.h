@@ -69,6 +69,7 @@ struct pin_job {
     const struct henge_config *config;
     uint64_t cluster_id, assumed_epoch;
     bool is_written;
+    int error;
 };
 
 struct placement {
@@ -79,6 +80,7 @@ struct placement {
     /* A rings_epoch for which nothing proves that the keys were stored under this salt, or 0. */
     uint64_t assumed_epoch;
     struct pin_job pin_job;
+    bool is_pin_failing;
     uint64_t pin_ns;
     bool is_pinned;
     enum placement_state state;

@@ -169,6 +169,35 @@ Test(receipts, a_tombstone_stays_until_they_are_saved, TIER_CI) {
     REPLICAS_AWAIT(replicas_count(PRIMARY) == 0);
 }
 
+static bool is_reported_unwritable(uint32_t observer) {
+    const struct henge_condition_state *state =
+        condition_of(replicas.members[observer].node, "data_dir_unwritable");
+    return state != NULL && strstr(state->cause, henge_node_name(victim->node)) != NULL;
+}
+
+Test(receipts, a_file_that_cannot_be_saved_is_reported_by_all_members, TIER_CI) {
+    form();
+    cr_assert_eq(mkdir(path_of(VICTIM, "receipts-0.new"), 0700), 0);
+    (void)execute(HENGE_OP_DELETE);
+    REPLICAS_AWAIT(is_reported_unwritable(VICTIM) && is_reported_unwritable(HOLDER));
+    REPLICAS_AWAIT(replicas_stats(PRIMARY).tombstone_wait_ms > 0);
+    cr_assert_eq(rmdir(path_of(VICTIM, "receipts-0.new")), 0);
+    REPLICAS_AWAIT(!is_reported_unwritable(HOLDER) && replicas_count(PRIMARY) == 0);
+}
+
+Test(receipts, the_files_of_an_epoch_are_reported_likewise, TIER_CI) {
+    const char *const suffixes[] = {"storage", "topology.new"};
+    form();
+    for (size_t i = 0; i < 2; i++) {
+        (void)unlink(path_of(VICTIM, suffixes[i]));
+        cr_assert_eq(mkdir(path_of(VICTIM, suffixes[i]), 0700), 0);
+        restart(HOLDER);
+        REPLICAS_AWAIT(is_reported_unwritable(PRIMARY));
+        cr_assert_eq(rmdir(path_of(VICTIM, suffixes[i])), 0);
+        REPLICAS_AWAIT(!is_reported_unwritable(PRIMARY) && replicas_are_settled());
+    }
+}
+
 Test(receipts, a_damaged_file_is_replaced, TIER_CI) {
     form();
     delete_and_collect();
