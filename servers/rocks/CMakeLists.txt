@@ -6,7 +6,8 @@ if(NOT ROCKSDB_FOUND)
 endif()
 
 add_executable(example_rocks batch.c block.c compression.c damage.c database.c engine.c export.c
-    helper.c logs.c names.c reads.c rocks.c scan.c space.c storage.c tables.c totals.c walk.c)
+    helper.c logs.c manifest.c names.c reads.c rocks.c scan.c space.c storage.c tables.c
+    totals.c walk.c)
 set_target_properties(example_rocks PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
 target_link_libraries(example_rocks PRIVATE server_frontend PkgConfig::ROCKSDB Threads::Threads)

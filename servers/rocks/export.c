@@ -1,13 +1,17 @@
 /* export.c - rocks's part of the salvage command (servers/frontend/salvage/export.h).
  *
- * It reads all tables and WALs of a shard, and ignores the manifest. As in RocksDB, the entry with
- * the highest sequence number wins, unless a later range deletion covers it. Damage can leave a key
- * with entries in both key spaces, and then their versions decide. */
+ * It reads a shard's tables and WALs, and henge's versions decide between the entries of a key.
+ * Sequence numbers cannot, because RocksDB sets them to zero in its last level.
+ *
+ * RocksDB's deletions have no version, so each covers the entries with a lower sequence number.
+ * That is right only among live tables. A crash can leave obsolete ones behind, which are skipped
+ * as far as the manifest is readable. */
 #include "servers/frontend/salvage/export.h"
 
 #include "servers/frontend/salvage/ranking.h"
 #include "servers/rocks/format.h"
 #include "servers/rocks/logs.h"
+#include "servers/rocks/manifest.h"
 #include "servers/rocks/rocks.h"
 #include "servers/rocks/tables.h"
 
@@ -17,6 +21,7 @@
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 struct deletion {
@@ -28,24 +33,46 @@ struct shard {
     struct exporter *exporter;
     char directory[PATH_MAX];
     DIR *listing;
-    struct ranking entries;
-    struct buffer deletions;
+    struct table_set obsolete;
+    struct ranking deleted_keys;
+    struct buffer deletions; /* of ranges */
 };
 
-static void read_files(struct shard *shard, void (*visit)(void *, const struct raw_entry *)) {
-    rewinddir(shard->listing);
-    for (const struct dirent *entry; (errno = 0, entry = readdir(shard->listing)) != NULL;) {
-        const bool is_table = fnmatch("*.sst", entry->d_name, 0) == 0;
-        if (is_table || fnmatch("*.log", entry->d_name, 0) == 0) {
-            struct file_image file = export_load(shard->exporter, shard->directory, entry->d_name);
-            if (!(is_table ? table_read : log_read)(file, (struct raw_visitor){visit, shard})) {
-                export_note_damage(shard->exporter, shard->directory, entry->d_name);
-            }
-            file_image_free(&file);
-        }
+/* Returns NULL after the last one, and then starts over. */
+static const char *next_file(struct shard *shard) {
+    errno = 0;
+    const struct dirent *entry = readdir(shard->listing);
+    if (entry != NULL) {
+        return entry->d_name;
     }
     if (errno != 0) {
         export_fail(shard->exporter, shard->directory, strerror(errno));
+    }
+    rewinddir(shard->listing);
+    return NULL;
+}
+
+static void read_manifests(struct shard *shard) {
+    for (const char *name; (name = next_file(shard)) != NULL;) {
+        struct file_image file;
+        if (fnmatch("MANIFEST-*", name, 0) == 0 && file_image_load(shard->directory, name, &file)) {
+            manifest_find_obsolete(file, &shard->obsolete);
+            file_image_free(&file);
+        }
+    }
+}
+
+static void read_files(struct shard *shard, void (*visit)(void *, const struct raw_entry *)) {
+    for (const char *name; (name = next_file(shard)) != NULL;) {
+        const bool is_table = fnmatch("*.sst", name, 0) == 0;
+        if (is_table ? !table_set_has(&shard->obsolete, strtoull(name, NULL, 10))
+                     : fnmatch("*.log", name, 0) == 0) {
+            struct file_image file = export_load(shard->exporter, shard->directory, name);
+            if (!(is_table ? table_read : log_read)(file, (struct raw_visitor){visit, shard})) {
+                export_note_damage(shard->exporter, shard->directory, name);
+            }
+            file_image_free(&file);
+        }
     }
 }
 
@@ -59,14 +86,14 @@ static struct henge_record_version rank_of(const struct raw_entry *entry) {
     return (struct henge_record_version){.low = entry->sequence};
 }
 
-static void rank_entry(void *context, const struct raw_entry *entry) {
+static void note_deletion(void *context, const struct raw_entry *entry) {
     struct shard *shard = context;
     if (entry->type == RAW_DELETE_RANGE) {
         const struct deletion deletion = {entry->sequence, padded(entry->key),
                                           padded(entry->value)};
         buffer_append(&shard->deletions, &deletion, sizeof(deletion));
-    } else {
-        ranking_note(&shard->entries, entry->key, rank_of(entry));
+    } else if (entry->type == RAW_DELETE) {
+        ranking_note(&shard->deleted_keys, entry->key, rank_of(entry));
     }
 }
 
@@ -88,7 +115,7 @@ static void offer_entry(void *context, const struct raw_entry *entry) {
     struct header header;
     if (entry->type == RAW_PUT && entry->key.size >= PREFIX_BYTES &&
         header_decode(entry->value, &header) &&
-        ranking_find(&shard->entries, entry->key, rank_of(entry)) != NULL &&
+        !ranking_has_higher(&shard->deleted_keys, entry->key, rank_of(entry)) &&
         !is_covered(shard, entry)) {
         struct henge_record record = record_decode(entry->key, entry->value, &header);
         /* The header of a split record only shows that earlier values are outdated. */
@@ -107,9 +134,11 @@ static void export_shard(struct shard *shard) {
         export_fail(shard->exporter, shard->directory,
                     errno == EAGAIN ? EXPORT_IN_USE : strerror(errno));
     }
-    read_files(shard, rank_entry);
+    read_manifests(shard);
+    read_files(shard, note_deletion);
     export_records(shard->exporter, offer_all, shard);
-    ranking_free(&shard->entries);
+    buffer_free(&shard->obsolete.numbers);
+    ranking_free(&shard->deleted_keys);
     buffer_free(&shard->deletions);
     if (lock >= 0) {
         close(lock);

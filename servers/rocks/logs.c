@@ -126,7 +126,8 @@ enum { WHOLE = 1, FIRST, MIDDLE, LAST }; /* a record's type: which part of a bat
 
 /* A batch has a u64 sequence, a u32 count, and for each entry a type, a key and possibly a
  * value. */
-static void visit_batch(struct slice batch, struct raw_visitor visitor) {
+static void visit_batch(void *context, struct slice batch) {
+    const struct raw_visitor *visitor = context;
     struct raw_entry entry = {.sequence = raw_take_fixed(&batch, sizeof(uint64_t))};
     for (raw_take(&batch, sizeof(uint32_t)); batch.size > 0; entry.sequence++) {
         const uint64_t type = raw_take_fixed(&batch, 1);
@@ -136,12 +137,13 @@ static void visit_batch(struct slice batch, struct raw_visitor visitor) {
             return;
         }
         entry.type = (enum raw_type)type;
-        visitor.visit(visitor.context, &entry);
+        visitor->visit(visitor->context, &entry);
     }
 }
 
 struct partial_batch {
-    struct raw_visitor visitor;
+    void (*visit)(void *context, struct slice record);
+    void *context;
     struct buffer bytes;
     bool has_start; /* and everything since */
 };
@@ -153,7 +155,7 @@ static void add_part(struct partial_batch *batch, size_t type, const uint8_t *pa
     }
     buffer_append(&batch->bytes, part, size);
     if (batch->has_start && (type == WHOLE || type == LAST)) {
-        visit_batch((struct slice){buffer_bytes(&batch->bytes), batch->bytes.end}, batch->visitor);
+        batch->visit(batch->context, (struct slice){buffer_bytes(&batch->bytes), batch->bytes.end});
         batch->has_start = false;
     }
 }
@@ -211,8 +213,9 @@ static bool read_block(uint8_t *block, size_t size, struct partial_batch *batch)
     return is_whole;
 }
 
-bool log_read(struct file_image file, struct raw_visitor visitor) {
-    struct partial_batch batch = {.visitor = visitor};
+bool log_read_records(struct file_image file, void (*visit)(void *context, struct slice record),
+                      void *context) {
+    struct partial_batch batch = {.visit = visit, .context = context};
     bool is_whole = true;
     for (size_t at = 0; at < file.size; at += BLOCK_BYTES) {
         uint8_t *block = (uint8_t *)file.bytes + at;
@@ -222,4 +225,8 @@ bool log_read(struct file_image file, struct raw_visitor visitor) {
     }
     buffer_free(&batch.bytes);
     return is_whole;
+}
+
+bool log_read(struct file_image file, struct raw_visitor visitor) {
+    return log_read_records(file, visit_batch, &visitor);
 }

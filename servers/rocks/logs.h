@@ -19,6 +19,9 @@ enum log_state {              /* in ascending order of severity */
 enum log_state logs_inspect(const char *directory);
 /* Visits the intact batches of a WAL, also those after damage. Returns false if there is any. */
 bool log_read(struct file_image file, struct raw_visitor visitor);
+/* The same for the undecoded records of a WAL or a manifest. */
+bool log_read_records(struct file_image file, void (*visit)(void *context, struct slice record),
+                      void *context);
 
 uint32_t masked_crc(const void *bytes, size_t size); /* CRC-32C, as RocksDB stores it */
 #endif

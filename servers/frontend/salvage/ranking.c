@@ -63,6 +63,13 @@ struct ranked *ranking_find(struct ranking *ranking, struct slice key,
                : NULL;
 }
 
+bool ranking_has_higher(struct ranking *ranking, struct slice key,
+                        struct henge_record_version rank) {
+    const struct ranked entry = entry_of(ranking, key, rank);
+    return ranking->count > 0 &&
+           henge_record_version_is_newer(slot_of(ranking, &entry)->rank, rank);
+}
+
 void ranking_free(struct ranking *ranking) {
     free(ranking->slots);
     buffer_free(&ranking->scratch);

@@ -24,6 +24,8 @@ void ranking_note(struct ranking *ranking, struct slice key, struct henge_record
 /* Returns NULL unless this is the highest rank that was noted for the key. */
 struct ranked *ranking_find(struct ranking *ranking, struct slice key,
                             struct henge_record_version rank);
+bool ranking_has_higher(struct ranking *ranking, struct slice key,
+                        struct henge_record_version rank);
 void ranking_free(struct ranking *ranking);
 
 #endif

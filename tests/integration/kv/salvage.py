@@ -34,8 +34,8 @@ def command(directory):
 
 
 @contextlib.contextmanager
-def serving(directory, ending=signal.SIGKILL):
-    with subprocess.Popen(command(directory), env=ENVIRONMENT, stdout=subprocess.PIPE,
+def serving(directory, ending=signal.SIGKILL, flags=()):
+    with subprocess.Popen([*command(directory), *flags], env=ENVIRONMENT, stdout=subprocess.PIPE,
                           text=True) as server:
         try:
             line = next(line for line in server.stdout if line.startswith("Serving on"))
@@ -213,6 +213,39 @@ def serves_other_keys_despite_damage():
         assert client("set", "key7", "last") == "OK"
 
 
+def compaction_trigger(directory):
+    """The number of tables depends on the size of the disk."""
+    options = max(directory.rglob("OPTIONS-*[0-9]")).read_text()
+    return int(re.search(r"level0_file_num_compaction_trigger=(\d+)", options)[1])
+
+
+def ignores_obsolete_tables():
+    """Each start turns the log into a table, until a compaction replaces those. A small value makes
+    RocksDB delete the entry of a large one."""
+    directory, tables = Path("compacted"), {}
+    for number in range(30):
+        values = {"small": str(number), "large": str(number) * (1 if number == 1 else 1000)}
+        with serving(directory, flags=["--shards=1"]) as client:
+            if number < 3:
+                client.write(values)
+                latest = {key: (value,) for key, value in values.items()}
+                tables = {path: path.read_bytes() for path in directory.rglob("*.sst")}
+            else:
+                client.write({"other": "1"})
+                latest["other"] = ("1",)
+                present = set(directory.rglob("*.sst"))
+                if len(present) >= compaction_trigger(directory) or not present >= tables.keys():
+                    until(lambda: any(path.exists() for path in tables))
+                    break
+    assert tables and not any(path.exists() for path in tables)
+    for path, contents in tables.items():
+        path.write_bytes(contents)
+    assert export(directory) == (False, latest)
+    for path in directory.rglob("MANIFEST-*"):
+        path.unlink()
+    assert export(directory)[1]["small"] == latest["small"]
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory:
         os.chdir(directory)
@@ -225,6 +258,7 @@ def main():
         exports_no_earlier_value_from_a_log()
         serves_other_keys_despite_damage()
         if IS_ROCKS:
+            ignores_obsolete_tables()
             keeps_a_bad_block_until_it_is_given_up(latest)
 
 
