@@ -266,9 +266,10 @@ struct reply {
     struct replies *queue; /* NULL once the client has disconnected */
     struct clients *clients;
     struct buffer text;
-    size_t rejections;    /* of the commands between this one and the next reply */
-    size_t size, counted; /* of this allocation; its share of queue->held */
-    size_t charge;        /* its share of queue->in_flight */
+    size_t rejections;     /* of the commands between this one and the next reply */
+    size_t size, counted;  /* of this allocation; its share of queue->held */
+    size_t charge;         /* its share of queue->in_flight */
+    size_t argument_bytes; /* its share of queue->argument_bytes */
     size_t keys;
     size_t open, sum; /* parts that have not completed; keys found or set */
     struct slice key; /* a copy; without bytes if the key is long or there are several */
@@ -289,9 +290,10 @@ struct replies {
     size_t rejections;          /* that follow `out`, and precede `first` */
     struct reply *first, *last; /* replies that are incomplete, or are not in `out` yet */
     size_t count;
-    uint64_t flushed; /* the replies that have left that list */
-    size_t held;      /* the memory of that list */
-    size_t in_flight; /* the bytes of its writes, and the expected results of its reads */
+    uint64_t flushed;      /* the replies that have left that list */
+    size_t held;           /* the memory of that list */
+    size_t in_flight;      /* the bytes of its writes, and the expected results of its reads */
+    size_t argument_bytes; /* of the commands in that list, including the complete ones */
     bool is_resp3;
     bool is_cluster_port;                       /* the client follows redirections: see routing.h */
     void (*completed)(struct replies *replies); /* replies_flush may have work to do */
@@ -352,7 +354,9 @@ struct clients {
     uint64_t eviction_ms; /* when to look for a stalled client again */
     struct newcomers *newcomers;
     struct window { /* see window.h */
-        size_t commands, users;
+        size_t bytes, commands_max;
+        size_t users, load; /* the clients that share it, and the sum of their loads */
+        uint64_t used_ms;
         uint64_t base_ms; /* the latency of a pipeline of the minimum depth */
     } window;
 };
@@ -406,12 +410,13 @@ struct session {
         uint32_t pages; /* of its last read; 0: its last command was not a SCAN */
         uint64_t began_ms;
     } read_ahead;
-    struct window_share { /* see window.h */
-        bool is_user;
-        size_t blocks, blocks_max; /* in flight */
-        uint64_t block_base_ms;    /* the lowest latency of one */
+    struct window_share {            /* see window.h */
+        size_t load;                 /* after its last turn; 0: it does not use the window */
+        uint64_t last_unsized_reply; /* numbered like replies.flushed */
+        size_t blocks, blocks_max;   /* in flight */
+        uint64_t block_base_ms;      /* the lowest latency of one */
         struct window_sample {
-            size_t commands; /* the worker's window; 0: no sample is being taken */
+            size_t bytes; /* the worker's load; 0: no sample is being taken */
             bool is_minimal;
             uint64_t last_reply, latency_ms;
             uint64_t oldest_ms; /* when the oldest command that is still pending started */

@@ -214,12 +214,16 @@ static enum admission execute(struct reply *reply, size_t index, enum operation_
                           .charge = (uint32_t)charge};
     reply->charge += charge;
     session->replies.in_flight += charge;
+    reply->argument_bytes += key.size + value.size;
+    session->replies.argument_bytes += key.size + value.size;
     *gets += is_get;
     const enum admission admission =
         engine->execute(engine->self, &part->submission, key, value, limits);
     if (admission != STARTED) {
         reply->charge -= charge;
         session->replies.in_flight -= charge;
+        reply->argument_bytes -= key.size + value.size;
+        session->replies.argument_bytes -= key.size + value.size;
         *gets -= is_get;
     }
     return admission;
@@ -374,6 +378,7 @@ static enum admission start_part(struct session *session) {
                                        is_first ? job->delay_ms_max : 0};
     if (is_first) {
         add_reply(session);
+        window_command_started(session);
     }
     /* A GET whose key is too long to be copied cannot be repeated, so it is charged the maximum. */
     const size_t expected = job->kind != VALUE && job->kind != VALUES && job->kind != ENCODED ? 0

@@ -5,6 +5,10 @@
  * pending, and those that want more share the worker's window equally. As in FAST TCP (Wei, Jin,
  * Low and Hegde, 2006), the window grows for as long as that adds little to the latency.
  *
+ * The window is a number of bytes, since a link that carries thousands of small commands in time
+ * may not carry as many large ones. The traffic of a command that reads or edits a stored value is
+ * unknown until it is too late, so a client has only WINDOW_MIN while such a command is pending.
+ *
  * A script or block can take as long as thousands of other commands, so a full window of them could
  * time out. Each client has a further limit on those, which rises while they complete promptly.
  *
@@ -16,14 +20,25 @@
 
 enum {
     WINDOW_MIN = 256,
+    WINDOW_HEADER_BYTES = 64,         /* sent for a command, in addition to its arguments */
     WINDOW_BYTES = 2 * RESP_VALUE_MAX /* no command starts while a client is charged this much */
 };
 
+static inline size_t window_load(const struct session *session) {
+    return session->replies.argument_bytes + session->replies.count * WINDOW_HEADER_BYTES;
+}
+
+static inline bool window_knows_load(const struct session *session) {
+    return session->replies.flushed >= session->window.last_unsized_reply;
+}
+
 static inline bool window_is_full(const struct session *session) {
     const struct window *window = &session->clients->window;
-    const size_t count = session->replies.count;
+    const size_t count = session->replies.count,
+                 users = window->users + (session->window.load == 0);
     return count >= WINDOW_MIN &&
-           count * (window->users + !session->window.is_user) >= window->commands;
+           (!window_knows_load(session) || window_load(session) * users >= window->bytes ||
+            count * users >= window->commands_max);
 }
 
 static inline bool window_admits_block(const struct session *session) {
@@ -31,6 +46,7 @@ static inline bool window_admits_block(const struct session *session) {
 }
 
 void window_open(struct session *session);
+void window_command_started(struct session *session); /* its job has just got the last reply */
 void window_block_started(struct session *session);
 void window_block_completed(struct session *session, uint64_t started_ms);
 void window_begin_turn(struct session *session);

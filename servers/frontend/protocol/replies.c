@@ -339,6 +339,7 @@ void replies_flush(struct replies *replies) {
         replies->first = reply->next;
         replies->count--;
         replies->flushed++;
+        replies->argument_bytes -= reply->argument_bytes;
         replies->held -= reply->counted;
         replies->rejections = reply->rejections;
         reply_free(reply);

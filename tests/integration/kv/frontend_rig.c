@@ -140,7 +140,7 @@ void peer_close(struct peer *peer) {
 }
 
 void peer_send(struct peer *peer, const char *reply, const char *format, ...) {
-    char line[128];
+    char line[1024];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(line, sizeof(line), format, arguments);

@@ -5,6 +5,7 @@
 
 #include <criterion/criterion.h>
 #include <linux/sockios.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -111,6 +112,58 @@ Test(frontend, deep_pipelines_share_the_window_equally) {
     (void)round_trip(peers, 2, 120);
     cr_assert_eq(round_trip(peers, 2, 120), 864);
     cr_assert_eq(LIST_FIRST(&clients.all)->session.replies.count, 864 / 2);
+}
+
+/* Returns how many commands a new client starts, this long after a deep pipeline of small ones. */
+static size_t depth_after_small_commands(const char *command, uint64_t pause_ms) {
+    struct peer *earlier = peer_open(), *peer = warm_peer();
+    for (int i = 0; i < 3; i++) {
+        (void)round_trip(&earlier, 1, 80);
+    }
+    while (mock.pending > 0) {
+        rig_advance_clock(80);
+        mock.hangs[1] = false;
+        rig_complete_all();
+        mock.hangs[1] = true;
+        step(20);
+    }
+    rig_advance_clock(pause_ms);
+    for (int i = 0; i < 600; i++) {
+        peer_send(peer, "", "%s", command);
+    }
+    RIG_UNTIL(mock.pending >= 256);
+    step(200);
+    return mock.pending;
+}
+
+Test(frontend, a_deep_window_admits_further_small_commands) {
+    cr_assert_eq(depth_after_small_commands("set 1 8:1", 0), 600);
+}
+
+Test(frontend, a_deep_window_is_forgotten_when_idle) {
+    cr_assert_eq(depth_after_small_commands("set 1 8:1", 5000), 256);
+}
+
+Test(frontend, a_deep_window_admits_no_more_large_commands) {
+    char command[1024];
+    snprintf(command, sizeof(command), "set 1 8:%0900d", 1);
+    cr_assert_eq(depth_after_small_commands(command, 0), 256);
+}
+
+Test(frontend, a_deep_window_admits_no_more_results_of_unknown_size) {
+    cr_assert_eq(depth_after_small_commands("getdel 1", 0), 256);
+}
+
+Test(frontend, a_deep_window_admits_no_more_rewrites_of_unknown_size) {
+    cr_assert_eq(depth_after_small_commands("expire 1 100", 0), 256);
+}
+
+Test(frontend, a_pipeline_does_not_deepen_toward_the_timeout) {
+    struct peer *peer = peer_open();
+    clients.limits.timeout_ms = 2000;
+    for (int i = 0; i < 3; i++) {
+        cr_assert_eq(round_trip(&peer, 1, 1000), 256);
+    }
 }
 
 /* Starts GETs of key 1 while the results are still small, and lets them complete. */
