@@ -52,7 +52,8 @@ add_library(server_frontend OBJECT
     commands/window.c
     connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
     connections/watch.c
-    process/admin.c process/descriptors.c process/drain.c process/health.c process/info.c
+    process/admin.c process/descriptors.c process/dismissal.c process/drain.c
+    process/health.c process/info.c
     process/loop.c process/pinning.c process/ports.c process/process.c process/service.c
     process/settings_load.c process/settings_table.c process/standalone.c
     protocol/replies.c protocol/resp.c

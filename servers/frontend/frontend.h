@@ -340,6 +340,7 @@ struct clients {
     _Atomic uint64_t commands; /* so far; other threads read it for INFO */
     bool pipelines_blocks;     /* multi_across_keys = pipeline */
     uint64_t now_ms;           /* when this turn began */
+    bool is_dismissing;        /* no further command starts */
     bool is_out_of_memory;     /* the system is, whatever the budget says */
     struct ready_queue {       /* clients with work for clients_turn */
         STAILQ_HEAD(ready_list, client) list;
@@ -502,6 +503,8 @@ void clients_open(struct clients *clients, int epoll, struct engine engine,
 bool client_open(struct clients *clients, int fd, bool is_cluster_port);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);
+/* Starts no further command, and ends each connection after its last reply. */
+void clients_dismiss(struct clients *clients);
 void clients_finish(struct clients *clients); /* a last turn, for all clients */
 /* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
 uint64_t clients_due_ns(const struct clients *clients);
@@ -509,6 +512,8 @@ uint64_t clients_due_ns(const struct clients *clients);
 /* --- closing.c: the end of the process --- */
 enum { CLOSING_MS = 2000 };
 
+/* Returns whether all commands that have started are complete. */
+bool clients_are_served(const struct clients *clients);
 /* Sends the replies that are complete, and closes the connections. Blocks for at most CLOSING_MS,
  * or until interrupt_fd is readable. The engine is not called, and must not call back again. */
 void clients_close(struct clients *clients, int interrupt_fd);

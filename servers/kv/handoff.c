@@ -237,7 +237,7 @@ void handoff_turn(struct cluster *cluster) {
         } else if (event.type == HENGE_TRANSFER_DELETE) {
             store_delete(&cluster->store, event.after, event.until, NULL);
         }
-        cluster->is_over |= event.type == HENGE_TRANSFER_DRAINED;
+        cluster->has_drained |= event.type == HENGE_TRANSFER_DRAINED;
     }
     if (must_compare) {
         begin(cluster, handoff->rings);

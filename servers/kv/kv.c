@@ -10,6 +10,7 @@
 #include "servers/kv/kv.h"
 
 #include "servers/frontend/connections/watch.h"
+#include "servers/frontend/process/dismissal.h"
 #include "servers/frontend/process/process.h"
 #include "servers/frontend/support/allocator.h"
 
@@ -92,6 +93,7 @@ static enum henge_status poll_member(void *self, uint32_t index, uint64_t now,
         cluster->transfers_ns = 0;
     }
     *next_ns_out = cluster->is_over ? now : cluster_turn(cluster, now);
+    cluster->is_over |= cluster->has_drained && dismissal_advance();
     return cluster->has_failed ? cluster->failure : cluster->is_over ? HENGE_STOPPED : HENGE_OK;
 }
 

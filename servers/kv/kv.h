@@ -321,6 +321,7 @@ struct cluster {
     struct henge_messenger *messenger;
     uint32_t self;             /* this member's slot */
     bool is_managed;           /* never returns to false */
+    bool has_drained;          /* in gossip mode */
     bool is_over, has_failed;  /* the process must exit; with an error */
     enum henge_status failure; /* what henge returned, if that is the reason */
     /* Gossip mode: */

@@ -1,6 +1,7 @@
 /* managed.c - creates and polls the replica, which does all the work of a managed topology. */
 #include "servers/kv/kv.h"
 
+#include "servers/frontend/process/dismissal.h"
 #include "servers/frontend/updates/updates.h"
 
 enum { FETCHES_MAX = 32 };
@@ -33,7 +34,8 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .stream_bytes_per_s = cluster->stream_bytes_per_s,
                                             .tombstone_age_s = cluster->tombstone_age_s,
                                             .messenger = cluster->messenger,
-                                            .measure_space = measure_space};
+                                            .measure_space = measure_space,
+                                            .may_stop = dismissal_may_stop};
     if (cluster->allows_gossip_mode && cluster->store.slot_hash == NULL) {
         options.message_event = take_message;
     }

@@ -9,6 +9,7 @@
 
 #include "admin/replica_server/directory.h"
 #include "servers/frontend/connections/watch.h"
+#include "servers/frontend/process/dismissal.h"
 #include "servers/frontend/process/process.h"
 #include "servers/frontend/routing/routing.h"
 #include "servers/frontend/support/log.h"
@@ -102,6 +103,7 @@ static enum henge_status open_replica(struct member *member, const struct server
                                             .context = member,
                                             .update = replicated_update,
                                             .measure_space = measure_space,
+                                            .may_stop = dismissal_may_stop,
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = UPDATE_ARGUMENT_MAX,
                                             .tombstone_age_s = settings_tombstone_age_s(settings),

@@ -97,6 +97,9 @@ static bool run_commands(struct client *client) {
             recount_last_reply(session);
             continue;
         }
+        if (clients->is_dismissing) {
+            break;
+        }
         const ssize_t used = resp_read(buffer_bytes(in), buffer_size(in), &command);
         client->needs_input = used == 0;
         client->missing = command.missing;
@@ -335,6 +338,9 @@ static void client_turn(struct client *client) {
     if (client->newcomer.group != NULL) {
         update_newcomer(client);
     }
+    if (clients->is_dismissing) {
+        client_shut_down_if_answered(client);
+    }
     const bool has_replies = session->replies.count > 0 || buffer_size(&session->replies.out) > 0;
     const bool is_over =
         client->is_evicted || (session->is_ending && (session->is_gone || !has_replies));
@@ -460,6 +466,14 @@ static void take_turns(struct clients *clients, uint64_t limit_ms) {
 
 void clients_turn(struct clients *clients) {
     take_turns(clients, TURN_MS);
+}
+
+void clients_dismiss(struct clients *clients) {
+    clients->is_dismissing = true;
+    for (struct client *client = LIST_FIRST(&clients->all); client != NULL;
+         client = LIST_NEXT(client, link)) {
+        touch(client);
+    }
 }
 
 void clients_finish(struct clients *clients) {

@@ -42,6 +42,7 @@ static inline uint64_t monotonic_ms(void) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-bool client_send(struct client *client, size_t *moved); /* returns true if more can be sent */
-void client_evict_newcomer(struct client *client);      /* closes it; not during clients_turn */
+bool client_send(struct client *client, size_t *moved);   /* returns true if more can be sent */
+void client_evict_newcomer(struct client *client);        /* closes it; not during clients_turn */
+void client_shut_down_if_answered(struct client *client); /* while clients are dismissed */
 #endif

@@ -18,6 +18,36 @@
 
 enum { POLL_MS = 2 /* no event reports an acknowledgment */, DISCARD_BYTES = 64 * 1024 };
 
+static bool is_served(const struct session *session) {
+    return !operations_have_job(session) && !command_is_unfinished(session) &&
+           replies_are_complete(&session->replies);
+}
+
+bool clients_are_served(const struct clients *clients) {
+    const struct client *client = LIST_FIRST(&clients->all);
+    while (client != NULL && is_served(&client->session)) {
+        client = LIST_NEXT(client, link);
+    }
+    return client == NULL;
+}
+
+static void shut_down(struct client *client) {
+    if (client->tls != NULL) {
+        tls_close(client->tls);
+        client->tls = NULL;
+    }
+    (void)shutdown(client->fd, SHUT_WR);
+    client->is_shut_down = true;
+}
+
+void client_shut_down_if_answered(struct client *client) {
+    const struct replies *replies = &client->session.replies;
+    if (!client->is_shut_down && replies->count == 0 && buffer_size(&replies->out) == 0 &&
+        is_served(&client->session)) {
+        shut_down(client);
+    }
+}
+
 /* Replaces the engine, which is no longer polled. */
 static enum admission refuse(void *self, struct submission *submission, struct slice key,
                              struct slice value, struct time_limits limits) {
@@ -35,17 +65,20 @@ static bool is_connected(int fd) {
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_state != TCP_CLOSE;
 }
 
+static bool is_acknowledged(int fd) {
+    int unacknowledged = 0;
+    return ioctl(fd, SIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
+}
+
 /* Returns true once the peer has all the replies that can still be sent. */
 static bool deliver(struct client *client, size_t *moved) {
     struct session *session = &client->session;
-    int unacknowledged = 0;
     /* Fail the reads that were to be repeated, because they hold up the later replies. */
     session->wait = (struct wait){0};
     (void)operations_resume(session);
     (void)client_send(client, moved);
     return buffer_size(&session->replies.out) == 0 && session->dropped == 0 &&
-           !operations_have_job(session) && ioctl(client->fd, SIOCOUTQ, &unacknowledged) == 0 &&
-           unacknowledged == 0;
+           !operations_have_job(session) && is_acknowledged(client->fd);
 }
 
 /* Returns true if the connection can be closed. */
@@ -59,14 +92,10 @@ static bool wind_down(struct client *client, size_t *moved) {
         return true;
     }
     if (!client->is_shut_down && deliver(client, moved)) {
-        if (client->tls != NULL) {
-            tls_close(client->tls);
-            client->tls = NULL;
-        }
-        (void)shutdown(client->fd, SHUT_WR);
-        client->is_shut_down = true;
+        shut_down(client);
     }
-    return client->is_shut_down && (got == 0 || !client->has_kept_sending);
+    return client->is_shut_down && is_acknowledged(client->fd) &&
+           (got == 0 || !client->has_kept_sending);
 }
 
 void clients_close(struct clients *clients, int interrupt_fd) {

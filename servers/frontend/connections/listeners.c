@@ -63,11 +63,14 @@ void listeners_start(struct listeners *listeners, int epoll) {
     }
 }
 
-void listeners_close(const struct listeners *listeners) {
-    close(listeners->plain);
+void listeners_close(struct listeners *listeners) {
+    if (listeners->plain >= 0) {
+        close(listeners->plain);
+    }
     if (listeners->cluster >= 0) {
         close(listeners->cluster);
     }
+    listeners->plain = listeners->cluster = -1;
 }
 
 /* --- Rejections --- */

@@ -30,7 +30,7 @@ void listeners_start(struct listeners *listeners, int epoll);
 /* Call it after watch_wait. It may disconnect newcomers. */
 void listeners_accept(struct listeners *listeners, struct clients *clients,
                       struct client_limits limits);
-void listeners_close(const struct listeners *listeners);
+void listeners_close(struct listeners *listeners); /* unless they are closed already */
 
 /* The connections that the process has rejected, or has failed to accept. Any thread. */
 struct rejections {

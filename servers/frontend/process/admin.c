@@ -3,13 +3,12 @@
 
 #include "admin/replica_server/ring_state.h"
 #include "servers/frontend/access/credentials.h"
+#include "servers/frontend/process/dismissal.h"
 #include "servers/frontend/process/health.h"
 #include "servers/frontend/support/log.h"
 
 #include <henge/henge.h>
-#include <signal.h>
 #include <stdio.h>
-#include <unistd.h>
 
 static enum henge_status refuse(const char *why, char *reason_out, size_t reason_bytes) {
     snprintf(reason_out, reason_bytes, "%s", why);
@@ -90,11 +89,7 @@ static enum henge_status leave(void *context, char *reason_out, size_t reason_by
     if (atomic_exchange(&admin->is_leaving, true)) {
         return refuse("this member is already stopping", reason_out, reason_bytes);
     }
-    if (admin->replicas != 0) {
-        henge_replica_stop(admin->replica, STOP_MS);
-    } else {
-        kill(getpid(), SIGINT);
-    }
+    dismissal_wake_workers();
     return HENGE_OK;
 }
 

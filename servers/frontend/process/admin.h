@@ -10,15 +10,13 @@
 #include <henge/replica.h>
 #include <stdatomic.h>
 
-enum { STOP_MS = 3000 }; /* the limit of a graceful stop */
-
 struct server_admin {
     struct henge_admin *handle; /* NULL: it is not configured, or could not be opened */
     struct henge_node *node;
     struct henge_replica *replica; /* NULL without a topology store */
     atomic_bool is_serving;
     _Atomic uint32_t replicas; /* 0 until admin_note_topology */
-    atomic_bool is_leaving;
+    atomic_bool is_leaving;    /* worker 0 then stops the member */
 };
 
 /* A failure is logged, and the server runs without the interface. */

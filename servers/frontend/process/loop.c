@@ -2,6 +2,7 @@
 #include "servers/frontend/process/loop.h"
 
 #include "servers/frontend/commands/statistics.h"
+#include "servers/frontend/process/dismissal.h"
 
 enum { WAIT_MS = 1000 };
 
@@ -18,7 +19,20 @@ bool loop_open(struct loop *loop, const struct server_settings *settings,
     loop->clients.routing = settings_use_slots(settings) ? &loop->routing : NULL;
     loop->clients.pipelines_blocks = settings->multi_across_keys == MULTI_PIPELINES;
     statistics_add_worker(&loop->clients);
-    return listeners_watch(&loop->listeners, loop->epoll);
+    return listeners_watch(&loop->listeners, loop->epoll) && dismissal_add_worker(loop->epoll);
+}
+
+void loop_turn(struct loop *loop) {
+    struct clients *clients = &loop->clients;
+    if (!clients->is_dismissing && dismissal_has_begun()) {
+        listeners_close(&loop->listeners);
+        clients_dismiss(clients);
+    }
+    clients_turn(clients);
+    if (clients->is_dismissing && !loop->is_dismissed && clients_are_served(clients)) {
+        loop->is_dismissed = true;
+        dismissal_note_worker_done();
+    }
 }
 
 void loop_wait(struct loop *loop, uint64_t now, uint64_t next_ns) {

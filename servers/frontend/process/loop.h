@@ -13,11 +13,14 @@ struct loop {
     struct henge_reader *reader;
     struct routing routing;
     struct clients clients;
+    bool is_dismissed; /* its part of the dismissal is complete */
 };
 
 /* Call it once `epoll`, `listeners` and `limits` are set. Returns false if epoll fails. */
 bool loop_open(struct loop *loop, const struct server_settings *settings,
                const struct backend_worker *worker);
+/* Serves the clients, or dismisses them once that has begun (dismissal.h). */
+void loop_turn(struct loop *loop);
 /* Waits for events until next_ns at the latest, and accepts new clients. */
 void loop_wait(struct loop *loop, uint64_t now, uint64_t next_ns);
 /* Once the engine has stopped, answers the commands that have arrived. */

@@ -4,6 +4,7 @@
 #include "servers/frontend/commands/statistics.h"
 #include "servers/frontend/process/admin.h"
 #include "servers/frontend/process/descriptors.h"
+#include "servers/frontend/process/dismissal.h"
 #include "servers/frontend/process/drain.h"
 #include "servers/frontend/process/health.h"
 #include "servers/frontend/process/loop.h"
@@ -12,6 +13,7 @@
 #include "servers/frontend/process/service.h"
 #include "servers/frontend/process/settings_load.h"
 #include "servers/frontend/process/standalone.h"
+#include "servers/frontend/routing/departure.h"
 #include "servers/frontend/scripting/script.h"
 #include "servers/frontend/support/allocator.h"
 #include "servers/frontend/support/clock.h"
@@ -28,13 +30,14 @@
 #include <time.h>
 #include <unistd.h>
 
+enum { STOP_MS = 3000 }; /* the limit of a graceful stop */
 enum { LEAVE_MS = 1000, WORKERS_WAIT_S = CLOSING_MS / 1000 + 1 };
 
 /* The state only advances. A drain or a stop is complete when the backend's poll says so. */
 enum state {
     PROCESS_RUNNING,
     PROCESS_DRAINING, /* after SIGTERM: the keys move to other members */
-    PROCESS_STOPPING, /* the primaries move */
+    PROCESS_STOPPING, /* the clients are dismissed, and the primaries move */
     PROCESS_HURRIED   /* after a second signal: wait for nothing */
 };
 
@@ -61,6 +64,7 @@ struct process {
     sem_t stopped_shards;
     /* Only for worker 0: */
     enum state state;
+    bool is_replica_stopping;
     struct watch_flag signal_flag;
     struct drain drain;
     struct service service;
@@ -100,9 +104,27 @@ static bool may_drain(const struct process *process) {
 static void begin_stop(struct process *process) {
     process->state = PROCESS_STOPPING;
     service_stop(&process->service);
-    if (!is_in_gossip_mode(process)) {
+}
+
+/* Without another member that uses the topology store, the primaries cannot be handed over. */
+static bool may_redirect_clients(const struct process *process) {
+    struct henge_topology *topology = henge_replica_topology(process->member.replica);
+    char name[HENGE_NAME_BYTES];
+    return departure_has_clients() && !dismissal_has_begun() &&
+           henge_topology_store_member_at(topology, 1, name) == HENGE_OK;
+}
+
+/* A handover can fail, as it does when the whole cluster stops. So the clients are dismissed before
+ * it, unless some need a redirection. Returns HENGE_STOPPED if there is nothing to hand over. */
+static enum henge_status continue_stop(struct process *process) {
+    if (is_in_gossip_mode(process)) {
+        return dismissal_advance() ? HENGE_STOPPED : HENGE_OK;
+    }
+    if (!process->is_replica_stopping && (may_redirect_clients(process) || dismissal_advance())) {
+        process->is_replica_stopping = true;
         henge_replica_stop(process->member.replica, STOP_MS);
     }
+    return HENGE_OK;
 }
 
 static void take_signal(struct process *process) {
@@ -169,14 +191,14 @@ static void supervise(struct process *process, uint64_t now) {
 static enum henge_status iterate(struct worker_thread *worker) {
     struct process *process = worker->process;
     uint64_t next_ns;
-    clients_turn(&worker->loop.clients);
+    loop_turn(&worker->loop);
     const uint64_t now = now_ns();
     const enum henge_status status =
         process->backend->poll(process->self, worker->index, now, &next_ns);
     if (status != HENGE_OK) {
         return status;
     }
-    if (!worker->has_topology) {
+    if (!worker->has_topology && !dismissal_has_begun()) {
         serve_if_ready(worker, now);
     }
     if (worker->index == 0) {
@@ -205,13 +227,12 @@ static enum henge_status run_worker_0(struct process *process) {
         if (watch_flag_take(&process->signal_flag)) {
             take_signal(process);
         }
-        /* Gossip mode has no primaries to hand over. */
-        if (status == HENGE_OK && process->state == PROCESS_STOPPING &&
-            is_in_gossip_mode(process)) {
-            status = HENGE_STOPPED;
+        if (status == HENGE_OK &&
+            (process->state == PROCESS_STOPPING || process->admin.is_leaving)) {
+            status = continue_stop(process);
         }
     }
-    /* Nor does it fail new operations, which would never complete. */
+    /* Gossip mode does not fail new operations, which would never complete. */
     if (!is_in_gossip_mode(process)) {
         loop_finish(&worker->loop);
     }

@@ -13,13 +13,17 @@ enum {
 
 static _Atomic uint64_t began_ms, command_ms;
 
+bool departure_has_clients(void) {
+    return now_ns() / 1000000 < command_ms + IDLE_MS;
+}
+
 bool departure_may_stop(void *context) {
     const uint64_t now_ms = now_ns() / 1000000;
     (void)context;
     if (began_ms == 0) {
         began_ms = now_ms;
     }
-    return now_ms >= command_ms + IDLE_MS || now_ms >= began_ms + DEPARTURE_MS_MAX;
+    return !departure_has_clients() || now_ms >= began_ms + DEPARTURE_MS_MAX;
 }
 
 void departure_note_command(uint64_t now_ms) {

@@ -11,8 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-bool departure_may_stop(void *context); /* for struct henge_replica_options */
+bool departure_may_stop(void *context); /* as in struct henge_replica_options */
 /* Any thread may call these. */
 void departure_note_command(uint64_t now_ms); /* on a key, on the cluster port */
+bool departure_has_clients(void);             /* there has been such a command recently */
 bool departure_has_begun(void); /* the other members have taken over this one's slots */
 #endif

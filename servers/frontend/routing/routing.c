@@ -58,7 +58,6 @@ void routing_configure(struct henge_replica_options *options) {
     options->hash = slot_hash;
     options->hash_id = SLOT_HASH_ID;
     options->partitions_max = SLOTS;
-    options->may_stop = departure_may_stop;
 }
 
 uint32_t routing_member(const struct henge_view *view, uint32_t slot) {

@@ -137,7 +137,9 @@ henge_kv_variant(kv_held kv_held.c departure_may_stop henge_replica_stop)
 add_dependencies(integration_tests kv_held)
 henge_integration_test(kv_departure TIER ci SANITIZED long
     SCRIPT departure.py ARGUMENTS $<TARGET_FILE:kv_held>)
-henge_waits(10 kv_last_replies kv_departure)
+henge_integration_test(kv_planned_stops TIER ci SANITIZED long
+    SCRIPT planned_stops.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_waits(10 kv_last_replies kv_departure kv_planned_stops)
 henge_integration_test(kv_migration TIER ci SANITIZED long
     SCRIPT migration.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(20 kv_migration)

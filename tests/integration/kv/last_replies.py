@@ -12,7 +12,6 @@ from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 IS_ROCKS = "rocks" in Path(sys.argv[1]).name
 PAIRS, VALUE = 100, "x" * 100000  # more than the sockets' buffers hold
-STOPPING = "-NOREPLICAS this member is stopping; nothing was changed"
 
 
 def check(cluster):
@@ -28,19 +27,19 @@ def check(cluster):
         lines = reader.input.read().decode().splitlines()
         assert member.child.wait(PATIENCE_S) == 0  # although `stalled` never reads
     counts = [int(line[1:]) for line in lines if line.startswith(":")]
-    assert {line for line in lines if line[0] not in ":$"} <= {VALUE, STOPPING}
+    assert {line for line in lines if line[0] not in ":$"} <= {VALUE}
     member.start()
     assert counts == list(range(1, int(member.ask("get", "counter")) + 1)), counts
 
 
-def check_cause(member):
-    """With one thread, a command that arrives together with the signal is refused."""
+def check_unread(member):
+    """With one thread, a command that arrives together with the signal is not read."""
     member.signal(signal.SIGSTOP)
     os.waitid(os.P_PID, member.child.pid, os.WSTOPPED)
     member.ask.send(["incr counter"])
     member.signal(signal.SIGINT)
     member.signal(signal.SIGCONT)
-    assert member.ask.reply() == STOPPING
+    assert member.ask.input.read() == b""
 
 
 for kind in (KvCluster, ProtectedCluster):
@@ -49,4 +48,4 @@ for kind in (KvCluster, ProtectedCluster):
                  variables={"KV_SHARDS": "2"} if IS_ROCKS else {}) as each:
         check(each)
         if not IS_ROCKS:
-            check_cause(each.members[0])
+            check_unread(each.members[0])

@@ -35,7 +35,9 @@ henge_integration_test(rocks_scripts TIER ci SCRIPT ../kv/scripts.py
     ARGUMENTS $<TARGET_FILE:example_rocks> commands)
 set_property(TEST rocks_scripts APPEND PROPERTY ENVIRONMENT KV_SHARDS=2)
 henge_waits(5 rocks_access)
-henge_waits(10 rocks_last_replies)
+henge_integration_test(rocks_planned_stops TIER ci SANITIZED long SCRIPT ../kv/planned_stops.py
+    ARGUMENTS $<TARGET_FILE:example_rocks>)
+henge_waits(10 rocks_last_replies rocks_planned_stops)
 henge_integration_test(rocks_shards TIER ci SANITIZED long
     SCRIPT shards.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(10 rocks_shards)
