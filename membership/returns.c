@@ -36,14 +36,15 @@ static void notice_schedule(struct membership *membership, const struct member *
         owner_list_includes(state, owner_list_electorate(&state->owners), 0) &&
         has_had_majority_since(&membership->own_side.history,
                                absence_relevant_since(state, dead_ns, state->now_ns));
-    const struct return_notice notice = {.name_hash = member->record->name_hash,
-                                         .liveness = {member_generation(member),
-                                                      is_refuted ? transition->before.version : 0,
-                                                      HENGE_ALIVE},
-                                         .dead_ms = update_age_ms(dead_ns),
-                                         .was_kept = was_kept(membership, member, dead_ns),
-                                         .had_majority = had_majority,
-                                         .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
+    const struct return_notice notice = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), is_refuted ? transition->before.version : 0,
+                     HENGE_ALIVE},
+        .dead_ms = update_age_ms(dead_ns),
+        .was_kept = was_kept(membership, member, dead_ns),
+        .had_majority = had_majority,
+        .quorum = (uint16_t)(owner_list_electorate_size(&state->owners) / 2 + 1),
+        .kind = is_refuted ? NOTICE_RETURNED : NOTICE_FOUND};
     return_notices_add(&membership->return_notices, state, &notice);
 }
 
@@ -126,6 +127,25 @@ void returns_declared_dead(struct membership *membership, const struct update *d
     apply_report(membership, &report);
 }
 
+static bool is_from_majority(const struct membership *membership, const struct notice *notice,
+                             uint64_t sender) {
+    const struct node_state *state = &membership->state;
+    /* A member that has not heard of its eviction yet speaks for no majority. */
+    if (merge_held_update(state, sender, false).proof.kind == PROOF_EVICTED) {
+        return false;
+    }
+    if (!notice->states_majority) {
+        return older_peer_had_majority(state, &membership->own_side.history, notice, sender);
+    }
+    /* A side that has lost the list of owners takes itself for the whole cluster. So a claim that
+     * rests on a shorter list needs other support. */
+    const uint64_t since_ns = absence_relevant_since(state, TIME_NEVER, state->now_ns);
+    return notice->had_majority &&
+           (is_majority(notice->voters, owner_list_electorate_size(&state->owners)) ||
+            member_is_witness(state, sender) ||
+            side_since(&membership->own_side.history, since_ns) != SIDE_MAJORITY);
+}
+
 static void receive_return_notice(struct membership *membership, const struct update *update,
                                   uint64_t sender) {
     const struct node_state *state = &membership->state;
@@ -133,12 +153,7 @@ static void receive_return_notice(struct membership *membership, const struct up
     if (!absence_read_notice(state, update, sender, &report)) {
         return;
     }
-    if (!update->notice.states_majority) {
-        report.had_majority =
-            older_peer_had_majority(state, &membership->own_side.history, &update->notice, sender);
-    }
-    /* A member that has not heard of its eviction yet speaks for no majority. */
-    report.had_majority &= merge_held_update(state, sender, false).proof.kind != PROOF_EVICTED;
+    report.had_majority = is_from_majority(membership, &update->notice, sender);
     apply_report(membership, &report);
 }
 

@@ -10,9 +10,6 @@
 void older_peers_complete_notice(const struct node_state *state, struct update *update) {
     struct notice *notice = &update->notice;
     const uint32_t members = head_count_total(state->owners.groups[GROUP_MEMBERS]);
-    notice->has_voters = true;
-    notice->voters =
-        (uint16_t)(notice->had_majority ? owner_list_electorate_size(&state->owners) / 2 + 1 : 1);
     notice->side = (uint16_t)(notice->had_majority ? members / 2 + 1 : 1);
     if (notice->had_majority && notice->kind == NOTICE_RETURNED) {
         update->liveness.status = HENGE_DEAD;

@@ -108,6 +108,8 @@ static void transmit(struct return_notice *notice, struct node_state *state,
                    .was_kept = notice->was_kept,
                    .had_majority = notice->had_majority,
                    .states_majority = true,
+                   .has_voters = true,
+                   .voters = notice->had_majority ? notice->quorum : 1,
                    .id = id_of(notice),
                    .ago_ms = update_age_ms(state->now_ns - notice->returned_ns)}};
     older_peers_complete_notice(state, &update);

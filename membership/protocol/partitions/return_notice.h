@@ -22,7 +22,8 @@ struct return_notice {
     uint64_t returned_ns;
     uint64_t due_ns;
     uint32_t dead_ms;
-    uint8_t kind; /* NOTICE_RETURNED or NOTICE_FOUND */
+    uint16_t quorum; /* the smallest majority of this node's list of owners */
+    uint8_t kind;    /* NOTICE_RETURNED or NOTICE_FOUND */
     bool was_kept, had_majority;
     uint8_t tries;
 };
