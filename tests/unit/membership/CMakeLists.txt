@@ -1,4 +1,5 @@
 # test_membership: the gossip half. test_detector: the detector half.
+# test_majority_rules: the list of owners, and the rules for partitions.
 henge_unit_test(test_detector TIER quick
     SOURCES test_detector.c test_detector_input.c test_detector_late.c test_detector_peers.c
         test_detector_profile.c test_detector_reach.c test_detector_self.c test_detector_silence.c
@@ -17,4 +18,10 @@ henge_unit_test(test_membership TIER quick
         test_record_marks.c test_returns.c test_topology_spread.c test_transition.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster_network.c
+    LINK membership m)
+henge_unit_test(test_majority_rules TIER quick
+    SOURCES majority/test_absences.c majority/test_departures.c majority/test_inheritance.c
+        majority/test_notices.c majority/test_own_side.c majority/test_owner_list.c
+        majority/test_replacements.c majority/test_stale_reports.c majority/test_tables.c
+        majority/scripted_peers.c
     LINK membership m)

@@ -1,0 +1,242 @@
+/* test_absences.c - what a node concludes from a report that it was considered dead. */
+#include "membership/protocol/partitions/older_peers.h"
+#include "tests/unit/membership/majority/scripted_peers.h"
+
+TestSuite(absences, .fini = stop);
+
+static void form_with_holds(uint32_t members) {
+    form(members);
+    self->settings.rejoin_hold_ns = 10 * NS_PER_S;
+}
+
+static enum verdict outcome(void) {
+    if (node->flap_damping.active_ns != TIME_NEVER) {
+        return VERDICT_OUTVOTED;
+    }
+    return membership_absences(node) > 0 ? VERDICT_ABSENT : VERDICT_PRESENT;
+}
+
+/* The sender, which knows nine voters, has considered the node dead for ten seconds. */
+static struct update notice_of(bool had_majority) {
+    return (struct update){.name_hash = hash_of(0),
+                           .liveness = {START_MS, 0, HENGE_ALIVE},
+                           .has_age = true,
+                           .age_ms = 10 * SECOND,
+                           .notice = {.kind = NOTICE_RETURNED,
+                                      .has_voters = true,
+                                      .voters = had_majority ? 5 : 1,
+                                      .states_majority = true,
+                                      .had_majority = had_majority}};
+}
+
+static void receive_notice(uint32_t sender, bool had_majority) {
+    const struct update notice = notice_of(had_majority);
+    deliver_update(sender, &notice);
+}
+
+static void receive_death(uint32_t sender) {
+    deliver_update(
+        sender, &(struct update){.name_hash = hash_of(0), .liveness = {START_MS, 0, HENGE_DEAD}});
+}
+
+/* The members from 1 to `lost` are dead for ten seconds. */
+static void partition(uint32_t lost) {
+    for_each(1, lost, declare_dead);
+    skip(10 * SECOND);
+    for_each(1, lost, announce);
+}
+
+Test(absences, the_verdict_after_a_partition) {
+    static const struct {
+        uint32_t members, lost, sender;
+        bool had_majority;
+        enum verdict verdict;
+    } rows[] = {
+        {9, 3, 1, false, VERDICT_PRESENT},
+        {9, 6, 1, true, VERDICT_OUTVOTED},
+        {8, 4, 1, false, VERDICT_ABSENT}, /* two halves */
+        {9, 3, 1, true, VERDICT_ABSENT},  /* a leaky partition */
+        {9, 3, 8, true, VERDICT_ABSENT},
+        {9, 0, 1, true, VERDICT_OUTVOTED}, /* the node has noticed nothing */
+        {9, 0, 1, false, VERDICT_PRESENT},
+        {9, 0, 20, true, VERDICT_ABSENT},   /* an unknown sender */
+        {2, 0, 1, false, VERDICT_OUTVOTED}, /* of two, the one that noticed prevails */
+        {2, 1, 1, false, VERDICT_ABSENT},
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(rows[i].members);
+        partition(rows[i].lost);
+        receive_notice(rows[i].sender, rows[i].had_majority);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, a_majority_of_a_shorter_list_needs_other_support) {
+    static const struct {
+        uint32_t lost, sender;
+        enum verdict verdict;
+    } rows[] = {
+        {3, 1, VERDICT_PRESENT},
+        {3, 8, VERDICT_ABSENT},    /* the sender stayed in contact */
+        {15, 1, VERDICT_OUTVOTED}, /* the node had no majority itself */
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(20);
+        partition(rows[i].lost);
+        receive_notice(rows[i].sender, true);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, only_a_recent_removal_of_a_running_node_starts_a_hold) {
+    static const struct {
+        uint8_t kind;
+        uint32_t uptime_s, ago_s, removal_delay_s;
+        bool was_kept;
+        enum verdict verdict;
+    } rows[] = {
+        {NOTICE_RETURNED, 0, 0, 0, false, VERDICT_OUTVOTED},
+        {NOTICE_RETURNED, 90, 0, 0, true, VERDICT_ABSENT},
+        {NOTICE_RETURNED, 90, 0, 11, false, VERDICT_ABSENT},
+        {NOTICE_RETURNED, 90, 20, 0, false, VERDICT_ABSENT},
+        {NOTICE_RETURNED, 90, 91, 0, false, VERDICT_PRESENT}, /* before the node started */
+        {NOTICE_FOUND, 0, 0, 0, false, VERDICT_PRESENT},      /* an ordinary restart */
+        {NOTICE_FOUND, 8, 0, 0, false, VERDICT_ABSENT},       /* a slow one */
+        {NOTICE_FOUND, 90, 0, 0, false, VERDICT_OUTVOTED},
+        {NOTICE_ACK, 90, 0, 0, false, VERDICT_PRESENT},
+        {NOTICE_RESUME, 90, 0, 0, false, VERDICT_PRESENT},
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        start(5);
+        self->settings.rejoin_hold_ns = 10 * NS_PER_S;
+        self->settings.removal_delay_ns = rows[i].removal_delay_s * NS_PER_S;
+        skip(rows[i].uptime_s * SECOND);
+        struct update update = notice_of(true);
+        update.notice.kind = rows[i].kind;
+        update.notice.ago_ms = (uint32_t)(rows[i].ago_s * SECOND);
+        update.notice.was_kept = rows[i].was_kept;
+        deliver_update(1, &update);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, an_absence_counts_once_and_reopens_the_inheritance) {
+    form(5);
+    receive_notice(1, true);
+    receive_notice(2, true);
+    cr_assert_eq(membership_absences(node), 1);
+    cr_assert(inheritance_is_open(&node->inheritance, self));
+    cr_assert_eq(sent[MESSAGE_GOSSIP_REPLY].count, 2);
+    struct update later_death = notice_of(true);
+    later_death.liveness.version++;
+    deliver_update(1, &later_death);
+    cr_assert_eq(membership_absences(node), 2);
+    skip(30 * SECOND);
+    receive_notice(3, true); /* a much later return */
+    cr_assert_eq(membership_absences(node), 3);
+}
+
+Test(absences, the_first_one_counts_even_at_the_origin_of_the_clock) {
+    start(3);
+    const struct death_report report = {.had_majority = true, .returned_ns = 1};
+    (void)absence_reported(&node->absence, self, &node->own_side.history, &node->recent_returns,
+                           &report);
+    cr_assert_eq(membership_absences(node), 1);
+}
+
+Test(absences, a_misdirected_notice_is_ignored) {
+    form(5);
+    struct update other_member = notice_of(true), other_generation = notice_of(true);
+    other_member.name_hash = hash_of(2);
+    other_generation.liveness.generation--;
+    deliver_update(1, &other_member);
+    deliver_update(1, &other_generation);
+    environment.stream = 1;
+    receive_notice(1, true);
+    cr_assert_eq(outcome(), VERDICT_PRESENT);
+}
+
+Test(absences, evicted_members_neither_cause_nor_count_one) {
+    form(5);
+    evict(2);
+    receive_notice(2, true);
+    evict(0);
+    receive_notice(1, true);
+    cr_assert_eq(outcome(), VERDICT_PRESENT);
+}
+
+Test(absences, a_majority_whose_members_only_restarted_was_present) {
+    form(5);
+    for_each(1, 3, declare_dead);
+    skip(SECOND);
+    for_each(1, 3, boot);
+    receive_notice(4, false);
+    cr_assert_eq(outcome(), VERDICT_PRESENT);
+}
+
+/* Earlier releases. */
+
+Test(absences, an_older_notice_is_judged_by_the_size_of_its_side) {
+    static const struct {
+        uint32_t lost, sender;
+        uint16_t side;
+        enum verdict verdict;
+    } rows[] = {
+        {6, 1, 5, VERDICT_OUTVOTED},
+        {6, 1, 4, VERDICT_ABSENT},
+        {3, 1, 9, VERDICT_PRESENT}, /* a returning minority overestimates its side */
+        {3, 8, 9, VERDICT_ABSENT},
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(9);
+        partition(rows[i].lost);
+        struct update update = notice_of(false);
+        update.notice = (struct notice){.kind = NOTICE_RETURNED, .side = rows[i].side};
+        deliver_update(rows[i].sender, &update);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, a_death_without_a_notice_starts_a_hold_only_with_a_member_before_0_5) {
+    static const struct {
+        bool has_old_member;
+        uint32_t lost, sender;
+        enum verdict verdict;
+    } rows[] = {
+        {false, 6, 1, VERDICT_ABSENT}, {true, 6, 1, VERDICT_OUTVOTED},
+        {true, 4, 7, VERDICT_ABSENT}, /* two halves */
+        {true, 2, 1, VERDICT_PRESENT}, {true, 0, 1, VERDICT_OUTVOTED},
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(9);
+        peers[9].features = 0;
+        set_weight(9, 0);
+        leave(8);
+        forget(8);
+        if (!rows[i].has_old_member) {
+            leave(9);
+        }
+        for_each(1, rows[i].lost, declare_dead);
+        receive_death(rows[i].sender);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, older_peers_get_a_death_only_from_a_majority_and_for_their_generation) {
+    static const struct {
+        struct notice notice;
+        uint8_t status;
+        uint16_t side;
+    } rows[] = {
+        {{.kind = NOTICE_RETURNED, .had_majority = true}, HENGE_DEAD, 3},
+        {{.kind = NOTICE_RETURNED}, HENGE_ALIVE, 1},
+        {{.kind = NOTICE_FOUND, .had_majority = true}, HENGE_ALIVE, 3},
+    };
+    form(5);
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        struct update update = {.liveness.status = HENGE_ALIVE, .notice = rows[i].notice};
+        older_peers_complete_notice(self, &update);
+        cr_assert_eq(update.liveness.status, rows[i].status, "row %zu", i);
+        cr_assert_eq(update.notice.side, rows[i].side, "row %zu", i);
+    }
+}

@@ -1,0 +1,203 @@
+/* test_own_side.c - quorum checks, and when a node concludes that it has lost the majority. */
+#include "tests/unit/membership/majority/scripted_peers.h"
+
+TestSuite(own_side, .fini = stop);
+
+enum { CHECK_MS = 1500 };
+
+/* The effect of a failed probe, without the suspicion. */
+static void fail_probe(void) {
+    node->own_side.wants_quorum_check = true;
+    self->isolation.failed = 1;
+}
+
+static enum side current_side(void) {
+    return node->own_side.history.current;
+}
+
+static uint32_t queries(void) {
+    return sent[MESSAGE_IDENTITY_QUERY].count;
+}
+
+Test(own_side, suspicions_cost_the_majority_after_two_periods_and_deaths_immediately) {
+    form(4);
+    for_each(2, 3, suspect);
+    run(2 * SECOND - 1);
+    cr_assert(membership_has_majority(node));
+    run(1);
+    cr_assert_not(membership_has_majority(node));
+    announce(2);
+    cr_assert(membership_has_majority(node));
+    cr_assert_not(has_had_majority_since(&node->own_side.history, self->now_ns - 1));
+    for_each(2, 3, declare_dead);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(own_side, a_majority_of_the_voters_is_not_enough_without_one_of_the_owners) {
+    form(3);
+    for_each(3, 6, boot);
+    for_each(3, 6, declare_dead);
+    cr_assert_not(membership_has_majority(node));
+    cr_assert_eq(membership_head_count(node).missing, 4);
+}
+
+Test(own_side, an_isolated_node_finds_out_from_a_sample) {
+    form(100);
+    for_each(1, 99, silence);
+    fail_probe();
+    run(CHECK_MS);
+    cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE * QUORUM_CHECK_TRIES);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+    run(10 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    assert_group(GROUP_VOTERS, 100, 0, 0);
+
+    const uint64_t healed_ns = self->now_ns;
+    self->isolation.failed = 0;
+    run(3 * SECOND);
+    cr_assert(membership_has_majority(node));
+    cr_assert_eq(side_since(&node->own_side.history, healed_ns - 1), SIDE_MINORITY);
+}
+
+Test(own_side, the_sample_is_not_biased_toward_the_start_of_the_table) {
+    form(150);
+    for_each(1, QUORUM_CHECK_SAMPLE, silence);
+    fail_probe();
+    run(CHECK_MS);
+    cr_assert_eq(current_side(), SIDE_MAJORITY);
+}
+
+Test(own_side, only_live_voters_are_asked_and_only_until_they_answer) {
+    form(12);
+    set_weight(1, 0);
+    suspect(2);
+    for_each(3, 11, announce); /* so that the suspect is not the last candidate */
+    for_each(4, 8, silence);
+    fail_probe();
+    run(0);
+    for_each(5, 7, declare_dead);
+    forget(6);
+    set_weight(12, 0); /* reuses the slot */
+    forget(7);
+    boot(8);
+    run(100);
+    run(10 * SECOND);
+    const uint32_t expected[] = {0, 0, 0, 1, QUORUM_CHECK_TRIES, 1, 1, 1, 1, 1, 1, 1, 0};
+    for (size_t i = 0; i < ROWS(expected); i++) {
+        cr_assert_eq(peers[i].queries, expected[i], "member %zu", i);
+    }
+}
+
+Test(own_side, a_check_ends_early_once_all_have_answered) {
+    form(5);
+    fail_probe();
+    run(250);
+    cr_assert_null(node->own_side.cluster.quorum_check.open);
+    fail_probe();
+    run(SECOND - 1);
+    cr_assert_eq(queries(), 4);
+    run(1);
+    cr_assert_eq(queries(), 8);
+}
+
+Test(own_side, an_answer_to_an_earlier_check_is_ignored) {
+    form(2);
+    const struct identity_answer late = {.reply.nonce = 1, .update.name_hash = hash_of(1)};
+    own_side_answered(&node->own_side, &late);
+    silence(1);
+    fail_probe();
+    run(0);
+    own_side_answered(&node->own_side, &late);
+    run(CHECK_MS);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+}
+
+Test(own_side, a_silent_suspect_counts_as_reached_when_it_returns) {
+    form(3);
+    for_each(1, 2, silence);
+    fail_probe();
+    run(0);
+    suspect(1);
+    run(CHECK_MS);
+    suspect(2);
+    announce(1);
+    cr_assert_eq(current_side(), SIDE_MAJORITY);
+}
+
+Test(own_side, a_check_times_out_only_when_all_received_packets_have_been_read) {
+    form(2);
+    silence(1);
+    environment.watermark_lag_ns = NS_PER_S;
+    fail_probe();
+    run(0);
+    skip(250);
+    cr_assert_not(own_side_wants_watermark(&node->own_side, self));
+    run(CHECK_MS - 251);
+    cr_assert_not(own_side_wants_watermark(&node->own_side, self));
+    run(500);
+    cr_assert(own_side_wants_watermark(&node->own_side, self));
+    cr_assert_eq(current_side(), SIDE_MAJORITY);
+    environment.watermark_lag_ns = 0;
+    run(0);
+    cr_assert_eq(current_side(), SIDE_MINORITY);
+}
+
+Test(own_side, a_query_that_could_not_be_sent_does_not_count_as_unanswered) {
+    form(3);
+    environment.is_outbox_full = true;
+    fail_probe();
+    run(10 * SECOND);
+    cr_assert_eq(current_side(), SIDE_MAJORITY);
+}
+
+Test(own_side, there_is_no_check_without_memory_or_udp) {
+    form(3);
+    memory_fail_after(self->memory, 0);
+    fail_probe();
+    run(SECOND);
+    self->is_udp_blocked = true;
+    fail_probe();
+    boot(3);
+    run(6 * SECOND);
+    cr_assert_eq(queries(), 0);
+    cr_assert(is_voter(3));
+}
+
+Test(own_side, a_small_role_gets_a_separate_check) {
+    form(200);
+    peers[0].role = peers[1].role = "cache";
+    for_each(0, 1, announce);
+    silence(1);
+    fail_probe();
+    for (int i = 0; i < 4; i++) {
+        run(4 * SECOND);
+        cr_assert(membership_has_majority(node));
+        cr_assert_not(membership_has_role_majority(node));
+    }
+    peers[1].is_silent = false;
+    run(5 * SECOND);
+    cr_assert(membership_has_role_majority(node));
+    cr_assert_null(node->own_side.role.quorum_check.result);
+}
+
+Test(own_side, other_events_neither_restart_nor_hurry_a_check) {
+    form(4);
+    silence(1);
+    for_each(2, 3, suspect);
+    run(2 * SECOND - 100); /* the majority is lost between the first two tries */
+    fail_probe();
+    run(0);
+    fail_probe();
+    run(249);
+    cr_assert_eq(queries(), 1);
+}
+
+Test(own_side, a_healthy_cluster_without_owners_runs_no_checks) {
+    form(1);
+    set_weight(0, 0);
+    set_weight(1, 0);
+    run(10 * SECOND);
+    clear_sent();
+    run(10 * SECOND);
+    cr_assert_eq(queries(), 0);
+}
