@@ -155,10 +155,8 @@ static void receive_page(struct membership *membership, struct incoming_message 
     while (inheritance_is_open(inheritance, state) && wire_owner_get(&incoming->reader, &item)) {
         inherit(membership, &item, incoming);
     }
-    /* A majority has confirmed the newcomers without this node. It has also chosen whom they
-     * replace, which departures.h finds out. */
+    /* A majority has confirmed the newcomers without this node. */
     if (page->is_settled && current_side(membership) != SIDE_MAJORITY) {
-        state->replacements.substitutes = 0;
         confirm(membership, state->now_ns - min_of(state->now_ns, confirmation_ns(state)));
     }
 }

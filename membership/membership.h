@@ -104,7 +104,8 @@ const struct owner_list *membership_owner_list(const struct membership *membersh
 /* Call this when the ring's source has changed. With `is_placed`, the observer's is_placed_owner
  * names the owners from now on. O(members). */
 void membership_owners_changed(struct membership *membership, bool is_placed);
-/* Adds a member from a saved list, unless this node knows better. Returns false if out of memory. */
+/* Adds a member from a saved list, unless this node knows better. Returns false if out of
+ * memory. */
 bool membership_restore_missing(struct membership *membership, const struct missing_member *member,
                                 uint64_t now_ns);
 /* Turns the members that are still MISSING_AWAITED into MISSING_DEAD. */

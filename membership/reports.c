@@ -113,6 +113,19 @@ static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot,
     }
 }
 
+static void note_displaced(struct membership *membership, const struct member *member,
+                           uint32_t slot) {
+    struct node_state *state = &membership->state;
+    /* A forged update may have pushed the member into a generation that is not known here yet. */
+    if (state->settings.verifies_deaths) {
+        suspect(membership, member, slot);
+    } else if (member->status < HENGE_DEAD) {
+        state->counters.verdicts +=
+            merge_status(membership, member, member->version, HENGE_DEAD, MERGE_DIRECT).outcome ==
+            MERGE_CHANGED;
+    }
+}
+
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns) {
     struct node_state *state = &membership->state;
@@ -139,14 +152,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
         }
         return true;
     case REPORT_NOT_ME:
-        /* A forged update may have pushed the member into a generation that is not known here
-         * yet. */
-        if (is_current && state->settings.verifies_deaths) {
-            suspect(membership, member, slot);
-        } else if (is_current && member->status < HENGE_DEAD) {
-            state->counters.verdicts +=
-                merge_status(membership, member, member->version, HENGE_DEAD, MERGE_DIRECT)
-                    .outcome == MERGE_CHANGED;
+        if (is_current) {
+            note_displaced(membership, member, slot);
         }
         return true;
     case REPORT_PEER_FINGERPRINT:

@@ -70,6 +70,36 @@ static bool is_from_other_side(const struct membership *membership, const struct
              has_run_for(state, member, 2 * dissemination_bound_ns(state))));
 }
 
+static void apply_report(struct membership *membership, const struct death_report *report) {
+    struct node_state *state = &membership->state;
+    const struct absence_result result =
+        absence_reported(&membership->absence, state, &membership->own_side.history,
+                         &membership->recent_returns, report);
+    /* The node catches up on what it has missed, once the members have returned. */
+    if (result.is_new_absence) {
+        const uint64_t delay_ns = 2 * dissemination_bound_ns(state);
+        death_times_want(&membership->death_times, state, report->reporter, delay_ns);
+        inheritance_begin(&membership->inheritance, state, delay_ns);
+    }
+    if (result.was_removed) {
+        flap_damping_removed(&membership->flap_damping, state, result.is_new_death);
+    }
+}
+
+/* True if this node, in a minority, has found an owner that started long ago without it. That owner
+ * may know nothing of this node, and then sends no notice. */
+static bool may_be_forgotten(const struct membership *membership, uint32_t slot,
+                             const struct member_transition *transition) {
+    const struct node_state *state = &membership->state;
+    return membership->own_side.history.current == SIDE_MINORITY &&
+           !inheritance_is_open(&membership->inheritance, state) &&
+           transition->after.generation != transition->before.generation &&
+           transition->after.status == HENGE_ALIVE &&
+           owner_list_includes(state, GROUP_OWNERS, slot) &&
+           has_run_for(state, member_at(state, slot),
+                       SETTLING_PERIODS * state->settings.probe_period_ns);
+}
+
 void returns_react(struct membership *membership, uint32_t slot,
                    const struct member_transition *transition) {
     struct node_state *state = &membership->state;
@@ -79,6 +109,10 @@ void returns_react(struct membership *membership, uint32_t slot,
                          has_returned || is_from_other_side(membership, member, transition));
     if (has_returned) {
         own_side_healed(&membership->own_side, state);
+    }
+    if (may_be_forgotten(membership, slot, transition)) {
+        apply_report(membership, &(struct death_report){.reporter = member->record->name_hash,
+                                                        .returned_ns = state->now_ns});
     }
     if (!transition_ends_death(transition)) {
         return;
@@ -95,22 +129,6 @@ void returns_react(struct membership *membership, uint32_t slot,
     /* As in a join burst, pulls deliver this many records sooner than gossip. */
     if (membership->recent_returns.revived > JOIN_BURST_MEMBERS) {
         anti_entropy_repaired(&membership->anti_entropy, state);
-    }
-}
-
-static void apply_report(struct membership *membership, const struct death_report *report) {
-    struct node_state *state = &membership->state;
-    const struct absence_result result =
-        absence_reported(&membership->absence, state, &membership->own_side.history,
-                         &membership->recent_returns, report);
-    /* The node catches up on what it has missed, once the members have returned. */
-    if (result.is_new_absence) {
-        const uint64_t delay_ns = 2 * dissemination_bound_ns(state);
-        death_times_want(&membership->death_times, state, report->reporter, delay_ns);
-        inheritance_begin(&membership->inheritance, state, delay_ns);
-    }
-    if (result.was_removed) {
-        flap_damping_removed(&membership->flap_damping, state, result.is_new_death);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "core/health/condition_view_file.h"
 #include "core/node/rings/view_topology.h"
 #include "core/runtime/runtime_internal.h"
+#include "membership/state/owner_list.h"
 #include "membership/state/record_marks.h"
 #include "core/health/zone_balance.h"
 #include <inttypes.h>
@@ -187,11 +188,14 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
     const bool is_managed = node->gossip->topology != NULL;
     const bool is_of_all =
         !is_managed && unreachable + count.alive == live_count(node) + down_count(node);
+    const bool has_newcomers =
+        owner_list_newcomers(membership_owner_list(node->gossip->membership)) > 0;
     CONDITION_CAUSE(out,
                     "%" PRIu64 " of %" PRIu64 " %s are unreachable from %s: either they are "
-                    "down, or the network is partitioned%s",
+                    "down, or the network is partitioned%s%s",
                     unreachable, unreachable + count.alive, is_of_all ? "members" : "owners",
-                    node->config.name, is_managed ? "" : " and other nodes own the same keys");
+                    node->config.name, is_managed ? "" : " and other nodes own the same keys",
+                    has_newcomers ? "; owners that have joined since cannot make up for them" : "");
     if (!advise_on_dead_members(node, out)) {
         CONDITION_REMEDY(
             out,

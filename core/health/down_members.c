@@ -116,6 +116,7 @@ enum henge_status down_members_restore(struct henge_node *node,
                                           .kind = is_awaited ? MISSING_AWAITED : MISSING_DEAD,
                                           .cause = (uint8_t)saved->cause,
                                           .is_inherited = true,
+                                          .is_uncorroborated = true,
                                           .has_weight = saved->owns_nothing == 0,
                                           .is_replaced = saved->owns_nothing != 0 && !is_awaited,
                                           .is_confirmed = saved->owns_nothing == 0};

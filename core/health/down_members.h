@@ -2,8 +2,8 @@
  * dead, and have neither returned nor been evicted.
  *
  * They are the MISSING_DEAD entries of the list of owners (membership/state/owner_list.h). A member
- * that was alive before this node restarted is down only once a grace period has passed, and without
- * a member-failed event. Gossip thread only, except for `count`. */
+ * that was alive before this node restarted is down only once a grace period has passed, and
+ * without a member-failed event. Gossip thread only, except for `count`. */
 #ifndef CORE_HEALTH_DOWN_MEMBERS_H
 #define CORE_HEALTH_DOWN_MEMBERS_H
 

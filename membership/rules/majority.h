@@ -19,8 +19,8 @@ static inline uint32_t head_count_total(struct head_count count) {
     return count.alive + count.suspect + count.missing;
 }
 
-/* What a quorum check has found out about a random sample of the group's ALIVE members. This node is
- * part of every sample of a group that it belongs to, and has answered. */
+/* What a quorum check has found out about a random sample of the group's ALIVE members. This node
+ * is part of every sample of a group that it belongs to, and has answered. */
 struct sample_count {
     uint32_t answered, silent;
 };

@@ -32,8 +32,9 @@ struct missing_member {
     uint8_t kind;      /* enum missing_kind */
     uint8_t cause;     /* enum henge_event_cause */
     bool is_inherited; /* from a peer or a saved list; this process never saw the member alive */
-    bool has_weight;   /* until it has been replaced and its removal delay is over */
-    bool is_replaced;  /* replacements.h */
+    bool is_uncorroborated;       /* from a saved list, and no peer has listed it */
+    bool has_weight;              /* until it has been replaced and its removal delay is over */
+    bool is_replaced;             /* replacements.h */
     bool owns_keys, is_confirmed; /* as in struct slot */
 };
 

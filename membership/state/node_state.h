@@ -84,6 +84,7 @@ struct owner_list {
     struct missing missing;
     uint32_t kinds[MISSING_KINDS]; /* the number of entries of each kind */
     uint32_t vacancies, replaced;  /* the entries that have a weight, by is_replaced */
+    uint32_t uncorroborated;       /* the entries of owners that have that mark */
     uint32_t changes;              /* of the entries; wraps around */
     bool is_placed;                /* an installed ring or a managed topology names the owners */
     bool is_forming;               /* new owners need no confirmation yet */

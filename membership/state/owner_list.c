@@ -81,6 +81,9 @@ static void count_entry(struct node_state *state, const struct missing_member *e
     if (entry->kind == MISSING_LEFT) {
         return;
     }
+    if (entry->owns_keys && entry->is_uncorroborated) {
+        add_to(&list->uncorroborated, delta);
+    }
     if (entry->has_weight) {
         add_to(entry->is_replaced ? &list->replaced : &list->vacancies, delta);
     }
@@ -101,7 +104,7 @@ void owner_list_recount(struct node_state *state) {
     struct owner_list *list = &state->owners;
     memset(list->groups, 0, sizeof(list->groups));
     memset(list->kinds, 0, sizeof(list->kinds));
-    list->vacancies = list->replaced = 0;
+    list->vacancies = list->replaced = list->uncorroborated = 0;
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         const struct record *record = member_at(state, slot)->record;
         if (record != NULL) {
@@ -173,10 +176,10 @@ bool owner_list_inherit(struct node_state *state, const struct missing_member *m
     }
     struct missing_member *entry = missing_find(&state->owners.missing, member->id.name_hash);
     if (entry != NULL && entry->kind != MISSING_AWAITED) {
-        /* A saved list has no roles. */
-        if (entry->role_hash == 0) {
+        if (entry->is_uncorroborated && !member->is_uncorroborated) {
             struct missing_member completed = *entry;
-            completed.role_hash = member->role_hash;
+            completed.is_uncorroborated = false;
+            completed.role_hash = member->role_hash; /* a saved list has no roles */
             owner_list_update(state, entry, &completed);
         }
         return true;
@@ -238,9 +241,11 @@ static void follow_status(struct node_state *state, const struct member_change *
             owner_list_propose(state);
         }
     } else if (entry != NULL && entry->kind == MISSING_DEAD) {
-        entry->id.generation = record->held_generation;
-        entry->address = record->address;
-        state->owners.changes++;
+        struct missing_member current = *entry;
+        current.id.generation = record->held_generation;
+        current.address = record->address;
+        current.is_uncorroborated = false;
+        owner_list_update(state, entry, &current);
     } else {
         if (entry != NULL) {
             remove_entry(state, entry);

@@ -7,6 +7,8 @@
 #define OVERLAP_MAX_NS (3600 * NS_PER_S)
 /* Members that start together do not replace each other. A generation is a start time. */
 enum { SENIORITY_MIN_MS = 10000 };
+/* For this long, the last survivor may only be restarting. */
+enum { REBOOT_PERIODS = 60 };
 
 static void note_arrival(struct node_state *state, const struct record *record) {
     struct replacements *replacements = &state->replacements;
@@ -112,23 +114,36 @@ void replacements_expire(struct node_state *state) {
     }
 }
 
+/* Includes a voter that has given up its keys since. */
+static bool is_any_voter_live(const struct node_state *state) {
+    for (uint32_t i = 0; i < state->table.live_count; i++) {
+        if (state->table.slots[state->table.live[i]].is_confirmed) {
+            return true;
+        }
+    }
+    return state->table.slots[0].is_confirmed;
+}
+
 bool replacements_are_complete(const struct node_state *state) {
     const struct owner_list *list = &state->owners;
-    const struct head_count voters = list->groups[GROUP_VOTERS];
-    if (voters.alive + voters.suspect > 0 || !owner_list_includes(state, GROUP_OWNERS, 0)) {
+    if (!owner_list_includes(state, GROUP_OWNERS, 0) || is_any_voter_live(state)) {
         return false;
     }
-    /* The survivors are the voters that this node has met. The last one may only be restarting. */
-    uint32_t survivors = 0;
+    /* The survivors are the voters that this node has met. */
+    uint32_t survivors = 0, dead_survivors = 0;
     const struct missing_member *entry;
     for (uint32_t index = 0; (entry = missing_next(&list->missing, &index)) != NULL;) {
-        if (entry->is_confirmed &&
-            state->now_ns - entry->since_ns < SETTLING_PERIODS * state->settings.probe_period_ns) {
+        if (!entry->is_confirmed || entry->is_inherited) {
+            continue;
+        }
+        if (state->now_ns - entry->since_ns < REBOOT_PERIODS * state->settings.probe_period_ns) {
             return false;
         }
-        survivors += is_vacancy(entry) && entry->is_confirmed && !entry->is_inherited;
+        survivors++;
+        dead_survivors += is_vacancy(entry);
     }
-    return !is_majority(survivors, voters.missing) && owner_list_newcomers(list) >= survivors;
+    return survivors > 0 && owner_list_newcomers(list) >= dead_survivors &&
+           !is_majority(dead_survivors, list->groups[GROUP_VOTERS].missing);
 }
 
 void replacements_start_over(struct node_state *state) {

@@ -132,7 +132,8 @@ struct membership_observer {
     /* Whether the installed or managed ring gives keys to this member. Called only after
      * membership_owners_changed has announced such a ring. */
     bool (*is_placed_owner)(void *context, const char *name);
-    /* A dead member turns out to have left or been evicted, and is no longer missed. May be NULL. */
+    /* A dead member turns out to have left or been evicted, and is no longer missed. May be
+     * NULL. */
     void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
     /* This node's table and a peer's have converged after a change, which reached one of them
      * `apart_ns` before the other. May be NULL. */

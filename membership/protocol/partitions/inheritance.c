@@ -23,12 +23,15 @@ void inheritance_init(struct inheritance *inheritance) {
 
 void inheritance_begin(struct inheritance *inheritance, const struct node_state *state,
                        uint64_t delay_ns) {
-    *inheritance = (struct inheritance){
-        .met_ns = state->now_ns, .due_ns = state->now_ns + delay_ns, .heard = inheritance->heard};
+    *inheritance = (struct inheritance){.met_ns = state->now_ns,
+                                        .due_ns = state->now_ns + delay_ns,
+                                        .heard = inheritance->heard,
+                                        .has_seen_majority = inheritance->has_seen_majority};
 }
 
 bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state) {
     return inheritance->met_ns == TIME_NEVER ||
+           (state->owners.uncorroborated > 0 && !inheritance->has_seen_majority) ||
            state->now_ns - inheritance->met_ns < SETTLING_PERIODS * state->settings.probe_period_ns;
 }
 
@@ -40,7 +43,8 @@ static bool is_wanted(const struct inheritance *inheritance, const struct node_s
     if (side != SIDE_MAJORITY && owner_list_newcomers(&state->owners) > 0) {
         return true;
     }
-    /* While owners are failing, a peer may yet find that it has admitted this node in a minority. */
+    /* While owners are failing, a peer may yet find that it has admitted this node in a
+     * minority. */
     const struct head_count owners = state->owners.groups[GROUP_OWNERS];
     return inheritance_is_open(inheritance, state) &&
            (inheritance->fetched < FETCHES_MIN || owners.suspect + owners.missing > 0);
@@ -137,6 +141,7 @@ bool inheritance_take_page(struct inheritance *inheritance, const struct node_st
         inheritance->tries = 0;
         inheritance->due_ns = state->now_ns;
     } else {
+        inheritance->has_seen_majority |= page->is_settled;
         inheritance->fetched = (uint8_t)min_of(inheritance->fetched + 1, FETCHES_MIN);
         end_fetch(inheritance, state);
     }
@@ -187,15 +192,23 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
     return true;
 }
 
-static bool put_missing(const struct node_state *state, uint32_t age_min_ms, uint32_t *index,
-                        struct bytes_writer *writer) {
+static bool is_passed_on(const struct inheritance *inheritance,
+                         const struct missing_member *entry) {
+    if (entry->is_uncorroborated && inheritance->has_seen_majority) {
+        return false;
+    }
+    /* An application can restore entries that no peer would accept. */
+    return entry->owns_keys && entry->kind != MISSING_AWAITED &&
+           record_identity_is_valid(entry->name, entry->zone, &entry->address);
+}
+
+static bool put_missing(const struct inheritance *inheritance, const struct node_state *state,
+                        uint32_t age_min_ms, uint32_t *index, struct bytes_writer *writer) {
     const struct missing_member *entry;
     for (uint32_t next = *index; (entry = missing_next(&state->owners.missing, &next)) != NULL;
          *index = next) {
         const uint32_t age_ms = update_age_ms(state->now_ns - entry->since_ns);
-        /* An application can restore entries that no peer would accept. */
-        if (!entry->owns_keys || entry->kind == MISSING_AWAITED || age_ms < age_min_ms ||
-            !record_identity_is_valid(entry->name, entry->zone, &entry->address)) {
+        if (age_ms < age_min_ms || !is_passed_on(inheritance, entry)) {
             continue;
         }
         struct wire_owner item = {.kind = entry->kind == MISSING_LEFT ? OWNER_LEFT : OWNER_DEAD,
@@ -239,8 +252,9 @@ static bool put_evictions(const struct node_state *state, uint32_t *index,
 }
 
 /* Returns the cursor of the next page, or 0. */
-static uint32_t put_items(const struct node_state *state, enum side side, uint64_t requester,
-                          const struct wire_owners *request, struct bytes_writer *writer) {
+static uint32_t put_items(const struct inheritance *inheritance, const struct node_state *state,
+                          enum side side, uint64_t requester, const struct wire_owners *request,
+                          struct bytes_writer *writer) {
     uint32_t index = request->cursor & CURSOR_INDEX_MASK;
     for (uint32_t section = request->cursor >> CURSOR_INDEX_BITS; section < SECTIONS; section++) {
         bool is_complete;
@@ -248,7 +262,7 @@ static uint32_t put_items(const struct node_state *state, enum side side, uint64
             /* A majority is about to confirm its newcomers, of which there may be thousands. */
             is_complete = side == SIDE_MAJORITY || put_newcomers(state, requester, &index, writer);
         } else if (section == SECTION_MISSING) {
-            is_complete = put_missing(state, request->age_min_ms, &index, writer);
+            is_complete = put_missing(inheritance, state, request->age_min_ms, &index, writer);
         } else {
             is_complete = put_evictions(state, &index, writer);
         }
@@ -276,7 +290,8 @@ void inheritance_answer(const struct inheritance *inheritance, struct node_state
                                              !inheritance_is_open(inheritance, state)};
     struct bytes_writer header = writer; /* rewritten below, once the next cursor is known */
     wire_owners_put(&writer, &page);
-    page.next_cursor = put_items(state, side, incoming->header.source_name_hash, request, &writer);
+    page.next_cursor =
+        put_items(inheritance, state, side, incoming->header.source_name_hash, request, &writer);
     wire_owners_put(&header, &page);
     message_answer(state, incoming, &writer);
 }

@@ -5,8 +5,11 @@
  *
  * Live members come with the table, and a node sees the rest happen. So it inherits only what
  * happened before it met its cluster, and only for SETTLING_PERIODS after that. An absence starts
- * that over. An outdated list, such as one from an old disk, therefore cannot spread to the nodes
- * that know better. Gossip thread only. */
+ * that over.
+ *
+ * A saved list may be outdated, and name owners that the cluster has long forgotten. So its node
+ * also goes on asking until peers have corroborated those, or it has seen the list of a majority.
+ * It then keeps the rest to itself. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_INHERITANCE_H
 
@@ -15,13 +18,14 @@
 #include "membership/wire/owners_wire.h"
 
 struct inheritance {
-    uint64_t met_ns; /* when this node met its cluster, or TIME_NEVER */
-    uint64_t due_ns; /* the earliest time for the next request */
-    uint64_t source; /* the name hash of the peer that is being asked, or 0 */
-    uint64_t heard;  /* that of the sender of the last message; set by the caller */
-    uint32_t cursor; /* of the page that it is being asked for */
-    uint8_t tries;   /* for that page */
-    uint8_t fetched; /* complete lists since met_ns; saturates */
+    uint64_t met_ns;        /* when this node met its cluster, or TIME_NEVER */
+    uint64_t due_ns;        /* the earliest time for the next request */
+    uint64_t source;        /* the name hash of the peer that is being asked, or 0 */
+    uint64_t heard;         /* that of the sender of the last message; set by the caller */
+    uint32_t cursor;        /* of the page that it is being asked for */
+    uint8_t tries;          /* for that page */
+    uint8_t fetched;        /* complete lists since met_ns; saturates */
+    bool has_seen_majority; /* one of them, ever, was that of a settled majority */
 };
 
 void inheritance_init(struct inheritance *inheritance);

@@ -5,8 +5,8 @@
  *     0.2-0.4    State the members on its side           The members on each side
  *     0.5        Also state the owners on its side       The owners on each side
  *
- * None of them has a list of owners or holds quorum checks, so after a restart or a short partition,
- * they overestimate their side. Gossip thread only. */
+ * None of them has a list of owners or holds quorum checks, so after a restart or a short
+ * partition, they overestimate their side. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_OLDER_PEERS_H
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_OLDER_PEERS_H
 

@@ -2,8 +2,8 @@
  *
  * It needs a majority of the voters, so that newcomers cannot create one, and also of all owners,
  * since other nodes may already have confirmed the newcomers. It reaches the members that are
- * ALIVE, less those that a quorum check (quorum_check.h) shows to be out of reach. A failed probe starts
- * a quorum check, so a healthy cluster has none. Gossip thread only. */
+ * ALIVE, less those that a quorum check (quorum_check.h) shows to be out of reach. A failed probe
+ * starts a quorum check, so a healthy cluster has none. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_OWN_SIDE_H
 
@@ -45,7 +45,8 @@ enum side own_side_among_voters(const struct own_side *side, const struct node_s
 struct head_count own_side_head_count(const struct own_side *side, const struct node_state *state);
 /* Starts a quorum check now, unless one is in progress or has started since `since_ns`. */
 void own_side_prove(struct own_side *side, struct node_state *state, uint64_t since_ns);
-/* When the latest quorum check started if most of the electorate has answered it, or else TIME_NEVER. */
+/* When the latest quorum check started if most of the electorate has answered it, or else
+ * TIME_NEVER. */
 uint64_t own_side_proven_ns(const struct own_side *side, const struct node_state *state);
 
 void own_side_step(struct own_side *side, struct node_state *state, const struct wire_claim *claim,

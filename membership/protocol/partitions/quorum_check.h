@@ -48,7 +48,8 @@ bool quorum_check_wants_watermark(const struct quorum_check *check, const struct
 uint64_t quorum_check_deadline(const struct quorum_check *check, const struct node_state *state);
 void quorum_check_discard(struct quorum_check *check, const struct node_state *state);
 
-/* Counts those sampled processes that are still ALIVE members of the group. NULL counts as empty. */
+/* Counts those sampled processes that are still ALIVE members of the group. NULL counts as
+ * empty. */
 struct sample_count sample_count_of(const struct sample *sample, const struct node_state *state,
                                     enum group group);
 

@@ -1,8 +1,8 @@
 /* stale_reports.h - recognizes suspicions and deaths that may stem from the other side of a
  * partition, which has lost contact with this whole side. They are deferred (challenge.h).
  *
- * A member is *away* while it is DEAD or LEFT, or has left a suspicion unanswered for SILENT_PERIODS, and
- * for SETTLING_PERIODS after it has returned from that. Gossip thread only. */
+ * A member is *away* while it is DEAD or LEFT, or has left a suspicion unanswered for
+ * SILENT_PERIODS, and for SETTLING_PERIODS after it has returned from that. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_STALE_REPORTS_H
 #define MEMBERSHIP_PROTOCOL_PARTITIONS_STALE_REPORTS_H
 

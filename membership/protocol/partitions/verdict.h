@@ -8,8 +8,8 @@
  *     Unclear      Absent                         Absent
  *     Majority     Absent                         Present
  *
- * In the last two rows, a reporter's majority is in dispute, and either party may be wrong. A member
- * that has not noticed any fault has no grounds for a dispute, so it is outvoted there too.
+ * In the last two rows, a reporter's majority is in dispute, and either party may be wrong. A
+ * member that has not noticed any fault has no grounds for a dispute, so it is outvoted there too.
  *
  * Neither party needs to know who else was on which side, so the sides may overlap. */
 #ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_VERDICT_H
