@@ -188,8 +188,12 @@ void membership_owners_changed(struct membership *membership, bool is_placed) {
     struct node_state *state = &membership->state;
     state->owners.is_placed = is_placed;
     owner_list_recount(state);
-    /* The ring's source has the authority that confirmations provide otherwise. */
-    owner_list_confirm(state, state->now_ns);
+    /* A ring that names its owners has the authority that confirmations provide otherwise. */
+    if (is_placed) {
+        owner_list_confirm(state, state->now_ns);
+    } else {
+        owner_list_propose_undated(state);
+    }
     state->replacements = (struct replacements){0};
     own_side_update(&membership->own_side, state);
 }

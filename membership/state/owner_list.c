@@ -217,6 +217,10 @@ static void add_from_table(struct node_state *state, const struct member_change 
 
 static void remove_departed(struct node_state *state, struct missing_member *entry,
                             bool is_evicted) {
+    /* This is the leave that the entry already stands for. */
+    if (entry->kind == MISSING_LEFT && !is_evicted) {
+        return;
+    }
     if (entry->kind == MISSING_DEAD && state->observer.on_removed != NULL) {
         state->observer.on_removed(state->observer.context, entry, is_evicted);
     }
@@ -268,7 +272,9 @@ void owner_list_follow(struct node_state *state, const struct member_change *cha
     }
     if (is_live && flags->owns_keys != was_owner) {
         flags->is_confirmed |= flags->owns_keys && state->owners.is_forming;
-        if (flags->is_confirmed != flags->owns_keys) {
+        if (flags->is_confirmed != flags->owns_keys && was_live) {
+            owner_list_propose_undated(state);
+        } else if (flags->is_confirmed != flags->owns_keys) {
             owner_list_propose(state);
         }
     }
@@ -281,7 +287,7 @@ void owner_list_follow(struct node_state *state, const struct member_change *cha
 
 void owner_list_follow_tombstone(struct node_state *state, const struct update *update) {
     struct missing_member *entry = missing_find(&state->owners.missing, update->name_hash);
-    if (entry != NULL && entry->kind != MISSING_LEFT && update->liveness.status == HENGE_LEFT &&
+    if (entry != NULL && update->liveness.status == HENGE_LEFT &&
         update->liveness.generation >= entry->id.generation) {
         remove_departed(state, entry, update->proof.kind == PROOF_EVICTED);
     }
@@ -313,13 +319,17 @@ void owner_list_propose(struct node_state *state) {
     list->last_proposal_ns = state->now_ns;
 }
 
+void owner_list_propose_undated(struct node_state *state) {
+    state->owners.first_proposal_ns = state->owners.last_proposal_ns = state->now_ns;
+}
+
 void owner_list_confirm(struct node_state *state, uint64_t before_ns) {
     struct owner_list *list = &state->owners;
     const bool confirms_all = list->last_proposal_ns <= before_ns;
     list->first_proposal_ns = confirms_all ? TIME_NEVER : before_ns + 1;
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         const struct slot *flags = &state->table.slots[slot];
-        if (flags->is_confirmed != flags->owns_keys && member_at(state, slot)->record != NULL &&
+        if (flags->is_confirmed != flags->owns_keys &&
             (confirms_all ||
              table_status_since_ns(&state->table, slot, state->now_ns) < before_ns)) {
             set_confirmed(state, slot, flags->owns_keys);

@@ -55,6 +55,9 @@ void owner_list_unconfirm(struct node_state *state, uint32_t slot);
 
 /* Notes a change that takes effect only when it is confirmed. */
 void owner_list_propose(struct node_state *state);
+/* A slot dates its proposal by its status. Call this instead if that has not changed; all proposals
+ * then count as new. */
+void owner_list_propose_undated(struct node_state *state);
 /* The voters have shown a majority after `before_ns`. The owners of that time become the voters.
  * O(members). */
 void owner_list_confirm(struct node_state *state, uint64_t before_ns);

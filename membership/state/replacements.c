@@ -149,7 +149,7 @@ bool replacements_are_complete(const struct node_state *state) {
 void replacements_start_over(struct node_state *state) {
     struct missing_member *entry;
     for (uint32_t index = 0; (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
-        if (is_vacancy(entry) && entry->is_confirmed) {
+        if (entry->is_confirmed) {
             replace(state, entry);
         }
     }

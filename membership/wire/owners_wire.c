@@ -93,7 +93,7 @@ static void get_missing(struct bytes_reader *body, struct wire_owner *item) {
 }
 
 bool wire_owner_get(struct bytes_reader *reader, struct wire_owner *item_out) {
-    if (reader->failed || bytes_left(reader) == 0) {
+    if (bytes_left(reader) == 0) {
         return false;
     }
     *item_out = (struct wire_owner){.kind = bytes_get_u8(reader)};

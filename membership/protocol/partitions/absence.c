@@ -53,9 +53,7 @@ bool absence_read_notice(const struct node_state *state, const struct update *up
 static bool mark_advance(struct absence_mark *mark, const struct node_state *state,
                          const struct death_report *report) {
     const uint64_t spread_ns = 2 * dissemination_bound_ns(state) + state->settings.probe_period_ns;
-    const bool is_later_return =
-        report->returned_ns != 0 &&
-        (mark->at_ns == 0 || report->returned_ns > mark->at_ns + spread_ns);
+    const bool is_later_return = mark->at_ns == 0 || report->returned_ns > mark->at_ns + spread_ns;
     if (report->versions <= mark->versions_seen && !is_later_return) {
         return false;
     }

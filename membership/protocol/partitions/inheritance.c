@@ -184,7 +184,7 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
     for (; *index < state->table.count; ++*index) {
         const struct slot *flags = &state->table.slots[*index];
         const struct member *member = member_at(state, *index);
-        if (flags->owns_keys && !flags->is_confirmed && member->record != NULL &&
+        if (flags->owns_keys && !flags->is_confirmed &&
             !put_newcomer(writer, member->record->name_hash)) {
             return false;
         }

@@ -129,8 +129,7 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
 
 bool quorum_check_wants_watermark(const struct quorum_check *check,
                                   const struct node_state *state) {
-    return check->open != NULL && check->tries == QUORUM_CHECK_TRIES &&
-           check->due_ns <= state->now_ns;
+    return check->tries == QUORUM_CHECK_TRIES && check->due_ns <= state->now_ns;
 }
 
 uint64_t quorum_check_deadline(const struct quorum_check *check, const struct node_state *state) {
