@@ -133,7 +133,6 @@ void event_feed_catch_up(struct henge_admin *admin) {
     }
     henge_reader_end(admin->reader);
     admin->known.is_changed = true;
-    former_members_reconcile(&admin->former, admin->node);
 }
 
 /* ---- each event ---- */

@@ -127,6 +127,11 @@ static void topology_turn(struct henge_admin *admin, bool is_readable, uint64_t 
 
 /* Saves the lists of known and former members if they have changed. */
 static void members_save(struct henge_admin *admin, uint64_t now_ms, bool is_stopping) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    former_members_sync(&admin->former, admin->node, view, time_now_ms());
+    henge_reader_end(admin->reader);
+    admin->known.is_changed |= admin->former.is_changed;
     json_t *known = known_members_update(&admin->known, admin->reader, now_ms, is_stopping);
     if (known != NULL) {
         worker_save(admin->worker, WORKER_FILE_KNOWN, admin->known.path, known);

@@ -28,12 +28,14 @@ struct former_member {
     char reason[FORMER_REASON_BYTES];
     uint8_t cause;     /* enum henge_event_cause */
     bool owns_nothing; /* as in struct henge_down_member */
-    bool is_loaded;    /* from the file: it may have returned while this daemon was down */
+    bool is_loaded;    /* not from an event: it may have returned while this daemon was down */
+    bool is_unlisted;  /* no longer down, so it is hidden until an event says what became of it */
 };
 
 struct former_members {
     struct former_member members[FORMER_MEMBERS_MAX]; /* the oldest first */
     size_t count;
+    size_t down_count;            /* the library's, at the last sync */
     bool is_changed;              /* since it was saved */
     char path[FORMER_PATH_BYTES]; /* "": it is not saved */
 };
@@ -62,11 +64,17 @@ void former_members_depart(struct former_members *former, const char *name, bool
  * first health query, so later ones do not wait for its gossip thread. */
 void former_members_restore(const struct former_members *former, struct henge_node *node);
 
-/* After events were lost: drops the DEAD entries that the library no longer counts as down. */
-void former_members_reconcile(struct former_members *former, struct henge_node *node);
+/* Copies the library's down members. The caller frees the array. NULL on failure. */
+struct henge_down_member *down_members_copy(struct henge_node *node, size_t *count_out);
 
-/* Records that a dead member owns nothing. Other names and later generations are ignored. */
-void former_members_write_off(struct former_members *former, const struct henge_down_member *down);
+/* Makes the DEAD entries match the library's down members, which can change without an event, as
+ * when the node inherits them from a peer. Does nothing if they cannot be read. */
+void former_members_sync(struct former_members *former, struct henge_node *node,
+                         const struct henge_view *view, uint64_t now_ms);
+
+/* Syncs, and returns former_members_json followed by the down members that do not fit the list. */
+json_t *former_members_report(struct former_members *former, struct henge_node *node,
+                              const struct henge_view *view, uint64_t now_ms);
 
 bool former_members_has(const struct former_members *former, const char *name);
 

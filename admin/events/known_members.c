@@ -77,54 +77,13 @@ void known_members_open(struct known_members *known, const struct henge_config *
     json_decref(document);
 }
 
-/* The caller frees the array. NULL on failure. */
-static struct henge_down_member *down_members_copy(struct henge_node *node, size_t *count_out) {
-    size_t capacity;
-    if (henge_down_members_get(node, NULL, 0, &capacity) != HENGE_OK) {
-        return NULL;
-    }
-    struct henge_down_member *down = calloc(capacity + 1, sizeof(*down));
-    if (down == NULL) {
-        return NULL;
-    }
-    down[0].size_bytes = sizeof(*down);
-    if (henge_down_members_get(node, down, capacity, count_out) != HENGE_OK ||
-        *count_out > capacity) {
-        free(down);
-        return NULL;
-    }
-    return down;
-}
-
 void known_members_check(struct known_members *known, uint64_t now_ms) {
-    size_t count = 0;
     if (now_ms < known->missing_due_ms) {
         return;
     }
     /* Restoring nothing makes the node bring its published lists up to date. */
-    struct henge_down_member *down = henge_down_members_restore(known->node, NULL, 0) == HENGE_OK
-                                         ? down_members_copy(known->node, &count)
-                                         : NULL;
-    known->missing_due_ms = down != NULL ? UINT64_MAX : now_ms + GRACE_MARGIN_MS;
-    for (size_t i = 0; down != NULL && i < count && known->former->count < FORMER_MEMBERS_MAX;
-         i++) {
-        if (down[i].cause == HENGE_CAUSE_MISSING &&
-            !former_members_has(known->former, down[i].name)) {
-            struct former_member member = {.address = down[i].address,
-                                           .status = "DEAD",
-                                           .since_ms = down[i].since_ms,
-                                           .generation = down[i].generation,
-                                           .cause = HENGE_CAUSE_MISSING,
-                                           .owns_nothing = down[i].owns_nothing != 0,
-                                           .is_loaded = true};
-            memcpy(member.name, down[i].name, sizeof(member.name));
-            memcpy(member.zone, down[i].zone, sizeof(member.zone));
-            snprintf(member.reason, sizeof(member.reason), "%s",
-                     henge_event_cause_text(HENGE_CAUSE_MISSING));
-            former_members_add(known->former, &member);
-        }
-    }
-    free(down);
+    const bool is_current = henge_down_members_restore(known->node, NULL, 0) == HENGE_OK;
+    known->missing_due_ms = is_current ? UINT64_MAX : now_ms + GRACE_MARGIN_MS;
 }
 
 static void member_append(json_t *list, const char *name, const struct henge_address *address,
@@ -154,9 +113,6 @@ static json_t *members_json(struct known_members *known, struct henge_reader *re
     for (size_t i = 0; list != NULL && i < count; i++) {
         member_append(list, down[i].name, &down[i].address, down[i].zone, down[i].generation,
                       down[i].owns_nothing != 0);
-        if (down[i].owns_nothing != 0) {
-            former_members_write_off(known->former, &down[i]);
-        }
     }
     free(down);
     return list;

@@ -25,7 +25,7 @@ struct known_members {
 void known_members_open(struct known_members *known, const struct henge_config *config,
                         struct henge_node *node, struct former_members *former);
 
-/* At missing_due_ms, adds the members that have not been seen again to the former members. */
+/* At missing_due_ms, ends the grace period of the members that have not been seen again. */
 void known_members_check(struct known_members *known, uint64_t now_ms);
 
 /* Returns the new contents of the file, or NULL if it need not be written now. */

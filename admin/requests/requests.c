@@ -246,7 +246,8 @@ static json_t *read_members(struct henge_admin *admin, const struct henge_view *
     if (where != NULL) {
         json_put_text(document, "where", where);
     } else {
-        json_put(document, "former", former_members_json(&admin->former, time_now_ms()));
+        json_put(document, "former",
+                 former_members_report(&admin->former, admin->node, view, time_now_ms()));
     }
     return document;
 }

@@ -362,17 +362,23 @@ uint64_t henge_memory_bound(const struct henge_config *config) {
     return config->members_max;
 }
 
-/* The members of the view that are DEAD. */
+bool henge_node_has_majority(const struct henge_node *node) {
+    (void)node;
+    return true;
+}
+
+uint64_t henge_node_absences(const struct henge_node *node) {
+    (void)node;
+    return 0;
+}
+
 enum henge_status henge_down_members_get(struct henge_node *node,
                                          struct henge_down_member *members_out, size_t capacity,
                                          size_t *count_out) {
     (void)node;
-    *count_out = 0;
-    for (size_t i = 0; i < fake.members_count && *count_out < capacity; i++) {
-        if (fake.members[i].status == HENGE_DEAD) {
-            snprintf(members_out[(*count_out)++].name, HENGE_NAME_BYTES, "%s",
-                     fake.members[i].name);
-        }
+    *count_out = fake.down_count;
+    for (size_t i = 0; i < fake.down_count && i < capacity; i++) {
+        members_out[i] = fake.down[i];
     }
     return HENGE_OK;
 }

@@ -12,6 +12,8 @@ enum { FAKE_MEMBERS_MAX = 8, FAKE_RANGES_MAX = 8 };
 struct fake_library {
     struct henge_member members[FAKE_MEMBERS_MAX];
     size_t members_count;
+    struct henge_down_member down[FAKE_MEMBERS_MAX];
+    size_t down_count;
     struct henge_ring_range ranges[FAKE_RANGES_MAX];
     size_t ranges_count;
     size_t points_count; /* 0: ranges_count */

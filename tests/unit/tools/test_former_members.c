@@ -1,6 +1,7 @@
 /* The list of former members. */
 #include "admin/events/former_members.h"
 #include "admin/common/json_tools.h"
+#include "tests/unit/tools/fake_library.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -99,4 +100,38 @@ Test(former_members, a_saved_list_is_loaded_without_invalid_entries) {
     json_decref(list);
     cr_expect_not(former_members_load(&again, NULL));
     cr_expect_eq(again.count, 2);
+}
+
+static void expect_synced(uint64_t now_ms, const char *names) {
+    former_members_sync(&former, NULL, NULL, now_ms);
+    expect_names(now_ms, names);
+}
+
+Test(former_members, the_library_decides_who_is_dead) {
+    add("a", SINCE_MS);
+    add("b", SINCE_MS);
+    fake.down[fake.down_count++] = (struct henge_down_member){.name = "a", .owns_nothing = 1};
+    fake.down[fake.down_count++] = (struct henge_down_member){.name = "c", .since_ms = 1};
+    expect_synced(SINCE_MS, "ac");
+    cr_expect_str_eq(former.members[1].reason, "why");
+    cr_expect(former.members[1].owns_nothing);
+    former.is_changed = false;
+    expect_synced(SINCE_MS, "ac");
+    cr_expect_not(former.is_changed, "an unchanged list is not saved again");
+    former_members_depart(&former, "b", true, SINCE_MS);
+    expect_synced(SINCE_MS, "bac");
+}
+
+Test(former_members, a_lagging_list_does_not_undo_events) {
+    add("d", SINCE_MS);
+    add("e", SINCE_MS);
+    former_members_depart(&former, "e", true, SINCE_MS);
+    fake.members[fake.members_count++] = (struct henge_member){.name = "d", .status = HENGE_DEAD};
+    fake.members[fake.members_count++] = (struct henge_member){.name = "r", .status = HENGE_ALIVE};
+    fake.down[fake.down_count++] = (struct henge_down_member){.name = "r"};
+    fake.down[fake.down_count++] = (struct henge_down_member){.name = "e", .since_ms = SINCE_MS};
+    expect_synced(SINCE_MS, "ed");
+    cr_expect_str_eq(former.members[1].status, "EVICTED");
+    expect_synced(SINCE_MS + 60000, "ed");
+    cr_expect_str_eq(former.members[1].status, "DEAD", "it must be possible to evict it again");
 }
