@@ -244,8 +244,9 @@ static void versions_put(json_t *document, const json_t *info, const json_t *rep
 /* ---- the document ---- */
 
 static json_t *self_summary(const json_t *info) {
-    static const char *const keys[] = {"name",       "address",       "zone",     "status",
-                                       "ring_state", "henge_version", "insecure", "application"};
+    static const char *const keys[] = {"name",         "address",       "zone",     "status",
+                                       "ring_state",   "henge_version", "insecure", "application",
+                                       "has_majority", "absences"};
     json_t *self = json_object();
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_put(self, keys[i], json_incref(json_object_get(info, keys[i])));
@@ -260,7 +261,7 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     json_t *conditions = health_conditions(info, members);
     json_t *findings = findings_of(conditions);
     members_count(counts, by_name, members);
-    /* The list of former members is bounded more tightly than the library's count. */
+    /* An older daemon does not list all of its down members. */
     json_put(counts, "dead",
              json_integer(json_number(info, "members_down", json_number(counts, "dead", 0))));
     json_t *summary = ring != NULL ? ring_summary(ring, by_name) : NULL;

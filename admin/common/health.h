@@ -22,7 +22,8 @@ const char *health_level_text(enum health_level level); /* "OK", "WARNING", ... 
 
 /* Makes one document of the replies to `info`, `members` and `ring`; `ring` may be NULL.
  *
- *     {"level","self":{"name","address","zone","status","ring_state","henge_version","insecure"},
+ *     {"level","self":{"name","address","zone","status","ring_state","henge_version","insecure",
+ *                      "has_majority","absences"},
  *      "alive","suspect","dead","left","agreement",
  *      "ring":{"version","fingerprint","is_pending","owners","points","load_max","fullest"},
  *      "zones":[{"zone","alive","suspect","dead","share"}],

@@ -73,6 +73,8 @@ json_t *json_info(const struct henge_node *node, const struct henge_view *view,
     json_put_u64(document, "ring_version", henge_ring_version(ring));
     json_put_hex(document, "ring_fingerprint", henge_ring_fingerprint(ring));
     json_put(document, "agreement", json_real((double)stats->agreement_permille / 1000.0));
+    json_put_bool(document, "has_majority", henge_node_has_majority(node));
+    json_put_u64(document, "absences", henge_node_absences(node));
     put_runtime(document, node, config);
     put_counters(document, stats);
     return document;

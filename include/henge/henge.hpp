@@ -172,6 +172,11 @@ class node {
      * immediately. Any thread; never blocks. */
     void hint_failure(const char *name) const noexcept { henge_node_hint_failure(self, name); }
 
+    /* Whether this node reaches more than half of the owners, and how often it has learned that it
+     * was declared dead: see henge/conditions.h. Any thread; they never block. */
+    bool has_majority() const noexcept { return henge_node_has_majority(self); }
+    uint64_t absences() const noexcept { return henge_node_absences(self); }
+
     /* The application's own health conditions: see henge_condition_define. Any thread. They may
      * block for about a millisecond, and throw henge::error. */
     void define_condition(const std::string &name, henge_severity severity,

@@ -23,6 +23,8 @@ says() {
 
 g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -I"$root/include" "$root/examples/embed.cpp" -L"$library" -lhenge -o cpp
 says 'cart:9 belongs to alone' ./cpp
+g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -I"$root/include" "$root/tests/integration/node.cpp" -L"$library" -lhenge -o node
+says OK ./node
 
 export PYTHONPATH=$root/bindings/python PYTHONDONTWRITEBYTECODE=1
 says "cart:9 belongs to ['a', 'b']" python3 "$PYTHONPATH/example.py"

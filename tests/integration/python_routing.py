@@ -125,6 +125,14 @@ class Members(Cluster):
         self.assertIn(("shop.down", "critical", True, mock.ANY, "cause", "remedy"),
                       self.a.conditions())
 
+    def test_majority(self):
+        until(self.b.has_majority)
+        self.assertEqual(self.b.absences(), 0)
+        self.b.leave()
+        until(lambda: self.b.has_majority() is False)
+        self.b.close()
+        self.assertRaisesRegex(henge.Error, "closed", self.b.absences)
+
     def test_installed_ring(self):
         before, ring = servers(self.a), [self.a.ring_member(name) for name in "ab"]
         self.assertTrue(self.b.install_ring(7, ring))

@@ -320,6 +320,21 @@ class Node(Lookups):
                               raw.since_ms / 1000, _text(raw.cause), _text(raw.remedy)) for raw in found[:count.value]]
         return self._call(collect)
 
+    def has_majority(self) -> bool:
+        """Whether this node reaches more than half of the cluster's owners.
+
+        False until the node has joined, and after it has left. This is not a fence: the majority may change its
+        ring first.
+        """
+        return self._call(_henge.henge_node_has_majority)
+
+    def absences(self) -> int:
+        """How often this node has learned that it was declared dead, and may have missed writes.
+
+        Refetch or invalidate the local data whenever the number has changed.
+        """
+        return self._call(_henge.henge_node_absences)
+
     def hint_failure(self, name: str) -> None:
         """Reports a member that has reset a connection or is not answering, so that it is probed immediately.
 

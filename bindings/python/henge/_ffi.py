@@ -96,6 +96,8 @@ _RELEASING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_node_set_serving": (c_uint32, c_void_p, c_bool),
     "henge_node_install_ring": (c_uint32, c_void_p, c_uint64, POINTER(_RingMember), c_size_t,
                                 c_char_p, c_size_t),
+    "henge_node_has_majority": (c_bool, c_void_p),
+    "henge_node_absences": (c_uint64, c_void_p),
     "henge_conditions_get": (c_uint32, c_void_p, POINTER(_Condition), c_size_t, POINTER(c_size_t)),
     "henge_watchdog_create": (c_uint32, c_void_p, POINTER(c_void_p)),
 }

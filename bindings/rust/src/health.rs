@@ -79,6 +79,20 @@ impl Node {
         check("set the serving state", unsafe { henge_node_set_serving(self.0, is_serving) })
     }
 
+    /// Whether this node reaches more than half of the cluster's owners. It is false until the node
+    /// has joined, and after it has left. This is not a fence: the majority may change its ring first.
+    pub fn has_majority(&self) -> bool {
+        // SAFETY: the node is open.
+        unsafe { henge_node_has_majority(self.0) }
+    }
+
+    /// How often this node has learned that it was declared dead, and may have missed writes.
+    /// Refetch or invalidate the local data whenever the number has changed.
+    pub fn absences(&self) -> u64 {
+        // SAFETY: the node is open.
+        unsafe { henge_node_absences(self.0) }
+    }
+
     /// This node's active conditions, the most severe first. A healthy node has none.
     pub fn conditions(&self) -> Result<Vec<Condition>, Error> {
         let mut found = vec![henge_condition_state::default(); HENGE_CONDITIONS_MAX as usize];

@@ -183,6 +183,17 @@ fn an_installed_ring_is_looked_up_by_hash() -> Result<(), Error> {
 }
 
 #[test]
+fn a_member_has_a_majority_until_it_leaves() -> Result<(), Error> {
+    let a = open("a", None)?;
+    let b = open("b", Some(&a))?;
+    until(|| b.has_majority());
+    assert_eq!(b.absences(), 0);
+    b.leave(60_000)?;
+    until(|| !b.has_majority());
+    Ok(())
+}
+
+#[test]
 fn health_reaches_another_member() -> Result<(), Error> {
     let a = open("a", None)?;
     let b = open_with(Config::new(Preset::Local).set("health.stall_ms", "200")?, "b", Some(&a))?;

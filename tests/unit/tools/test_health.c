@@ -15,6 +15,8 @@ static json_t *info_of(int agreement_permille, const char *hint) {
         json_pack("{ss ss ss ss ss si si sf}", "name", "n1", "address", "127.0.0.1:1", "status",
                   "ALIVE", "ring_state", "active", "henge_version", "0.1.0", "agreement_permille",
                   agreement_permille, "members_alive", 3, "agreement", agreement_permille / 1000.0);
+    json_put_bool(info, "has_majority", hint == NULL);
+    json_put_u64(info, "absences", 1);
     if (hint != NULL) {
         json_put_text(info, "hint", hint);
     }
@@ -224,6 +226,21 @@ Test(health, status_names_remedies_and_the_fullest_owner) {
                      "evict n5' if it will not return\n"),
         "%s", text);
     free(text);
+}
+
+Test(health, status_shows_the_majority_unless_the_daemon_is_older) {
+    json_t *document = document_of(info_of(1000, NULL), 1, 3, 0, 0);
+    char *text = shown(show_status, document);
+    cr_expect_not_null(strstr(text, "\nmajority   yes; 1 absence since"), "%s", text);
+    free(text);
+    json_decref(document);
+
+    document = document_of(json_pack("{ss}", "name", "n1"), 1, 3, 0, 0);
+    text = shown(show_status, document);
+    cr_expect_null(strstr(text, "\nmajority"), "%s", text);
+    cr_expect_null(json_object_get(json_object_get(document, "self"), "has_majority"));
+    free(text);
+    json_decref(document);
 }
 
 Test(health, missing_keys_do_not_crash) {

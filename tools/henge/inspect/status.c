@@ -52,6 +52,17 @@ static void ring_print(const json_t *ring, FILE *out) {
             json_flag(ring, "is_pending") ? ", changing" : "");
 }
 
+/* An older daemon reports neither value. */
+static void majority_print(const json_t *self, FILE *out) {
+    if (!json_is_boolean(json_object_get(self, "has_majority"))) {
+        return;
+    }
+    const int64_t absences = json_number(self, "absences", 0);
+    label_print("majority", out);
+    fprintf(out, "%s; %" PRId64 " absence%s since this node started\n",
+            json_flag(self, "has_majority") ? "yes" : "no", absences, absences == 1 ? "" : "s");
+}
+
 /* Primaries can be balanced while replicas are not. */
 static void replicas_print(const json_t *ring, FILE *out) {
     const char *note = json_text(ring, "replica_note", "");
@@ -188,6 +199,7 @@ void show_summary(const json_t *document, FILE *out) {
 void show_status(const json_t *document, FILE *out) {
     show_summary(document, out);
     replicas_print(json_object_get(document, "ring"), out);
+    majority_print(json_object_get(document, "self"), out);
     (void)show_topology_summary(json_object_get(document, "topology"), out);
     versions_print(document, out);
     zones_print(json_object_get(document, "zones"), out);
