@@ -75,6 +75,7 @@ void mixed_member_start(struct mixed_member *member, struct mixed_world *world, 
     char reason[HENGE_REASON_BYTES] = "";
     uint64_t due_ns;
     *member = (struct mixed_member){.library = library, .number = member->number};
+    world->started_ms[member->number] = wall_ms(world);
     configure(member, world->settings, &config);
     require(library->runtime_create(&config, &options, &member->runtime, reason, sizeof(reason)),
             reason);
@@ -110,7 +111,8 @@ static uint32_t number_of(const char *name) {
     return (uint32_t)strtoul(name + 1, NULL, 10);
 }
 
-static void observe_events(struct mixed_member *member, struct impact *impact) {
+static void observe_events(struct mixed_member *member, const struct mixed_world *world) {
+    struct impact *impact = world->impact;
     struct henge_event event;
     while (member->library->events_next(member->events, &event) == HENGE_OK) {
         const bool is_up =
@@ -121,7 +123,8 @@ static void observe_events(struct mixed_member *member, struct impact *impact) {
             member_set_put(member->alive, number_of(event.name), is_up);
             impact_flag(impact, member->number, number_of(event.name), !is_up);
         }
-        if (is_dead) {
+        /* The death of an earlier process does not make the current one absent. */
+        if (is_dead && event.generation >= world->started_ms[number_of(event.name)]) {
             impact_death(impact, member->number, number_of(event.name));
         }
     }
@@ -159,7 +162,7 @@ uint64_t mixed_member_poll(struct mixed_member *member, const struct mixed_world
         impact_absence(world->impact, member->number);
     }
     library->reader_end(member->reader);
-    observe_events(member, world->impact);
+    observe_events(member, world);
     return time_later(due_ns, CLOCK_START_NS) - CLOCK_START_NS;
 }
 

@@ -14,6 +14,7 @@ struct mixed_world {
     struct simnet *network;
     struct impact *impact;
     uint64_t now_ns;
+    uint64_t started_ms[SIM_HOSTS_MAX]; /* wall clock; the lowest generation of each process */
 };
 
 struct mixed_member {
