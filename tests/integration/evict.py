@@ -82,7 +82,8 @@ def without_majority(work):
     for node in "n2", "n3", "n4", "n5":
         crash(work, node)
     await_health(work, "n1", 4, ["no_majority", "members_down"])
-    assert "evict" not in on_node(work, "n1", "status").stdout
+    status = " ".join(on_node(work, "n1", "status").stdout.split())
+    assert status.count("evict") == 1 and "only if they are gone for good" in status, status
     waited = on_node(work, "n1", "wait", "--stable", "-t", "3")
     assert waited.returncode == 1 and "[no_majority]" in waited.stderr, waited
 
