@@ -114,12 +114,14 @@ static struct member_transition transition_of_unknown(const struct node_state *s
     const struct tombstones *tombstones = &state->tombstones;
     const struct tombstone *tombstone = tombstones_find(tombstones, update->name_hash);
     const struct missing_member *entry = missing_find(&state->owners.missing, update->name_hash);
-    if (tombstone == NULL && entry != NULL && entry->kind == MISSING_DEAD) {
+    /* The list of owners knows more about a death than a tombstone from a peer's table. */
+    if (entry != NULL && entry->kind == MISSING_DEAD &&
+        (tombstone == NULL || tombstone->is_second_hand)) {
         transition.from = HELD_AS_MISSING;
         transition.before = (struct liveness){entry->id.generation, 0, HENGE_DEAD};
         transition.before_age_ns = state->now_ns - entry->since_ns;
         transition.is_before_unconfirmed =
-            state->now_ns - entry->noted_ns < suspicion_min_ns(state);
+            entry->is_uncorroborated && state->now_ns - entry->noted_ns < suspicion_min_ns(state);
     } else if (tombstone != NULL) {
         transition.from = HELD_IN_TOMBSTONE;
         transition.before = tombstone->liveness;

@@ -285,6 +285,7 @@ void restore(uint32_t number, enum missing_kind kind) {
     struct missing_member member = inheritance_entry_of(self, &item);
     member.kind = (uint8_t)kind;
     member.role_hash = 0;
+    member.is_uncorroborated = true;
     cr_assert(membership_restore_missing(node, &member, self->now_ns));
 }
 

@@ -240,3 +240,24 @@ Test(absences, older_peers_get_a_death_only_from_a_majority_and_for_their_genera
         cr_assert_eq(update.notice.side, rows[i].side, "row %zu", i);
     }
 }
+
+Test(absences, a_minority_that_finds_a_long_running_owner_needs_no_notice) {
+    static const struct {
+        uint32_t last_dead;
+        uint16_t weight;
+        void (*arrive)(uint32_t number);
+        uint32_t member, absences;
+    } rows[] = {{3, 1, announce, 9, 1},
+                {2, 1, announce, 9, 0},
+                {3, 0, announce, 9, 0},
+                {3, 1, boot, 9, 0},
+                {3, 1, announce, 4, 0}};
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form(5);
+        for_each(1, rows[i].last_dead, declare_dead);
+        run(60 * SECOND);
+        peers[rows[i].member].weight = rows[i].weight;
+        rows[i].arrive(rows[i].member);
+        cr_assert_eq(membership_absences(node), rows[i].absences, "row %zu", i);
+    }
+}

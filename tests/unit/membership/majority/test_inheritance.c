@@ -249,7 +249,7 @@ Test(inheritance, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_majo
     run(2 * SECOND);
     cr_assert_not(membership_has_majority(node));
     deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true}, NULL, 0);
-    assert_group(GROUP_VOTERS, 4, 1, 1);
+    assert_group(GROUP_VOTERS, 4, 1, 0);
     cr_assert(membership_has_majority(node));
 }
 
@@ -366,4 +366,29 @@ Test(inheritance, there_is_no_answer_without_a_buffer_on_a_stream_or_after_an_ev
     evict(0);
     deliver_owners(1, request, NULL, 0);
     cr_assert_eq(owners->count, 0);
+}
+
+Test(inheritance, saved_entries_that_a_majority_lacks_are_not_passed_on) {
+    start(3);
+    restore(10, MISSING_DEAD);
+    restore(11, MISSING_DEAD);
+    run(30 * SECOND);
+    restore(11, MISSING_DEAD); /* which corroborates nothing */
+    cr_assert_eq(fetch(2, 0).kinds[OWNER_DEAD], 2);
+    cr_assert(accepts(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true}, 10));
+    const struct listing listing = fetch(2, 0);
+    cr_assert(listing.kinds[OWNER_DEAD] == 1 && listing.last.name_hash == hash_of(10));
+    cr_assert_not(inheritance_is_open(&node->inheritance, self));
+    assert_group(GROUP_VOTERS, 3, 0, 2);
+}
+
+Test(inheritance, a_death_that_was_just_inherited_is_notified_unlike_one_that_was_just_restored) {
+    start(5);
+    restore(11, MISSING_DEAD);
+    run(0);
+    cr_assert(accepts(1, only_page, 10));
+    announce(11);
+    cr_assert_eq(node->return_notices.count, 0);
+    announce(10);
+    cr_assert_eq(node->return_notices.count, 1);
 }

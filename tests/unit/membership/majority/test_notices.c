@@ -39,7 +39,7 @@ Test(notices, only_a_voter_with_a_majority_claims_one) {
     cr_assert_not(next_notice().notice.had_majority);
 }
 
-Test(notices, a_restart_a_long_suspicion_or_a_death_just_inherited_causes_none) {
+Test(notices, a_restart_a_long_suspicion_or_a_death_just_restored_causes_none) {
     form(5);
     declare_dead(1);
     suspect(2);

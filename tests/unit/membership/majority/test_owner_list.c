@@ -358,3 +358,37 @@ Test(owner_list, the_observer_learns_only_of_the_removal_of_dead_members) {
     cr_assert_eq(evictions, 1);
     assert_group(GROUP_MEMBERS, 1, 0, 0);
 }
+
+Test(owner_list, an_earlier_proposal_does_not_confirm_a_new_weight) {
+    form(30);
+    set_weight(30, 0);
+    run(60 * SECOND);
+    boot(31);
+    run(4900);
+    set_weight(30, 1);
+    run(SECOND);
+    cr_assert_not(is_voter(30));
+    run(6 * SECOND);
+    cr_assert(is_voter(30) && is_voter(31));
+}
+
+Test(owner_list, withdrawing_a_ring_gives_a_minority_no_votes) {
+    form(5);
+    for_each(2, 4, declare_dead);
+    for_each(5, 8, boot);
+    membership_owners_changed(node, false);
+    run(30 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(owner_list, only_an_eviction_takes_the_vote_of_a_member_that_left_a_minority) {
+    form(7);
+    for_each(3, 6, declare_dead);
+    for_each(1, 2, leave);
+    peers[1].version++;
+    leave(1);
+    forget(2);
+    evict(2);
+    for_each(1, 2, boot);
+    cr_assert(is_voter(1) && !is_voter(2));
+}

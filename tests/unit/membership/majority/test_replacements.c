@@ -151,10 +151,10 @@ static void join_survivors(uint32_t lost) {
 Test(replacements, replacing_all_survivors_restores_the_majority) {
     join_survivors(3);
     for_each(3, 5, boot);
-    run(30 * SECOND);
+    run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
     for_each(1, 2, declare_dead);
-    run(19 * SECOND); /* they may only be restarting */
+    run(59 * SECOND); /* they may only be restarting */
     cr_assert_not(membership_has_majority(node));
     declare_dead(5);
     run(2 * SECOND);
@@ -165,7 +165,7 @@ Test(replacements, replacing_all_survivors_restores_the_majority) {
 Test(replacements, each_dead_survivor_needs_a_newcomer) {
     join_survivors(3);
     for_each(1, 2, declare_dead);
-    run(30 * SECOND);
+    run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
     boot(3);
     run(2 * SECOND);
@@ -175,7 +175,7 @@ Test(replacements, each_dead_survivor_needs_a_newcomer) {
 Test(replacements, a_survivor_that_left_needs_none) {
     join_survivors(3);
     for_each(1, 2, leave);
-    run(22 * SECOND);
+    run(62 * SECOND);
     cr_assert(membership_has_majority(node));
 }
 
@@ -183,7 +183,7 @@ Test(replacements, newcomers_that_are_partitioned_from_a_majority_do_not_start_o
     join_survivors(1);
     for_each(1, 2, declare_dead);
     for_each(3, 8, boot);
-    run(30 * SECOND);
+    run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
 }
 
@@ -192,6 +192,24 @@ Test(replacements, a_router_does_not_start_over) {
     lose_weight(0);
     for_each(1, 2, declare_dead);
     for_each(3, 8, boot);
-    run(30 * SECOND);
+    run(70 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(replacements, a_server_that_joins_partitioned_routers_does_not_start_over) {
+    form(3);
+    for_each(1, 2, lose_weight);
+    run(10 * SECOND);
+    restore(10, MISSING_DEAD);
+    owner_list_unconfirm(self, 0);
+    run(70 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+}
+
+Test(replacements, a_survivor_without_keys_has_not_been_replaced) {
+    join_survivors(3);
+    leave(1);
+    lose_weight(2);
+    run(70 * SECOND);
     cr_assert_not(membership_has_majority(node));
 }
