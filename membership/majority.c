@@ -145,6 +145,7 @@ static void receive_page(struct membership *membership, struct incoming_message 
                          const struct wire_owners *page) {
     struct node_state *state = &membership->state;
     struct inheritance *inheritance = &membership->inheritance;
+    const bool is_open = inheritance_is_open(inheritance, state); /* this page may close it */
     if (!inheritance_take_page(inheritance, state, incoming->header.source_name_hash, page)) {
         return;
     }
@@ -152,11 +153,11 @@ static void receive_page(struct membership *membership, struct incoming_message 
         own_side_inherit_minority(&membership->own_side);
     }
     struct wire_owner item;
-    while (inheritance_is_open(inheritance, state) && wire_owner_get(&incoming->reader, &item)) {
+    while (is_open && wire_owner_get(&incoming->reader, &item)) {
         inherit(membership, &item, incoming);
     }
     /* A majority has confirmed the newcomers without this node. */
-    if (page->is_settled && current_side(membership) != SIDE_MAJORITY) {
+    if (page->is_settled) {
         confirm(membership, state->now_ns - min_of(state->now_ns, confirmation_ns(state)));
     }
 }

@@ -94,7 +94,7 @@ static bool may_be_forgotten(const struct membership *membership, uint32_t slot,
     return membership->own_side.history.current == SIDE_MINORITY &&
            !inheritance_is_open(&membership->inheritance, state) &&
            transition->after.generation != transition->before.generation &&
-           transition->after.status == HENGE_ALIVE &&
+
            owner_list_includes(state, GROUP_OWNERS, slot) &&
            has_run_for(state, member_at(state, slot),
                        SETTLING_PERIODS * state->settings.probe_period_ns);

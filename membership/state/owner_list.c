@@ -176,7 +176,7 @@ bool owner_list_inherit(struct node_state *state, const struct missing_member *m
     }
     struct missing_member *entry = missing_find(&state->owners.missing, member->id.name_hash);
     if (entry != NULL && entry->kind != MISSING_AWAITED) {
-        if (entry->is_uncorroborated && !member->is_uncorroborated) {
+        if (!member->is_uncorroborated) {
             struct missing_member completed = *entry;
             completed.is_uncorroborated = false;
             completed.role_hash = member->role_hash; /* a saved list has no roles */

@@ -261,3 +261,12 @@ Test(absences, a_minority_that_finds_a_long_running_owner_needs_no_notice) {
         cr_assert_eq(membership_absences(node), rows[i].absences, "row %zu", i);
     }
 }
+
+Test(absences, finding_the_members_of_a_saved_list_is_no_absence) {
+    start(1);
+    restore(1, MISSING_AWAITED);
+    restore(2, MISSING_AWAITED);
+    peers[1].generation -= HOUR;
+    announce(1);
+    cr_assert_eq(membership_absences(node), 0);
+}

@@ -392,3 +392,14 @@ Test(inheritance, a_death_that_was_just_inherited_is_notified_unlike_one_that_wa
     announce(10);
     cr_assert_eq(node->return_notices.count, 1);
 }
+
+Test(inheritance, a_saved_router_needs_no_corroboration) {
+    form(3);
+    const struct missing_member router = {.id = {hash_of(9), 1},
+                                          .name = peers[9].name,
+                                          .zone = "",
+                                          .is_inherited = true,
+                                          .is_uncorroborated = true};
+    cr_assert(membership_restore_missing(node, &router, self->now_ns));
+    cr_assert_not(inheritance_is_open(&node->inheritance, self));
+}

@@ -392,3 +392,19 @@ Test(owner_list, only_an_eviction_takes_the_vote_of_a_member_that_left_a_minorit
     for_each(1, 2, boot);
     cr_assert(is_voter(1) && !is_voter(2));
 }
+
+Test(owner_list, the_owners_of_a_withdrawn_ring_keep_their_votes) {
+    form(30);
+    boot(30);
+    peers[30].is_placed = true;
+    membership_owners_changed(node, true);
+    membership_owners_changed(node, false);
+    cr_assert(is_voter(30));
+}
+
+Test(owner_list, a_dead_member_that_turns_out_to_have_left_is_not_missed) {
+    form(3);
+    declare_dead(2);
+    leave(2);
+    assert_group(GROUP_VOTERS, 2, 0, 0);
+}
