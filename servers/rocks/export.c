@@ -56,7 +56,7 @@ static void read_manifests(struct shard *shard) {
     for (const char *name; (name = next_file(shard)) != NULL;) {
         struct file_image file;
         if (fnmatch("MANIFEST-*", name, 0) == 0 && file_image_load(shard->directory, name, &file)) {
-            manifest_find_obsolete(file, &shard->obsolete);
+            manifest_find_obsolete(file, dirfd(shard->listing), &shard->obsolete);
             file_image_free(&file);
         }
     }

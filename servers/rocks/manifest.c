@@ -6,6 +6,10 @@
 
 #include "servers/rocks/logs.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
 enum {
     TAG_LOG = 2,
     TAG_NEXT_FILE = 3,
@@ -16,6 +20,17 @@ enum {
     TAG_ADDED_TABLE = 103,
     TAG_IS_OPTIONAL = 1 << 13, /* a flag; such a field is a string */
     END_OF_ATTRIBUTES = 1
+};
+
+struct changes {
+    struct table_set removed, added;
+    struct table_set incomplete; /* those of `added` whose files are missing or truncated */
+};
+
+struct replay {
+    int directory;
+    struct table_set obsolete;
+    struct table_set lost; /* the incomplete outputs of compactions that are still live */
 };
 
 static size_t count_of(const struct table_set *set) {
@@ -39,6 +54,15 @@ bool table_set_has(const struct table_set *set, uint64_t number) {
     return false;
 }
 
+static void add_all(struct table_set *set, const struct table_set *from,
+                    const struct table_set *except) {
+    for (size_t i = 0; i < count_of(from); i++) {
+        if (except == NULL || !table_set_has(except, number_at(from, i))) {
+            add(set, number_at(from, i));
+        }
+    }
+}
+
 static void skip_string(struct slice *edit) {
     (void)raw_take(edit, raw_take_varint(edit));
 }
@@ -48,9 +72,8 @@ static uint64_t take_table(struct slice *edit) {
     return raw_take_varint(edit);
 }
 
-/* A table's size, its first and last key and sequence number, and its tagged attributes. */
+/* A table's first and last key and sequence number, and its tagged attributes. */
 static void skip_description(struct slice *edit) {
-    (void)raw_take_varint(edit);
     skip_string(edit);
     skip_string(edit);
     (void)raw_take_varint(edit);
@@ -60,8 +83,21 @@ static void skip_description(struct slice *edit) {
     }
 }
 
+static void take_added_table(struct slice *edit, int directory, struct changes *changes) {
+    const uint64_t number = take_table(edit);
+    const uint64_t size = raw_take_varint(edit);
+    char name[32];
+    struct stat file;
+    skip_description(edit);
+    add(&changes->added, number);
+    snprintf(name, sizeof(name), "%06" PRIu64 ".sst", number);
+    if (fstatat(directory, name, &file, 0) != 0 || (uint64_t)file.st_size < size) {
+        add(&changes->incomplete, number);
+    }
+}
+
 /* Returns false if it is malformed, or has a field that no compaction is known to write. */
-static bool parse_edit(struct slice edit, struct table_set *removed, struct table_set *added) {
+static bool parse_edit(struct slice edit, int directory, struct changes *changes) {
     while (edit.size > 0) {
         const uint64_t tag = raw_take_varint(&edit);
         switch (tag) {
@@ -73,11 +109,10 @@ static bool parse_edit(struct slice edit, struct table_set *removed, struct tabl
             (void)raw_take_varint(&edit);
             break;
         case TAG_REMOVED_TABLE:
-            add(removed, take_table(&edit));
+            add(&changes->removed, take_table(&edit));
             break;
         case TAG_ADDED_TABLE:
-            add(added, take_table(&edit));
-            skip_description(&edit);
+            take_added_table(&edit, directory, changes);
             break;
         default:
             if ((tag & TAG_IS_OPTIONAL) == 0) {
@@ -90,18 +125,28 @@ static bool parse_edit(struct slice edit, struct table_set *removed, struct tabl
 }
 
 /* A table that moves to another level is both removed and added. */
-static void visit_edit(void *obsolete, struct slice edit) {
-    struct table_set removed = {0}, added = {0};
-    const bool is_understood = parse_edit(edit, &removed, &added);
-    for (size_t i = 0; is_understood && i < count_of(&removed); i++) {
-        if (!table_set_has(&added, number_at(&removed, i))) {
-            add(obsolete, number_at(&removed, i));
-        }
+static void visit_edit(void *context, struct slice edit) {
+    struct replay *replay = context;
+    struct changes changes = {0};
+    if (parse_edit(edit, replay->directory, &changes) && count_of(&changes.removed) > 0) {
+        struct table_set lost = {0};
+        add_all(&replay->obsolete, &changes.removed, &changes.added);
+        add_all(&lost, &replay->lost, &changes.removed);
+        add_all(&lost, &changes.incomplete, NULL);
+        buffer_free(&replay->lost.numbers);
+        replay->lost = lost;
     }
-    buffer_free(&removed.numbers);
-    buffer_free(&added.numbers);
+    buffer_free(&changes.removed.numbers);
+    buffer_free(&changes.added.numbers);
+    buffer_free(&changes.incomplete.numbers);
 }
 
-void manifest_find_obsolete(struct file_image file, struct table_set *obsolete) {
-    (void)log_read_records(file, visit_edit, obsolete);
+void manifest_find_obsolete(struct file_image file, int directory, struct table_set *obsolete) {
+    struct replay replay = {.directory = directory};
+    (void)log_read_records(file, visit_edit, &replay);
+    if (count_of(&replay.lost) == 0) {
+        add_all(obsolete, &replay.obsolete, NULL);
+    }
+    buffer_free(&replay.obsolete.numbers);
+    buffer_free(&replay.lost.numbers);
 }

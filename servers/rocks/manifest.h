@@ -12,6 +12,8 @@ struct table_set {
     struct buffer numbers;
 };
 
-void manifest_find_obsolete(struct file_image file, struct table_set *obsolete);
+/* Finds none if a compaction's output is missing from `directory` or truncated, as in a copy of a
+ * running member, because its inputs may then have the only copy of a record. */
+void manifest_find_obsolete(struct file_image file, int directory, struct table_set *obsolete);
 bool table_set_has(const struct table_set *set, uint64_t number);
 #endif

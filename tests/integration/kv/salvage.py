@@ -219,6 +219,17 @@ def compaction_trigger(directory):
     return int(re.search(r"level0_file_num_compaction_trigger=(\d+)", options)[1])
 
 
+def reads_inputs_of_a_lost_compaction(directory, inputs):
+    """A copy of a running member can have a manifest that is newer than its tables."""
+    outputs = {path: path.read_bytes() for path in directory.rglob("*.sst") if path not in inputs}
+    for lose in (lambda path: os.truncate(path, 10), os.unlink):
+        for path in outputs:
+            lose(path)
+        assert export(directory)[1].keys() >= {"small", "large"}
+    for path, contents in outputs.items():
+        path.write_bytes(contents)
+
+
 def ignores_obsolete_tables():
     """Each start turns the log into a table, until a compaction replaces those. A small value makes
     RocksDB delete the entry of a large one."""
@@ -241,6 +252,7 @@ def ignores_obsolete_tables():
     for path, contents in tables.items():
         path.write_bytes(contents)
     assert export(directory) == (False, latest)
+    reads_inputs_of_a_lost_compaction(directory, tables)
     for path in directory.rglob("MANIFEST-*"):
         path.unlink()
     assert export(directory)[1]["small"] == latest["small"]
