@@ -35,7 +35,7 @@ henge_tool_parts(admin_requests
     requests/load_survey.c
     events/known_members.c json/json_conditions.c json/json_topology.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
-    requests/certificate_metric.c requests/export_request.c
+    requests/certificate_metric.c requests/unreachable_metric.c requests/export_request.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
     requests/requests.c requests/stop_request.c support/callback.c)

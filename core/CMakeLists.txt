@@ -12,6 +12,7 @@ henge_room(runtime
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
+        health/condition_paths.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
@@ -20,7 +21,7 @@ henge_room(runtime
         events/broadcasts.c events/node_event.c events/subscriptions.c
         background/maintenance.c background/offload.c background/seed_names.c background/view_publisher.c
         runtime/node_random.c runtime/registry.c runtime/versions.c runtime/view_holders.c
-        view_file/disk.c view_file/follower.c view_file/format.c view_file/image.c
+        view_file/disk.c view_file/extension.c view_file/follower.c view_file/format.c view_file/image.c
         view_file/section.c view_file/snapshot.c view_file/takeover.c view_file/writer.c
         queues/control.c queues/inbox.c queues/role_queues.c
         admission/io_admission.c

@@ -21,6 +21,16 @@ def henge(*arguments: object, tools: str = TOOLS) -> "subprocess.CompletedProces
                           capture_output=True, text=True, timeout=PATIENCE_S)
 
 
+def request(control: str, **fields: object) -> Any:
+    """Sends one request to a control socket, without the cost of starting `henge`."""
+    with socket.socket(socket.AF_UNIX) as client:
+        client.settimeout(DEADLINE_S)
+        client.connect(control)
+        client.sendall(json.dumps(fields).encode() + b"\n")
+        with client.makefile() as reply:
+            return json.load(reply)
+
+
 class Daemon(Process):
     """A henged whose control socket is NAME.sock in `directory`, and whose log is NAME.log."""
 
@@ -85,13 +95,7 @@ class DaemonTest(unittest.TestCase):
         return json.loads(self.henge(name, *words, "--json"))
 
     def request(self, name: str, **fields: object) -> Any:
-        """Sends one request to the control socket, without the cost of starting `henge`."""
-        with socket.socket(socket.AF_UNIX) as client:
-            client.settimeout(DEADLINE_S)
-            client.connect(self.path(name + ".sock"))
-            client.sendall(json.dumps(fields).encode() + b"\n")
-            with client.makefile() as reply:
-                return json.load(reply)
+        return request(self.path(name + ".sock"), **fields)
 
     def until(self, what: str, condition: Callable[[], Optional[Result]]) -> Result:
         """Like wait_for, but a failure includes the daemons' logs."""

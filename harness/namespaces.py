@@ -57,6 +57,16 @@ def create_host(name: str, address: str) -> None:
         ip -n $n link set wire up; ip -n $n link set lo up""")
 
 
+def pin_neighbors(name: str, number: int, hosts: int) -> None:
+    """Gives the host at 10.0.0.`number` permanent ARP entries for 10.0.0.1 to 10.0.0.`hosts`. All
+    namespaces share one ARP cache of 1,024 entries, against which permanent ones do not count."""
+    commands = [f"link set wire address 02:00:00:00:00:{number:02x}"]
+    commands += [f"neighbor replace 10.0.0.{peer} lladdr 02:00:00:00:00:{peer:02x} dev wire"
+                 for peer in range(1, hosts + 1)]
+    subprocess.run(["ip", "-n", name, "-batch", "-"], input="\n".join(commands), text=True,
+                   check=True)
+
+
 def drop(*matches: str) -> None:
     """Drops matching packets between hosts. The test itself still reaches every host."""
     rules = "".join(f"{match} drop\n" for match in matches)

@@ -75,26 +75,31 @@ struct ring_parameters {
     const struct ring_partitions *partitions;
 };
 
-/* The values are the flags of a route's owner, so that a lookup can copy them. */
+/* All but the last are the flags of a route's owner, so that a lookup can copy them. */
 enum slot_state {
     SLOT_DOWN = 0,
     SLOT_SERVING = HENGE_OWNER_UP,
-    SLOT_NOT_SERVING = HENGE_OWNER_NOT_SERVING
+    SLOT_NOT_SERVING = HENGE_OWNER_NOT_SERVING,
+    SLOT_UNREACHABLE = HENGE_OWNER_UNREACHABLE, /* added to one of the previous two */
+    /* Down, but it would be SLOT_SERVING if it were not SUSPECT: see owner_choice.h. */
+    SLOT_ONLY_SUSPECTED = 1 << 2
 };
 
-/* A byte interleaves the states of four slots, so a state changes in one store. */
-#define RING_SLOT_STATES_BYTES(slots) (((slots) + 3) / 4)
-#define RING_SLOT_STATE_MASK 0x11u
-_Static_assert((SLOT_SERVING | SLOT_NOT_SERVING) == RING_SLOT_STATE_MASK, "one bit in each nibble");
+/* A byte interleaves the states of two slots, so a state changes in one store. */
+#define RING_SLOT_STATES_BYTES(slots) (((slots) + 1) / 2)
+#define RING_SLOT_ALIVE_MASK ((unsigned)SLOT_SERVING | SLOT_NOT_SERVING)
+#define RING_SLOT_FLAGS_MASK (RING_SLOT_ALIVE_MASK | SLOT_UNREACHABLE)
+#define RING_SLOT_STATE_MASK (RING_SLOT_FLAGS_MASK | SLOT_ONLY_SUSPECTED)
+_Static_assert(RING_SLOT_STATE_MASK == 0x55, "every other bit");
 
 /* Any thread. Relaxed, because the state is only a hint and guards no other data. */
 static inline enum slot_state ring_slot_state(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 4], memory_order_relaxed);
-    return (enum slot_state)(bits >> slot % 4 & RING_SLOT_STATE_MASK);
+    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 2], memory_order_relaxed);
+    return (enum slot_state)(bits >> slot % 2 & RING_SLOT_STATE_MASK);
 }
 
 static inline bool ring_slot_is_up(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    return ring_slot_state(up_by_slot, slot) != SLOT_DOWN;
+    return (ring_slot_state(up_by_slot, slot) & RING_SLOT_ALIVE_MASK) != 0;
 }
 
 static inline bool ring_slot_is_serving(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
@@ -104,9 +109,9 @@ static inline bool ring_slot_is_serving(const _Atomic uint8_t *up_by_slot, uint3
 /* Only one thread may set states, because the read-modify-write is not atomic. */
 static inline void ring_slot_set_state(_Atomic uint8_t *up_by_slot, uint32_t slot,
                                        enum slot_state state) {
-    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 4], memory_order_relaxed);
-    const unsigned others = bits & ~(RING_SLOT_STATE_MASK << slot % 4);
-    atomic_store_explicit(&up_by_slot[slot / 4], (uint8_t)(others | (unsigned)state << slot % 4),
+    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 2], memory_order_relaxed);
+    const unsigned others = bits & ~(RING_SLOT_STATE_MASK << slot % 2);
+    atomic_store_explicit(&up_by_slot[slot / 2], (uint8_t)(others | (unsigned)state << slot % 2),
                           memory_order_relaxed);
 }
 

@@ -412,7 +412,9 @@ static inline void ring_route_begin(const struct henge_ring *ring, uint64_t hash
 static inline unsigned ring_put_owner(const _Atomic uint8_t *up_by_slot, uint32_t slot,
                                       bool is_repeat, struct henge_route_owner *owner_out) {
     *(volatile uint16_t *)&owner_out->slot = (uint16_t)slot;
-    const unsigned state = up_by_slot != NULL ? ring_slot_state(up_by_slot, slot) : SLOT_SERVING;
+    const unsigned state = up_by_slot != NULL
+                               ? ring_slot_state(up_by_slot, slot) & RING_SLOT_FLAGS_MASK
+                               : SLOT_SERVING;
     owner_out->flags = (uint16_t)((is_repeat ? HENGE_OWNER_ZONE_REPEAT : 0) + state);
     return state;
 }
@@ -422,7 +424,8 @@ enum henge_status ring_route_fall_back(struct henge_route *route);
 
 /* `states` is the union of the owners' states. If no live owner is serving, none is skipped. */
 static inline enum henge_status ring_route_end(struct henge_route *route, unsigned states) {
-    return __builtin_expect(states == SLOT_NOT_SERVING, 0) ? ring_route_fall_back(route) : HENGE_OK;
+    return __builtin_expect((states & SLOT_SERVING) == 0, 0) ? ring_route_fall_back(route)
+                                                             : HENGE_OK;
 }
 
 /* Fills in a route of up to TABLE_OWNERS owners. */

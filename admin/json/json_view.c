@@ -79,7 +79,11 @@ json_t *json_members(const struct henge_view *view, const struct henge_selection
     struct henge_member member;
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
         if (henge_selection_matches(selection, &member)) {
-            (void)json_array_append_new(list, json_member(&member));
+            json_t *object = json_member(&member);
+            if (henge_view_is_unreachable(view, member.slot)) {
+                json_put_bool(object, "is_unreachable", true);
+            }
+            (void)json_array_append_new(list, object);
         }
         self = member.is_self ? member.name : self;
     }
@@ -122,6 +126,9 @@ static json_t *owner_json(const struct henge_view *view, uint16_t slot, uint16_t
     json_put_bool(object, "up", (flags & HENGE_OWNER_UP) != 0);
     if ((flags & HENGE_OWNER_NOT_SERVING) != 0) {
         json_put_bool(object, "not_serving", true);
+    }
+    if ((flags & HENGE_OWNER_UNREACHABLE) != 0) {
+        json_put_bool(object, "unreachable", true);
     }
     return object;
 }

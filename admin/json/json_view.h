@@ -21,13 +21,15 @@ json_t *json_member(const struct henge_member *member);
 /* Of an owner that this node has never seen, in an installed ring, only the name is known: address
  * and zone are "", and the weight is 0. */
 
-/* The selected members: {"members":[...],"view","self","ring_pending"} */
+/* The selected members: {"members":[...],"view","self","ring_pending"}
+ * A live member that does not answer this node directly also has "is_unreachable". */
 json_t *json_members(const struct henge_view *view, const struct henge_selection *selection);
 
 /* {"key","hash","ring_version","ring_fingerprint","ring_pending",
  *  "owners":[{"name","address","zone","up","leaving"}],
  *  "pending":[{"name","address","zone","up","replaces"}]}
- * An owner with HENGE_OWNER_NOT_SERVING also has "not_serving". */
+ * An owner with HENGE_OWNER_NOT_SERVING also has "not_serving", and one with
+ * HENGE_OWNER_UNREACHABLE has "unreachable". */
 json_t *json_lookup(const struct henge_view *view, const char *key, uint64_t hash,
                     const struct henge_route *route);
 

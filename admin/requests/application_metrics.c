@@ -1,5 +1,6 @@
 /* application_metrics.c - see application_metrics.h. */
 #include "admin/requests/application_metrics.h"
+#include "admin/requests/metrics_text.h"
 #include "admin/common/json_tools.h"
 #include "admin/common/reason.h"
 
@@ -61,15 +62,6 @@ static bool sample_check(struct henge_admin_metrics *metrics, const char *name,
     return labels_check(name, labels, &metrics->error);
 }
 
-static void escaped_print(FILE *out, const char *text, bool is_quoted) {
-    for (; *text != '\0'; text++) {
-        if (*text == '\n' || *text == '\\' || (*text == '"' && is_quoted)) {
-            fputc('\\', out);
-        }
-        fputc(*text == '\n' ? 'n' : *text, out);
-    }
-}
-
 static void value_print(const struct henge_admin_metrics *metrics, double value) {
     if (isfinite(value)) {
         const locale_t before = uselocale(metrics->c_locale);
@@ -90,13 +82,13 @@ static void sample_add(struct henge_admin_metrics *metrics, const char *type, co
         snprintf(metrics->last_name, sizeof(metrics->last_name), "%s", name);
         json_put_bool(metrics->names, name, true);
         fprintf(out, "# HELP %s ", name);
-        escaped_print(out, help != NULL ? help : "", false);
+        metrics_escaped_print(out, help != NULL ? help : "", false);
         fprintf(out, "\n# TYPE %s %s\n", name, type);
     }
     fprintf(out, "%s{node=\"%s\"", name, metrics->node);
     for (size_t i = 0; labels != NULL && labels[i] != NULL; i += 2) {
         fprintf(out, ",%s=\"", labels[i]);
-        escaped_print(out, labels[i + 1], true);
+        metrics_escaped_print(out, labels[i + 1], true);
         fputc('"', out);
     }
     value_print(metrics, value);

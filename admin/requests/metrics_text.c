@@ -11,6 +11,15 @@ enum {
     DOWN_BYTES = 256 + DOWN_SAMPLE_MAX * (64 + 2 * HENGE_NAME_BYTES) /* a header and the samples */
 };
 
+void metrics_escaped_print(FILE *out, const char *text, bool is_quoted) {
+    for (; *text != '\0'; text++) {
+        if (*text == '\n' || *text == '\\' || (*text == '"' && is_quoted)) {
+            fputc('\\', out);
+        }
+        fputc(*text == '\n' ? 'n' : *text, out);
+    }
+}
+
 /* Removes a metric's header and samples from the text. */
 static void metric_cut(char *text, const char *name) {
     static const char head[] = "# HELP ";

@@ -13,6 +13,7 @@
 #include "admin/requests/metrics_text.h"
 #include "admin/requests/node_changes.h"
 #include "admin/requests/stop_request.h"
+#include "admin/requests/unreachable_metric.h"
 #include "admin/json/ring_load.h"
 #include "admin/json/ring_plan.h"
 #include "admin/json/ring_report.h"
@@ -483,15 +484,21 @@ static json_t *read_events(struct henge_admin *admin, const struct henge_view *v
 
 static json_t *read_metrics(struct henge_admin *admin, const struct henge_view *view,
                             const json_t *request) {
-    (void)view;
     (void)request;
-    char *text;
+    char *text, *all = NULL;
+    size_t bytes;
     const enum henge_status status = metrics_text(admin->node, &text);
     if (status != HENGE_OK) {
         return failed("metrics", status);
     }
+    FILE *out = open_memstream(&all, &bytes);
+    if (out != NULL) {
+        fputs(text, out);
+        unreachable_metric_print(henge_node_name(admin->node), view, out);
+    }
     json_t *document = json_object();
-    json_put_text(document, "text", text);
+    json_put_text(document, "text", out != NULL && fclose(out) == 0 ? all : text);
+    free(all);
     free(text);
     return document;
 }

@@ -9,6 +9,7 @@
  * overlap (base/prefetch.h). */
 #include "henge/routing.h"
 #include "core/node/views/view.h"
+#include "ring/owner_choice.h"
 #include "ring/route_prefetch.h"
 
 /* More than the misses that a processor keeps in flight, and few enough for the L1 cache. */
@@ -27,8 +28,8 @@ static inline bool is_listed(const struct henge_view *view, uint32_t slot) {
     return slot < view->slots && view->index_by_slot[slot] != 0;
 }
 
-static inline bool is_serving(const struct henge_view *view, uint32_t slot) {
-    return is_listed(view, slot) && ring_slot_is_serving(view->live_status->up, slot);
+static inline enum slot_state state_of(const struct henge_view *view, uint32_t slot) {
+    return is_listed(view, slot) ? ring_slot_state(view->live_status->up, slot) : SLOT_DOWN;
 }
 
 static inline const struct record *record_of(const struct henge_view *view, uint32_t slot) {
@@ -51,6 +52,10 @@ enum henge_status henge_view_endpoint(const struct henge_view *view, uint32_t sl
     return HENGE_OK;
 }
 
+bool henge_view_is_unreachable(const struct henge_view *view, uint32_t slot) {
+    return (state_of(view, slot) & SLOT_UNREACHABLE) != 0;
+}
+
 /* The general case. Not inlined, to keep the route out of the common case's stack frame. */
 __attribute__((noinline)) static enum henge_status
 locate_among_owners(const struct henge_view *view, uint64_t hash, size_t replicas,
@@ -61,20 +66,17 @@ locate_among_owners(const struct henge_view *view, uint64_t hash, size_t replica
         return status;
     }
     /* HENGE_OWNER_UP does not decide, because this view may not list the only serving owner. */
-    uint32_t fallback = HENGE_NO_SLOT;
+    enum slot_state states[HENGE_ROUTE_OWNERS_MAX];
     for (uint32_t i = 0; i < route.owners_count; i++) {
-        const uint32_t slot = route.owners[i].slot;
-        const enum slot_state state =
-            is_listed(view, slot) ? ring_slot_state(view->live_status->up, slot) : SLOT_DOWN;
-        if (state == SLOT_SERVING) {
-            return henge_view_endpoint(view, slot, endpoint_out);
-        }
-        if (state == SLOT_NOT_SERVING && fallback == HENGE_NO_SLOT) {
-            fallback = slot;
+        states[i] = state_of(view, route.owners[i].slot);
+        if (states[i] == SLOT_SERVING) { /* the later owners cannot change the choice */
+            return henge_view_endpoint(view, route.owners[i].slot, endpoint_out);
         }
     }
-    return fallback != HENGE_NO_SLOT ? henge_view_endpoint(view, fallback, endpoint_out)
-                                     : HENGE_GONE;
+    const uint32_t chosen = owner_choose(states, route.owners_count);
+    return chosen < route.owners_count
+               ? henge_view_endpoint(view, route.owners[chosen].slot, endpoint_out)
+               : HENGE_GONE;
 }
 
 /* The first owner is usually up, and then the cache line with the other owners is never read. */
@@ -85,7 +87,7 @@ enum henge_status henge_view_locate(const struct henge_view *view, uint64_t hash
     }
     const struct henge_ring *ring = view->ring->ring;
     const uint32_t slot = ring->kernel->owner(ring, hash);
-    if (__builtin_expect(!is_serving(view, slot), 0)) {
+    if (__builtin_expect(state_of(view, slot) != SLOT_SERVING, 0)) {
         return locate_among_owners(view, hash, replicas, endpoint_out);
     }
     endpoint_fill(record_of(view, slot), slot, endpoint_out);
@@ -98,7 +100,7 @@ static void locate_group(const struct henge_view *view, const uint64_t *hashes, 
     const struct record *records[GROUP_HASHES];
     henge_ring_owner_many(view->ring->ring, hashes, count, slots);
     for (size_t i = 0; i < count; i++) {
-        if (__builtin_expect(is_serving(view, slots[i]), 1)) {
+        if (__builtin_expect(state_of(view, slots[i]) == SLOT_SERVING, 1)) {
             records[i] = record_of(view, slots[i]);
             __builtin_prefetch(&records[i]->address);
         } else {

@@ -187,6 +187,10 @@ static const struct setting settings[] = {
     NUMBER("probe.skipped_periods", probe_skipped_periods, 0, 3, PRESET(0, 0, 0),
            "Idle periods after each probe. Raise it when thousands of nodes share a few "
            "CPUs; each one delays failure detection by one period on average."),
+    SETTING("probe.reachability", probe_reachability, yes_no, "yes | no", CHANGES(ALWAYS(1)),
+            "Routes around live owners that do not answer this node directly, and warns about "
+            "them. Turn it off if the network passes the application's port between some members "
+            "but not henge's; requests across a broken link then keep failing."),
     NUMBER("suspicion.max_factor", suspicion_max_factor, 1, 20, CHANGES(PRESET(6, 6, 6)),
            "Timeout of an unconfirmed suspicion, as a multiple of the minimum. Raise it so "
            "that one faulty node causes fewer false positives; failures that few members "

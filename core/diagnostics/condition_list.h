@@ -59,6 +59,7 @@
     NODE(READER_STALLED, reader_stalled, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(VIEWS_BLOCKED, views_blocked, WARNING, .hold_ms = READER_HOLD_MS) \
     NODE(MEMBERS_STALLED, members_stalled, WARNING) \
+    NODE(MEMBERS_UNREACHABLE, members_unreachable, WARNING, .hold_ms = BROKEN_PATHS_HOLD_MS) \
     NODE(LINKS_FAILING, links_failing, WARNING) \
     NODE(LINKS_LOSSY, links_lossy, WARNING) \
     NODE(DISKS_SLOW, disks_slow, WARNING) \

@@ -19,6 +19,7 @@ static bool send_peer(const struct gossip_node *node, uint32_t slot, bool is_new
             .generation = member_generation(member),
             .version = member->version,
             .status = member->status,
+            .is_path_tracked = gossip_paths_is_tracked(node, slot),
         };
     }
     return node->hooks.to_detector(node->hooks.context, &message);
@@ -52,6 +53,9 @@ static bool send_update(void *context, enum detector_update update, uint32_t slo
 }
 
 bool gossip_detector_flush(struct gossip_node *node) {
+    if (gossip_paths_update(node)) {
+        gossip_detector_resend_peers(node);
+    }
     return detector_updates_flush(&node->detector_updates, membership_fingerprint(node->membership),
                                   send_update, node);
 }

@@ -49,6 +49,8 @@ void gossip_tokens_step(struct gossip_node *node, uint64_t now_ns);
 
 void gossip_slots_member_changed(struct gossip_node *node, const struct member_change *change,
                                  const struct member *member);
+/* Handles REPORT_PATH. */
+void gossip_slots_path_changed(struct gossip_node *node, const struct detector_report *report);
 void gossip_slots_member_forgotten(struct gossip_node *node, uint32_t slot);
 /* Gives a shown slot to every member that lacks one. Returns false if out of memory. */
 bool gossip_slots_assign(struct gossip_node *node);
@@ -62,5 +64,13 @@ void gossip_view_publish_due(struct gossip_node *node, uint64_t now_ns);
 void gossip_view_publish_ordered(struct gossip_node *node, uint64_t now_ns);
 /* For a node without readers: advances the numbers and fingerprints as if a view were published. */
 void gossip_view_advance(struct gossip_node *node, uint64_t now_ns, bool with_ring);
+
+/* gossip_paths.c */
+
+bool gossip_paths_is_tracked(const struct gossip_node *node, uint32_t slot);
+/* Returns true if gossip_paths_is_tracked may have changed for members whose records have not. */
+bool gossip_paths_update(struct gossip_node *node);
+/* `flags`: enum path_flags. */
+void gossip_paths_set(struct gossip_node *node, uint32_t slot, unsigned flags);
 
 #endif

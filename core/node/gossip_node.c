@@ -185,6 +185,7 @@ void gossip_node_destroy(struct gossip_node *node) {
     view_set_close(&node->views);
     ring_set_deinit(&node->rings);
     slot_map_clear(&node->slots);
+    slot_flags_clear(&node->paths.flags, node->memory);
     slot_quarantine_deinit(&node->quarantine);
     detector_updates_deinit(&node->detector_updates);
     gossip_events_deinit(node);
@@ -198,6 +199,7 @@ void gossip_node_destroy(struct gossip_node *node) {
 void gossip_node_reconfigure(struct gossip_node *node, const struct gossip_node_settings *wanted,
                              uint64_t now_ns) {
     node->settings.ring_removal_delay_ns = wanted->ring_removal_delay_ns;
+    node->settings.tracks_paths = wanted->tracks_paths;
     node->settings.publish_window_ns = wanted->publish_window_ns;
     node->settings.publish_window_max_ns = wanted->publish_window_max_ns;
     const struct publication_settings timing = publication_settings_of(&node->settings);
@@ -223,6 +225,10 @@ bool gossip_node_message(struct gossip_node *node, const struct role_message *me
     case ROLE_REPORT:
         if (message->as.report.kind == REPORT_PEERS_WANTED) {
             gossip_detector_resend_peers(node);
+            return true;
+        }
+        if (message->as.report.kind == REPORT_PATH) {
+            gossip_slots_path_changed(node, &message->as.report);
             return true;
         }
         return membership_report(membership, &message->as.report, now_ns);

@@ -18,6 +18,7 @@
 #include "core/node/views/slot_quarantine.h"
 #include "core/node/views/view_set.h"
 #include "henge/events.h"
+#include "membership/detector/slot_flags.h"
 #include "membership/membership.h"
 
 /* How many events are held back until the view that shows them is published. */
@@ -40,6 +41,7 @@ struct gossip_node_hooks {
     void (*on_convergence)(void *context, uint64_t apart_ns);
     void (*on_removed)(void *context, const struct missing_member *member, bool is_evicted);
     void (*on_firm_suspicion)(void *context); /* may be NULL; live_status is already updated */
+    void (*on_path_change)(void *context, uint32_t slot); /* likewise */
 };
 
 struct gossip_node_settings {
@@ -53,6 +55,7 @@ struct gossip_node_settings {
     uint32_t ring_points_max;
     uint32_t token_choices; /* candidates per virtual node; 1: always use the first */
     bool has_compact_rings;
+    bool tracks_paths; /* probe.reachability */
     /* The node has no readers until gossip_node_read. Views and rings are not built, but their
      * numbers and fingerprints advance as if they were. Read only by gossip_node_create. */
     bool is_unread;
@@ -143,6 +146,14 @@ struct gossip_node {
         bool is_sole_member;
     } partition;
 
+    /* Written by gossip_paths.c. */
+    struct {
+        struct slot_flags flags; /* enum path_flags */
+        uint32_t broken_count;
+        enum { PATHS_NONE, PATHS_TO_OWNERS, PATHS_ALL } tracked;
+        uint64_t installed_version; /* of the ring that named the owners */
+    } paths;
+
     /* Written by gossip_slots.c. */
     bool has_unshown; /* members with a live status that the view does not show yet */
 
@@ -221,6 +232,19 @@ static inline bool gossip_node_has_readers(const struct gossip_node *node) {
 /* Returns whether the members now imply a different ring from the published one. */
 static inline bool gossip_node_is_ring_pending(const struct gossip_node *node) {
     return publication_has_ring(&node->publication) || ring_set_is_refused(&node->rings);
+}
+
+/* Routes. */
+
+/* How lookups treat the member in this node-local slot, once a view shows it. */
+enum slot_state gossip_node_slot_state(const struct gossip_node *node, uint32_t slot);
+
+/* After an outage, a member's refutation may arrive before its reply. Operators are therefore
+ * warned only about broken paths that last this long. */
+enum { BROKEN_PATHS_HOLD_MS = 5000 };
+/* Returns whether some member answers others, but not this node. */
+static inline bool gossip_node_has_broken_paths(const struct gossip_node *node) {
+    return node->paths.broken_count > 0;
 }
 
 /* Placement. */

@@ -9,11 +9,19 @@
 
 enum { RECORDS_AHEAD = 16 };
 
-static enum slot_state state_of(const struct member *member) {
-    if (member->status != HENGE_ALIVE) {
+enum slot_state gossip_node_slot_state(const struct gossip_node *node, uint32_t slot) {
+    const struct member *member = membership_member(node->membership, slot);
+    if (member->record == NULL || member->status > HENGE_SUSPECT) {
         return SLOT_DOWN;
     }
-    return record_is_serving(member->record) ? SLOT_SERVING : SLOT_NOT_SERVING;
+    enum slot_state state = record_is_serving(member->record) ? SLOT_SERVING : SLOT_NOT_SERVING;
+    if (slot_flags_get(&node->paths.flags, slot) != 0) {
+        state |= SLOT_UNREACHABLE;
+    }
+    if (member->status == HENGE_SUSPECT) {
+        return state == SLOT_SERVING ? SLOT_ONLY_SUSPECTED : SLOT_DOWN;
+    }
+    return state;
 }
 
 /* Returns whether the current view contains this generation of the member. */
@@ -28,10 +36,34 @@ void gossip_slots_member_changed(struct gossip_node *node, const struct member_c
                                  const struct member *member) {
     const uint32_t shown_slot = slot_map_shown(&node->slots, change->slot);
     const bool is_shown = !gossip_node_has_readers(node) || is_in_view(node, shown_slot, member);
+    if (change->is_forgotten || change->generation_changed) {
+        gossip_paths_set(node, change->slot, 0);
+    }
     live_status_set(node->live_status, change->slot, change->status, member_generation(member),
                     member->version);
-    live_status_up_set(node->live_status, shown_slot, is_shown ? state_of(member) : SLOT_DOWN);
+    live_status_up_set(node->live_status, shown_slot,
+                       is_shown ? gossip_node_slot_state(node, change->slot) : SLOT_DOWN);
     node->has_unshown |= !is_shown;
+}
+
+void gossip_slots_path_changed(struct gossip_node *node, const struct detector_report *report) {
+    const uint32_t slot = report->slot;
+    const struct member *member = slot < membership_slots(node->membership)
+                                      ? membership_member(node->membership, slot)
+                                      : NULL;
+    if (member == NULL || member->record == NULL) {
+        return;
+    }
+    /* What was found about an earlier process does not apply to this one. */
+    gossip_paths_set(node, slot,
+                     member_generation(member) == report->generation ? report->number : 0);
+    const uint32_t shown_slot = slot_map_shown(&node->slots, slot);
+    if (gossip_node_has_readers(node) && is_in_view(node, shown_slot, member)) {
+        live_status_up_set(node->live_status, shown_slot, gossip_node_slot_state(node, slot));
+    }
+    if (node->hooks.on_path_change != NULL) {
+        node->hooks.on_path_change(node->hooks.context, slot);
+    }
 }
 
 void gossip_slots_member_forgotten(struct gossip_node *node, uint32_t slot) {
@@ -77,15 +109,14 @@ void gossip_slots_mark_up(struct gossip_node *node, const struct henge_view *vie
     if (!node->has_unshown) {
         return;
     }
-    const struct table *table = membership_table(node->membership);
     for (uint32_t index = 0; index < view->count; index++) {
-        const struct member *member = table_member(table, view_member_at(view, index)->slot);
-        if (index + RECORDS_AHEAD < view->count) { /* state_of reads the marks in this field */
+        if (index + RECORDS_AHEAD <
+            view->count) { /* the state depends on the marks in this field */
             __builtin_prefetch(
                 &view_member_at(view, index + RECORDS_AHEAD)->record->payload_version);
         }
         live_status_up_set(node->live_status, view->view_slots->shown_slots[index],
-                           state_of(member));
+                           gossip_node_slot_state(node, view_member_at(view, index)->slot));
     }
     node->has_unshown = false;
 }

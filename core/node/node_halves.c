@@ -73,6 +73,7 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
         .live_views_max = config->live_views_max,
         .ring_points_max = config->ring_points_max,
         .token_choices = config->ring_token_choices,
+        .tracks_paths = config->probe_reachability != 0 && config->profile == HENGE_PROFILE_HENGE,
         .has_compact_rings = config->ring_compact != 0,
         .ring_roles = config->ring_roles,
     };

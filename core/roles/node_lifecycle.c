@@ -59,6 +59,11 @@ static void on_firm_suspicion(void *context) {
     subscriptions_publish_firm_suspicion(node->subscriptions);
 }
 
+static void on_path_change(void *context, uint32_t slot) {
+    (void)slot;
+    view_publisher_member_changed(context);
+}
+
 static void on_change(void *context, const struct member_change *change) {
     struct henge_node *node = context;
     if (node->gossip == NULL) {
@@ -154,6 +159,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
                          .on_change = on_change,
                          .on_removed = down_members_on_removed,
                          .on_firm_suspicion = on_firm_suspicion,
+                         .on_path_change = on_path_change,
                          .on_broadcast = broadcasts_publish,
                          .on_published = on_published,
                          .on_convergence = on_convergence},

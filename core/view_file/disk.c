@@ -7,6 +7,7 @@
 enum { SLICE_BYTES = 16 * 1024, OPEN_FLAGS = O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY };
 
 #define TEMPORARY_SUFFIX ".henge-new"
+#define EXTENSION_SUFFIX ".henge-ext"
 
 void view_disk_resolve(const char *path, char resolved_out[PATH_MAX]) {
     const size_t rest = strlen(path) + sizeof(TEMPORARY_SUFFIX);
@@ -28,24 +29,57 @@ static bool write_states(int fd, const struct view_image *image) {
     return has_first && write_part(fd, &image->state);
 }
 
-bool view_disk_replace(const char *path, const struct view_image *image) {
-    char temporary[PATH_MAX];
-    (void)snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, path);
-    (void)unlink(temporary); /* left by a publisher that was killed */
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | OPEN_FLAGS, 0644);
-    if (fd < 0) {
-        return false;
-    }
+static bool write_view(int fd, const struct view_image *image) {
     bool is_written =
         file_write_all(fd, (const char *)image->header_bytes, VIEW_FILE_HEADER_BYTES) &&
         write_states(fd, image);
     for (size_t i = 0; is_written && i < VIEW_FILE_SECTIONS; i++) {
         is_written = write_part(fd, &image->sections[i]);
     }
-    if (!file_close_after(fd, is_written) || rename(temporary, path) != 0) {
+    return is_written;
+}
+
+static bool write_extension(int fd, const struct view_image *image) {
+    return file_write_all(fd, (const char *)image->extension.bytes, image->extension_size);
+}
+
+static bool replace(const char *view_path, const char *target, const struct view_image *image,
+                    bool (*write_to)(int fd, const struct view_image *image)) {
+    char temporary[PATH_MAX];
+    (void)snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, view_path);
+    (void)unlink(temporary); /* left by a publisher that was killed */
+    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | OPEN_FLAGS, 0644);
+    if (fd < 0) {
+        return false;
+    }
+    if (!file_close_after(fd, write_to(fd, image)) || rename(temporary, target) != 0) {
         return file_discard(temporary);
     }
     return true;
+}
+
+bool view_disk_replace(const char *path, const struct view_image *image) {
+    return replace(path, path, image, write_view);
+}
+
+bool view_disk_extension_path(const char *path, char extension_out[PATH_MAX]) {
+    if (snprintf(extension_out, PATH_MAX, "%s" EXTENSION_SUFFIX, path) >= PATH_MAX) {
+        errno = ENAMETOOLONG;
+        return false;
+    }
+    return true;
+}
+
+bool view_disk_replace_extension(const char *path, const struct view_image *image) {
+    char extension[PATH_MAX];
+    if (!view_disk_extension_path(path, extension)) {
+        return false;
+    }
+    if (image->extension_size == 0) {
+        (void)unlink(extension); /* if it remains, its heartbeat is out of date */
+        return true;
+    }
+    return replace(path, extension, image, write_extension);
 }
 
 static bool has_bytes(int fd, uint64_t offset, const uint8_t *expected, size_t size) {

@@ -12,8 +12,13 @@
  * too. */
 void view_disk_resolve(const char *path, char resolved_out[PATH_MAX]);
 
+/* Returns false, and sets errno, if the result would be too long. */
+bool view_disk_extension_path(const char *path, char extension_out[PATH_MAX]);
+
 /* Atomically replaces the file with a sealed image. On failure, errno has the cause. */
 bool view_disk_replace(const char *path, const struct view_image *image);
+/* Likewise for the extension of the file at `path`. Removes it if the image has none. */
+bool view_disk_replace_extension(const char *path, const struct view_image *image);
 /* Overwrites only the state. Returns false if that fails, or if the rest of the file is not the
  * image's. Each call compares the size, the header, and the slice of each section that `round`
  * selects, so that any damage is eventually found. */

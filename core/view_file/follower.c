@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "core/view_file/disk.h"
+#include "core/view_file/extension.h"
 #include "core/view_file/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -19,14 +20,16 @@ enum {
     /* The header and the checksum of the first state, which change whenever anything does. */
     PREFIX_BYTES = VIEW_FILE_HEADER_BYTES + VIEW_FILE_CHECKSUM_BYTES,
     /* A follower can overlap with the writes of both copies of the state, so it tries again. */
-    STATE_READS_MAX = 8
+    STATE_READS_MAX = 8,
+    /* Without O_NONBLOCK, a FIFO at the path would block forever. */
+    OPEN_FLAGS = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY
 };
 
 struct henge_follower {
     struct view_snapshot *current;
     struct view_heartbeat heartbeat;
     uint8_t state_checksum[VIEW_FILE_CHECKSUM_BYTES];
-    uint64_t content_hash; /* of the header and the state, without the heartbeat */
+    uint64_t content_hash; /* of the header, the state and the extension, without the heartbeat */
 
     /* The last check. */
     uint64_t checked_ns; /* 0: there was none */
@@ -132,10 +135,12 @@ static enum henge_status load_section(struct henge_follower *follower, int fd,
 }
 
 static enum henge_status load_view(struct henge_follower *follower, int fd,
-                                   const struct view_file_header *header, const uint8_t *state) {
-    const uint64_t content_hash = hash64_seeded(
+                                   const struct view_file_header *header, const uint8_t *state,
+                                   struct bytes_reader extension) {
+    const uint64_t state_hash = hash64_seeded(
         state + VIEW_STATE_HEARTBEAT_BYTES,
         view_state_bytes(header->members_count) - VIEW_STATE_HEARTBEAT_BYTES, header->checksum);
+    const uint64_t content_hash = hash64_seeded(extension.at, bytes_left(&extension), state_hash);
     if (content_hash == follower->content_hash) {
         return HENGE_OK;
     }
@@ -157,6 +162,7 @@ static enum henge_status load_view(struct henge_follower *follower, int fd,
         view_snapshot_destroy(follower->store, snapshot);
         return status;
     }
+    view_extension_apply(extension, snapshot->view, &snapshot->live_status);
     snapshot->older = follower->current;
     follower->current = snapshot;
     follower->content_hash = content_hash;
@@ -177,9 +183,34 @@ static enum henge_status read_state(struct henge_follower *follower, int fd,
     return HENGE_CORRUPT;
 }
 
+/* The extension is optional, so only a lack of memory is an error. Any other failure leaves a
+ * result that view_extension_open rejects. */
+static enum henge_status read_extension(struct henge_follower *follower, struct image_part *out) {
+    char path[PATH_MAX];
+    const int fd = view_disk_extension_path(follower->path, path) ? open(path, OPEN_FLAGS) : -1;
+    if (fd < 0) {
+        return HENGE_OK;
+    }
+    struct stat file;
+    enum henge_status status = HENGE_OK;
+    if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > 0 &&
+        file.st_size <= VIEW_EXTENSION_BYTES_MAX) {
+        out->size = (size_t)file.st_size;
+        out->bytes = memory_alloc_zeroed(&follower->memory, out->size, HENGE_MEMORY_MEMBER);
+        if (out->bytes != NULL) {
+            (void)read_at(follower, fd, 0, out->bytes, out->size);
+        } else {
+            status = HENGE_NO_MEMORY;
+        }
+    }
+    (void)close(fd);
+    return status;
+}
+
 static enum henge_status load_changes(struct henge_follower *follower, int fd,
                                       const struct view_file_header *header) {
     struct view_heartbeat heartbeat = {0};
+    struct image_part extension = {0};
     const size_t size = view_state_bytes(header->members_count);
     uint8_t *state = memory_alloc(&follower->memory, size, HENGE_MEMORY_MEMBER);
     if (state == NULL) {
@@ -187,12 +218,18 @@ static enum henge_status load_changes(struct henge_follower *follower, int fd,
     }
     enum henge_status status = read_state(follower, fd, header, state, &heartbeat);
     if (status == HENGE_OK) {
-        status = load_view(follower, fd, header, state);
+        status = read_extension(follower, &extension);
+    }
+    if (status == HENGE_OK) {
+        const struct bytes_reader records =
+            view_extension_open(header->publisher, heartbeat, extension.bytes, extension.size);
+        status = load_view(follower, fd, header, state, records);
     }
     if (status == HENGE_OK) {
         follower->heartbeat = heartbeat;
         memcpy(follower->state_checksum, state, sizeof(follower->state_checksum));
     }
+    memory_release(&follower->memory, extension.bytes, extension.size, HENGE_MEMORY_MEMBER);
     memory_release(&follower->memory, state, size, HENGE_MEMORY_MEMBER);
     return status;
 }
@@ -227,8 +264,7 @@ static enum henge_status load_file(struct henge_follower *follower, int fd) {
 }
 
 static enum henge_status check(struct henge_follower *follower) {
-    /* Without O_NONBLOCK, a FIFO at this path would block forever. */
-    const int fd = open(follower->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    const int fd = open(follower->path, OPEN_FLAGS);
     if (fd < 0) {
         return system_error(follower);
     }

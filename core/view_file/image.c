@@ -2,6 +2,7 @@
 #include "core/view_file/image.h"
 #include "base/hash.h"
 #include "core/node/views/view.h"
+#include "core/view_file/extension.h"
 #include "ring/save.h"
 
 /* Discards the contents. Returns false if out of memory. */
@@ -111,8 +112,10 @@ static enum henge_status encode_sections(struct view_image *image, const struct 
     if (view_file_offset(header, VIEW_FILE_SECTIONS) > HENGE_VIEW_FILE_BYTES_MAX) {
         return HENGE_FULL;
     }
-    bool has_memory = part_resize(image->memory, &image->state, view_state_bytes(view->count)) &&
-                      encode_members(image, view) && encode_topology(image, view->topology);
+    bool has_memory =
+        part_resize(image->memory, &image->state, view_state_bytes(view->count)) &&
+        part_resize(image->memory, &image->extension, view_extension_capacity(view)) &&
+        encode_members(image, view) && encode_topology(image, view->topology);
     for (size_t i = 0; has_memory && i < VIEW_FILE_RINGS; i++) {
         has_memory = encode_ring(image, view, i);
     }
@@ -128,9 +131,9 @@ static void encode_member_state(const struct henge_view *view, size_t index,
     const uint64_t live = live_status_read(view->live_status, member->slot).state;
     /* If the member has restarted since this view, the view's address for it is not up. */
     const bool is_current = live_status_is_of(live, member->record->held_generation);
-    bytes_put_u8(writer, !is_current || routing == SLOT_DOWN ? VIEW_FILE_DOWN
-                         : routing == SLOT_SERVING           ? VIEW_FILE_SERVING
-                                                             : VIEW_FILE_NOT_SERVING);
+    bytes_put_u8(writer, !is_current || (routing & RING_SLOT_ALIVE_MASK) == 0 ? VIEW_FILE_DOWN
+                         : (routing & SLOT_SERVING) != 0                      ? VIEW_FILE_SERVING
+                                                         : VIEW_FILE_NOT_SERVING);
     bytes_put_u8(writer, is_current ? live_status_status(live) : member->status);
     bytes_put_u32(writer, is_current ? live_status_version(live) : member->version);
 }
@@ -150,11 +153,13 @@ enum henge_status view_image_update(struct view_image *image, const struct henge
     for (size_t i = 0; i < view->count; i++) {
         encode_member_state(view, i, &writer);
     }
+    image->extension_size = view_extension_encode(view, image->extension.bytes);
     return HENGE_OK;
 }
 
 void view_image_deinit(struct view_image *image) {
     (void)part_resize(image->memory, &image->state, 0);
+    (void)part_resize(image->memory, &image->extension, 0);
     for (size_t i = 0; i < VIEW_FILE_SECTIONS; i++) {
         (void)part_resize(image->memory, &image->sections[i], 0);
     }

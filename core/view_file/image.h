@@ -18,7 +18,9 @@ struct view_image {
     struct memory *memory;
     struct view_file_header header;
     uint8_t header_bytes[VIEW_FILE_HEADER_BYTES];
-    struct image_part state; /* to be completed by view_state_seal */
+    struct image_part state;     /* to be completed by view_state_seal */
+    struct image_part extension; /* a buffer, to be completed by view_extension_seal */
+    size_t extension_size;       /* 0: there is none */
     struct image_part sections[VIEW_FILE_SECTIONS];
     uint64_t ring_ids[VIEW_FILE_RINGS]; /* of the encoded rings; 0: none */
     uint64_t view_number;               /* from which the sections are; 0: they are incomplete */

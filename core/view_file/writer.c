@@ -4,6 +4,7 @@
  * would not survive the deletion of the file. */
 #include "core/view_file/writer.h"
 #include "core/view_file/disk.h"
+#include "core/view_file/extension.h"
 #include <errno.h>
 
 void view_writer_init(struct view_writer *writer, struct memory *memory, const char *path,
@@ -17,10 +18,23 @@ static void forget_predecessor(struct view_writer *writer) {
     writer->predecessor = NULL;
 }
 
+/* It must precede the state with the same heartbeat. */
+static int write_extension(struct view_writer *writer, struct view_heartbeat heartbeat) {
+    const struct view_image *image = &writer->image;
+    if (image->extension_size != 0) {
+        view_extension_seal(image->header.publisher, heartbeat, image->extension.bytes,
+                            image->extension_size);
+    }
+    return view_disk_replace_extension(writer->path, image) ? VIEW_WRITE_OK : errno;
+}
+
 void view_writer_deinit(struct view_writer *writer) {
     struct view_image *image = &writer->image;
     if (image->view_number != 0) {
         const struct view_heartbeat last = {.wall_ms = clock_wall_ms(), .is_stopped = true};
+        if (view_disk_owner(writer->path, image->header.publisher) == VIEW_DISK_OWN) {
+            (void)write_extension(writer, last);
+        }
         view_state_seal(&image->header, last, image->state.bytes);
         (void)view_disk_update(writer->path, image, 0); /* otherwise the file becomes stale */
     }
@@ -70,6 +84,8 @@ int view_writer_encode(struct view_writer *writer, const struct henge_view *view
 
 int view_writer_write(struct view_writer *writer, struct view_heartbeat heartbeat) {
     struct view_image *image = &writer->image;
+    /* If this fails, a current view without its extension is still better than a stale one. */
+    const int result = write_extension(writer, heartbeat);
     view_state_seal(&image->header, heartbeat, image->state.bytes);
     /* A predecessor may have left the second state torn, so its file is never updated in place. */
     const bool is_updated =
@@ -78,5 +94,5 @@ int view_writer_write(struct view_writer *writer, struct view_heartbeat heartbea
         return errno;
     }
     writer->writes++;
-    return VIEW_WRITE_OK;
+    return result;
 }

@@ -321,6 +321,10 @@ struct henge_config {
      * the majority keeps members_down raised. 0: until it is evicted. */
     uint32_t health_dead_warning_s;
     uint32_t health_dead_warning_reserved; /* 0 */
+    /* probe.reachability: yes | no (yes). Lookups that choose one owner skip those that do not
+     * answer this node directly. */
+    uint32_t probe_reachability;
+    uint32_t probe_reachability_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

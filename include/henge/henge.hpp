@@ -33,9 +33,11 @@ struct error : std::runtime_error {
     henge_status status;
     error(henge_status why, const std::string &text)
         : std::runtime_error((text.empty() ? text : text + ": ") + henge_status_text(why)),
-          status(why) {}
+          status(why) {
+    }
     /* For a message that is complete without the text of the status. */
-    error(const char *message, henge_status why) : std::runtime_error(message), status(why) {}
+    error(const char *message, henge_status why) : std::runtime_error(message), status(why) {
+    }
 };
 
 inline void require(henge_status status, const std::string &text) {
@@ -55,7 +57,9 @@ inline void require_reason(henge_status status, const char *reason) {
 
 class config {
   public:
-    explicit config(henge_preset preset = HENGE_PRESET_LAN) { henge_config_init(&all, preset); }
+    explicit config(henge_preset preset = HENGE_PRESET_LAN) {
+        henge_config_init(&all, preset);
+    }
 
     config &set(const std::string &key, const std::string &value) {
         char reason[HENGE_REASON_BYTES] = "";
@@ -109,7 +113,9 @@ class runtime {
     runtime(const runtime &) = delete;
     runtime &operator=(const runtime &) = delete;
 
-    const henge_runtime_options *get() const { return &all; }
+    const henge_runtime_options *get() const {
+        return &all;
+    }
 
   private:
     static void write(void *self, henge_log_level level, const char *line) noexcept {
@@ -152,7 +158,8 @@ class node {
   public:
     /* A join timeout does not throw: the node keeps retrying in the background. */
     explicit node(const config &settings, unsigned join_ms = 5000, unsigned leave_ms = 1000)
-        : node(settings, runtime_options(), join_ms, leave_ms) {}
+        : node(settings, runtime_options(), join_ms, leave_ms) {
+    }
     node(const config &settings, runtime_options options, unsigned join_ms = 5000,
          unsigned leave_ms = 1000)
         : runtime(std::move(options)), closing_ms(leave_ms) {
@@ -163,14 +170,20 @@ class node {
             detail::require_reason(status, reason);
         }
     }
-    ~node() { henge_close(self, closing_ms); }
+    ~node() {
+        henge_close(self, closing_ms);
+    }
     node(const node &) = delete;
     node &operator=(const node &) = delete;
 
-    henge_node *get() const { return self; }
+    henge_node *get() const {
+        return self;
+    }
     /* Reports a member that has reset a connection or is not answering, so that it is probed
      * immediately. Any thread; never blocks. */
-    void hint_failure(const char *name) const noexcept { henge_node_hint_failure(self, name); }
+    void hint_failure(const char *name) const noexcept {
+        henge_node_hint_failure(self, name);
+    }
 
     /* Whether this node reaches more than half of the owners, and how often it has learned that it
      * was declared dead: see henge/conditions.h. Any thread; they never block. */
@@ -207,11 +220,15 @@ class reader {
         require(henge_reader_create(of.get(), name, &created), "henge_reader_create");
         self.reset(created);
     }
-    henge_reader *get() const { return self.get(); }
+    henge_reader *get() const {
+        return self.get();
+    }
 
   private:
     struct destroy {
-        void operator()(henge_reader *old) const { henge_reader_destroy(old); }
+        void operator()(henge_reader *old) const {
+            henge_reader_destroy(old);
+        }
     };
     std::unique_ptr<henge_reader, destroy> self;
 };
@@ -223,12 +240,18 @@ class section {
     explicit section(const reader &of) noexcept : reading(of.get()) {
         henge_reader_begin(reading, &seen);
     }
-    ~section() { henge_reader_end(reading); }
+    ~section() {
+        henge_reader_end(reading);
+    }
     section(const section &) = delete;
     section &operator=(const section &) = delete;
 
-    const henge_view *view() const noexcept { return seen; }
-    const henge_ring *ring() const noexcept { return henge_view_ring(seen, HENGE_RING_CURRENT); }
+    const henge_view *view() const noexcept {
+        return seen;
+    }
+    const henge_ring *ring() const noexcept {
+        return henge_view_ring(seen, HENGE_RING_CURRENT);
+    }
 
     /* Returns HENGE_NO_SLOT if the ring is empty. */
     uint32_t owner_slot(std::string_view key) const noexcept {
@@ -252,7 +275,12 @@ class section {
         }
         return route;
     }
-    bool is_up(uint32_t slot) const noexcept { return henge_view_is_up(seen, slot); }
+    bool is_up(uint32_t slot) const noexcept {
+        return henge_view_is_up(seen, slot);
+    }
+    bool is_unreachable(uint32_t slot) const noexcept {
+        return henge_view_is_unreachable(seen, slot);
+    }
 
     /* The fast path for routers: see henge/routing.h. */
     std::optional<henge_endpoint> endpoint(uint32_t slot) const noexcept {

@@ -200,12 +200,13 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_evict(struct henge_no
 /* Reports that the member with this name may have failed, because it has reset or refused one of
  * the application's connections, or is not answering. The node probes it immediately instead of
  * waiting for its turn. If the probe fails, the member becomes SUSPECT, and the routes of all
- * members flag it as down.
+ * members flag it as down. If only this node cannot reach it, only its own lookups skip it.
  *
  * Only the probe decides, so a wrong or outdated hint costs one ping. Call this function on every
  * failure, without throttling: in each probe period, hints cause at most two probes of one member
- * and eight in total, and the rest are dropped. A hint has no effect if `name` is NULL or is not
- * that of another ALIVE member, or if the profile is not henge.
+ * and eight in total, plus about eight pings of members that turn out to be reachable. The rest are
+ * dropped. A hint has no effect if `name` is NULL or is not that of another live member, or if the
+ * profile is not henge.
  *
  * Any thread, inside or outside a read-side critical section. The call must not
  * overlap with henge_node_destroy or henge_close. [non-blocking] */

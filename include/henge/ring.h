@@ -42,7 +42,10 @@ enum {
     HENGE_OWNER_ZONE_REPEAT = 1u << 1, /* no unused zone was left: shares an earlier owner's zone */
     HENGE_OWNER_LEAVING = 1u << 2,     /* does not own this hash in the next ring */
     /* ALIVE, but not serving (henge/health.h). It is UP only if no live owner is serving. */
-    HENGE_OWNER_NOT_SERVING = 1u << 4
+    HENGE_OWNER_NOT_SERVING = 1u << 4,
+    /* ALIVE, but does not answer this node directly. This does not affect UP, so keep sending it
+     * writes, but prefer another owner where one is enough. */
+    HENGE_OWNER_UNREACHABLE = 1u << 6
 };
 
 struct henge_route_owner {
@@ -119,6 +122,7 @@ HENGE_PUBLIC size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash
 
 /* Load-balances a request that any of the first `count` owners can serve. Returns the first owner
  * that is up and whose load is below load_max or, failing that, the least loaded owner that is up.
+ * Owners with HENGE_OWNER_UNREACHABLE are considered only if no other is up.
  * Returns HENGE_NO_SLOT if no owner is up, or if `count` is invalid for henge_ring_owners.
  *
  * The caller measures the loads, and load_by_slot must cover every slot of the ring. A good value

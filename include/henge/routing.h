@@ -37,9 +37,17 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_view_endpoint(const struct henge_view *view, uint32_t slot,
                     struct henge_endpoint *endpoint_out);
 
+/* Returns true if the member in this slot is ALIVE, but does not answer this node directly, as
+ * when a firewall separates just the two. A follower gets its publisher's result. The result may be
+ * more recent than the view. [wait-free] */
+HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint32_t slot);
+
 /* Returns the endpoint of the first owner that is up, among the `replicas` owners that
  * henge_view_route lists for the hash. Pending owners are not considered. An owner that is not
  * serving (henge/health.h) is chosen only if no live owner is.
+ *
+ * An owner that this node cannot reach is skipped in favor of a later one, which may be SUSPECT if
+ * there is no other. If all are unreachable, the first is chosen.
  *
  *   HENGE_INVALID  `replicas` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
  *   HENGE_EMPTY    The ring is empty.

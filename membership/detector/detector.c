@@ -62,6 +62,7 @@ void detector_destroy(struct detector *detector) {
     late_answers_deinit(&detector->late_answers);
     unanswered_peers_deinit(&detector->unanswered_peers);
     pending_reports_deinit(&detector->pending_reports);
+    paths_clear(detector);
     send_deinit(detector);
     memory_release(detector->memory, detector->probes,
                    detector->probes_count * sizeof(*detector->probes), HENGE_MEMORY_MEMBER);
@@ -128,6 +129,7 @@ void detector_step(struct detector *detector, uint64_t now_ns, uint64_t watermar
     indirect_step(detector);
     probing_step(detector, watermark_ns);
     schedule_step(detector);
+    paths_step(detector, watermark_ns);
 }
 
 uint64_t detector_deadline(const struct detector *detector) {
@@ -137,7 +139,8 @@ uint64_t detector_deadline(const struct detector *detector) {
     if (detector->pause_ns > 0 || schedule_is_verification_due(detector)) {
         return detector->now_ns;
     }
-    return time_earlier(time_earlier(protocol_deadline(detector), detector->recovery.due_ns),
+    const uint64_t pings_ns = time_earlier(protocol_deadline(detector), paths_deadline(detector));
+    return time_earlier(time_earlier(pings_ns, detector->recovery.due_ns),
                         time_earlier(detector->peers_due_ns, detector->report_retry_ns));
 }
 
@@ -147,7 +150,7 @@ bool detector_wants_watermark(const struct detector *detector) {
             return true;
         }
     }
-    return false;
+    return !detector->is_silent && path_checks_want_watermark(&detector->paths.checks);
 }
 
 uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uint32_t stage) {
@@ -181,6 +184,7 @@ void detector_hint(struct detector *detector, uint64_t name_hash, enum hint_sour
     const struct peer *peer = peers_find(&detector->peers, name_hash);
     if (peer != NULL && !detector->is_silent && detector->settings.profile->takes_hints) {
         schedule_hint(detector, peer, source);
+        (void)path_checks_begin(detector, peers_slot(&detector->peers, peer), CHECK_FOR_HINT);
     }
 }
 
@@ -240,6 +244,12 @@ void detector_peers_expect(struct detector *detector, uint32_t slots) {
     detector->peers.expected = slots;
 }
 
+/* Returns zeros if the slot is unused. */
+static struct detector_peer copy_of(const struct peers *peers, uint32_t slot) {
+    const struct peer *peer = peers_at(peers, slot);
+    return peer != NULL ? *peers_known(peers, peer) : (struct detector_peer){0};
+}
+
 void detector_peer_set(struct detector *detector, uint32_t slot, const struct detector_peer *peer) {
     struct peers *peers = &detector->peers;
     if (peer->name_hash == detector->settings.name_hash) {
@@ -261,7 +271,10 @@ void detector_peer_set(struct detector *detector, uint32_t slot, const struct de
         pending_drop(&detector->pending_reports, slot, PENDING_ALL);
     }
     bool was_idle = peers->probed.count == 0;
-    if (!peers_set(peers, &detector->random, slot, peer)) {
+    const struct detector_peer before = copy_of(peers, slot);
+    const bool is_set = peers_set(peers, &detector->random, slot, peer);
+    paths_peer_changed(detector, slot, &before);
+    if (!is_set) {
         detector->counters.peers_refused++;
         if (slot <= detector->settings.peers_max && detector->peers_due_ns == TIME_NEVER) {
             detector->peers_due_ns = detector->now_ns + detector->settings.period_ns;
@@ -279,13 +292,16 @@ void detector_peer_remove(struct detector *detector, uint32_t slot) {
     probing_abandon(detector, slot);
     unanswered_drop(&detector->unanswered_peers, slot);
     pending_drop(&detector->pending_reports, slot, PENDING_ALL);
+    const struct detector_peer before = copy_of(&detector->peers, slot);
     peers_remove(&detector->peers, slot);
+    paths_peer_changed(detector, slot, &before);
 }
 
 void detector_peers_clear(struct detector *detector) {
     probing_end_all(detector);
     unanswered_drop_all(&detector->unanswered_peers);
     pending_drop_all(&detector->pending_reports, PENDING_ALL);
+    paths_clear(detector);
     peers_clear(&detector->peers);
 }
 

@@ -62,7 +62,8 @@ void detector_refused(struct detector *detector, const struct henge_address *add
                       uint64_t now_ns);
 /* Other traffic suggests that this peer has failed, so it is probed immediately. The probe alone
  * decides, and its success does not improve local health. Each source is limited to two hints
- * per peer and eight in total per period; the others are dropped. */
+ * per peer and eight in total per period; the others are dropped. A hint also starts a check of
+ * the direct path (paths.h). */
 void detector_hint(struct detector *detector, uint64_t name_hash, enum hint_source source,
                    uint64_t now_ns);
 /* This peer's other traffic has stopped, so it is probed immediately. Such a *silence check* has no

@@ -10,6 +10,7 @@
  *     notify.c        reports to the observer, retried until it accepts them
  *     own_liveness.c  this node's version, local health and pauses
  *     datagram_path.c whether this node's datagrams are blocked
+ *     paths.h         which peers answer this node directly
  *
  * Detector thread only. */
 #ifndef MEMBERSHIP_DETECTOR_DETECTOR_INTERNAL_H
@@ -17,6 +18,7 @@
 
 #include "base/random.h"
 #include "membership/detector/detector_types.h"
+#include "membership/detector/paths.h"
 #include "membership/detector/peers.h"
 #include "membership/detector/reachability.h"
 #include "membership/detector/timeouts.h"
@@ -195,6 +197,7 @@ struct detector {
     struct indirect_pings indirect_pings;
     struct late_answers late_answers;
     struct unanswered_peers unanswered_peers;
+    struct paths paths;
     /* Allocated on first use. */
     struct lent_payload *stream_payloads[DETECTOR_STREAM_PAYLOADS_MAX];
     struct detector_counters counters;
@@ -252,6 +255,8 @@ void schedule_silence_check(struct detector *detector, const struct peer *peer);
 bool schedule_is_verification_due(const struct detector *detector);
 /* The timeout of a probe's direct ping. */
 uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer);
+/* The same for a path check, which local health does not slow down. */
+uint64_t schedule_path_timeout(const struct detector *detector, const struct peer *peer);
 /* True if two round trips to this peer exceed the maximum timeout, in which case the operator
  * should change the settings. */
 bool schedule_is_far(const struct detector *detector, const struct peer *peer);
@@ -363,6 +368,8 @@ bool send_ping_by_stream(struct detector *detector, const struct peer *peer, uin
 struct held send_held(const struct detector *detector, const struct peer *peer);
 struct vitals send_vitals(const struct detector *detector);
 uint8_t send_checksums(const struct detector *detector, uint32_t sequence);
+/* The number of streams that have yet to send their message. */
+uint32_t send_busy_streams(const struct detector *detector);
 void send_deinit(struct detector *detector);
 
 /* notify.c */

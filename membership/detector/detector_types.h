@@ -29,7 +29,8 @@ struct detector_peer {
     uint64_t name_hash;
     uint64_t generation;
     uint32_t version;
-    uint8_t status; /* ALIVE and SUSPECT peers are probed, DEAD ones pinged occasionally */
+    uint8_t status;       /* ALIVE and SUSPECT peers are probed, DEAD ones pinged occasionally */
+    bool is_path_tracked; /* see paths.h */
 };
 
 /* Detector reports. The first three concern one incarnation of the peer in `slot`. */
@@ -50,6 +51,8 @@ enum report_kind {
     REPORT_PEERS_WANTED,
     /* `flag` is set if probes are answered over streams but no member replies by datagram. */
     REPORT_UDP_BLOCKED,
+    /* `number` has the enum path_flags of this generation of the peer in `slot`. */
+    REPORT_PATH,
 
     /* The remaining reports may be dropped. */
 
@@ -70,6 +73,11 @@ enum report_kind {
      * `flag`, this node's probes fail to reach it. `slot` is that of its name or 0, and `number`
      * has the low bits of its name hash. */
     REPORT_UNEXPECTED_PING
+};
+
+enum path_flags {
+    PATH_UNREACHABLE = 1, /* the peer does not answer this node directly */
+    PATH_BROKEN = 2       /* in addition, other members are known to reach it */
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };
@@ -113,6 +121,7 @@ struct detector_counters {
     uint64_t answers_late;     /* replies that match no outstanding request */
     uint64_t relays_unknown;   /* requests to probe a peer that this node does not know */
     uint64_t peers_refused;    /* out of memory, or slot > peers_max */
+    uint64_t path_pings;       /* messages sent only to test direct paths (paths.h) */
     uint64_t health;           /* 0 (healthy) to 8 */
     uint64_t keeps_pausing;    /* 1: pauses often abandon its probes, so it may miss a failure */
 };

@@ -138,7 +138,13 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
     if (!send_ping(detector, target, sequence, held)) {
         indirect_pings_remove(&detector->indirect_pings, ping);
         detector->counters.relays_dropped++;
-    } else if (datagram_path_needs_stream(detector, peers_slot(&detector->peers, target))) {
+        return;
+    }
+    /* Whatever separates the origin from the target may affect this node too. */
+    const uint32_t slot = peers_slot(&detector->peers, target);
+    (void)path_checks_begin(detector, slot, CHECK_FOR_PROBE);
+    path_checks_pinged(detector, slot, false);
+    if (datagram_path_needs_stream(detector, slot)) {
         (void)send_ping_by_stream(detector, target, sequence, held);
     }
 }

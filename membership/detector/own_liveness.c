@@ -99,6 +99,7 @@ void own_resume(struct detector *detector) {
     detector->is_unscheduled = true;
     count_pause(detector, pause_ns);
     notify_paused(detector, pause_ns);
+    paths_strained(detector);
     probing_end_all(detector);
     pending_drop_all(&detector->pending_reports, PENDING_FAILED);
     unanswered_drop_all(&detector->unanswered_peers);
@@ -135,6 +136,9 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
                        inbox_permille >= STRAIN_INBOX_PERMILLE || drops > 0;
     bool is_new = detector->strained_ns == 0 ||
                   detector->now_ns - detector->strained_ns >= detector->settings.period_ns;
+    if (is_strained) {
+        paths_strained(detector);
+    }
     if (is_strained && detector->recovery.due_ns != TIME_NEVER) {
         detector->recovery.due_ns = detector->now_ns + detector->settings.period_ns;
     }

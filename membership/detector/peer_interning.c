@@ -36,6 +36,7 @@ void peer_interning_destroy(struct peer_interning *peer_interning) {
 static bool is_same(const struct detector_peer *one, const struct detector_peer *other) {
     return one->generation == other->generation && one->version == other->version &&
            one->status == other->status && one->zone == other->zone &&
+           one->is_path_tracked == other->is_path_tracked &&
            memcmp(&one->address, &other->address, sizeof(one->address)) == 0;
 }
 

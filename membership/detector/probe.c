@@ -60,6 +60,7 @@ static void send_direct(struct detector *detector, struct probe *probe) {
         }
         return;
     }
+    path_checks_pinged(detector, probe->target.slot, false);
     probe->stage = PROBE_DIRECT;
     probe->sequence_direct = sequence;
     probe->direct_sent_ns = detector->now_ns;
@@ -134,6 +135,7 @@ static void send_retry(struct detector *detector, struct probe *probe, const str
         ASSERT(probe->retries < PROBE_RETRIES_MAX);
         probe->retry_sequences[probe->retries++] = sequence;
         probe->retry_sent_ns = detector->now_ns;
+        path_checks_pinged(detector, probe->target.slot, false);
     }
     if (detector->settings.profile->is_ping_repeated) {
         const uint64_t next_ns = detector->now_ns + probe->timeout_ns;
@@ -175,6 +177,7 @@ static void go_indirect(struct detector *detector, struct probe *probe) {
     probe->end_ns = probe->end_ns < least_ns ? least_ns : probe->end_ns;
     probe->next_ns = probe->end_ns;
     shorten_if_corroborated(detector, probe);
+    (void)path_checks_begin(detector, probe->target.slot, CHECK_FOR_PROBE);
     send_ping_reqs(detector, probe, &held);
     send_retry(detector, probe, peer, &held);
     if (detector->settings.profile->has_stream_probe) {
@@ -182,6 +185,7 @@ static void go_indirect(struct detector *detector, struct probe *probe) {
         const uint32_t sequence = send_next_sequence(detector);
         if (send_ping_by_stream(detector, peer, sequence, &held)) {
             probe->sequence_stream = sequence;
+            path_checks_pinged(detector, probe->target.slot, true);
         }
     }
     detector->counters.probes_indirect += probe->probers_asked > 0;

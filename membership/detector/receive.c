@@ -156,6 +156,21 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
     return smoothed_us;
 }
 
+/* Returns whether this is a direct reply that the path tracking was waiting for. */
+static bool update_path(struct detector *detector, const struct incoming *incoming, bool is_own) {
+    const struct peers *peers = &detector->peers;
+    const struct probe_message *ack = incoming->message;
+    const struct peer *target = is_own ? incoming->peer : peers_find(peers, ack->name_hash);
+    if (target == NULL || peers_generation(peers, target) != ack->generation) {
+        return false;
+    }
+    if (!is_own) {
+        paths_reached_by_others(detector, peers_slot(peers, target));
+        return false;
+    }
+    return paths_acked(detector, peers_slot(peers, target), incoming->source->stream != 0);
+}
+
 /* Handles an ACK. A reply to this node's ping is attributed to the target whatever its source
  * address, since a multihomed host may reply from any address and only the target knows the
  * sequence number. */
@@ -185,10 +200,11 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     if (is_own && incoming->source->destination_generation == detector->generation) {
         handle_held_status(detector, incoming);
     }
+    const bool is_for_path = update_path(detector, incoming, is_own);
     if (probe != NULL) {
         probing_answered(detector, probe, ack->sequence);
     } else if (!is_own || !indirect_ack(detector, ack)) {
-        detector->counters.answers_late++;
+        detector->counters.answers_late += !is_for_path;
     }
     if (is_own && incoming->peer != NULL) {
         datagram_path_acked(detector, incoming);

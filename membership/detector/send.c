@@ -116,6 +116,14 @@ void detector_stream_payload_done(struct detector *detector, uint64_t token) {
     detector->stream_payloads[index]->is_lent = false;
 }
 
+uint32_t send_busy_streams(const struct detector *detector) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < DETECTOR_STREAM_PAYLOADS_MAX; i++) {
+        count += detector->stream_payloads[i] != NULL && detector->stream_payloads[i]->is_lent;
+    }
+    return count;
+}
+
 void send_deinit(struct detector *detector) {
     for (uint32_t i = 0; i < DETECTOR_STREAM_PAYLOADS_MAX; i++) {
         memory_release(detector->memory, detector->stream_payloads[i], sizeof(struct lent_payload),

@@ -107,6 +107,17 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} has a network fault: {{ $labels.name }}"}
 
+      - alert: HengeLinkBroken
+        expr: count by (job) (henge_condition{name="members_unreachable"} == 1)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} node(s) cannot reach members that other nodes can"
+          description: >-
+            Zones of those members:
+            {{- range printf "topk(10, sum by (zone) (henge_members_unreachable{job=%q}))" $labels.job
+                | query | sortByLabel "zone" }} {{ or .Labels.zone "(none)" }}{{ end }}
+
       - alert: HengeDisagreement
         expr: henge_agreement_permille < 1000
         for: 2m
@@ -175,7 +186,8 @@ groups:
       - alert: HengeWarningCondition
         expr: >-
           henge_condition{severity="warning",
-            name!~"members_down|views_differ|node_slow|name_contested|store_unreachable|change_stalled"} == 1
+            name!~"members_down|views_differ|node_slow|name_contested|store_unreachable|change_stalled",
+            name!="members_unreachable"} == 1
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.node }} reports {{ $labels.name }}"}

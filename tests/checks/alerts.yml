@@ -87,3 +87,21 @@ tests:
             exp_annotations: {summary: "a is overloaded, keeps pausing or is losing packets"}
           - exp_labels: {node: c, severity: warning}
             exp_annotations: {summary: "c is overloaded, keeps pausing or is losing packets"}
+
+  # One alert covers both ends of a broken link.
+  - interval: 5m
+    input_series:
+      - {series: 'henge_condition{job="j",node="a",name="members_unreachable",severity="warning"}', values: 1+0x4}
+      - {series: 'henge_condition{job="j",node="b",name="members_unreachable",severity="warning"}', values: 1+0x4}
+      - {series: 'henge_condition{job="j",node="c",name="members_unreachable",severity="warning"}', values: 0+0x4}
+      - {series: 'henge_members_unreachable{job="j",node="a",zone="west"}', values: 1+0x4}
+      - {series: 'henge_members_unreachable{job="j",node="b",zone="east"}', values: 1+0x4}
+    alert_rule_test:
+      - {alertname: HengeWarningCondition, eval_time: 15m}
+      - alertname: HengeLinkBroken
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: j, severity: warning}
+            exp_annotations:
+              summary: 2 node(s) cannot reach members that other nodes can
+              description: "Zones of those members: east west"

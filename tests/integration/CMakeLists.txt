@@ -60,6 +60,11 @@ add_subdirectory(durability)
 add_subdirectory(runbook)
 add_subdirectory(kv)
 add_subdirectory(failures)
+# Python cannot load a sanitized library.
+if(HENGE_SANITIZE STREQUAL "")
+    henge_integration_test(broken_links TIER ci SCRIPT broken_links.py)
+    henge_waits(20 broken_links)
+endif()
 
 # Other combinations run no additional code. Set the variables by hand to try them: docs/testing.md.
 henge_daemon_variant(test_cluster threads3 HENGE_TEST_THREADS=3 TIER ci)

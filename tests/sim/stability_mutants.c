@@ -56,9 +56,10 @@ static const struct rule {
     bool (*promise)(const struct impact_result *impact);
     const char *scenario;
 } rules[] = {
+    /* Without the pings of probe.reachability, which also prompt a suspect to refute. */
     {MUTANT_DEATH_UNCHALLENGED, "a short partition kills no member", nobody_dies,
      "nodes 30\n zones 3\n hints on\n duration 20\n at 10 mark\n"
-     "at 10 cut zone 2 from not zone 2 for 2\n"},
+     "set probe.reachability no\n at 10 cut zone 2 from not zone 2 for 2\n"},
     {MUTANT_STALE_REPORTS_MERGED, "a returning zone flags no other member", majority_is_unharmed,
      "nodes 30\n zones 3\n duration 70\n at 10 mark\n"
      "at 10 cut zone 2 from not zone 2 for 40\n at 50.5 crash 1\n"},

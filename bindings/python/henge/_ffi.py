@@ -115,6 +115,7 @@ _HOLDING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_reader_end": (None, c_void_p),
     "henge_view_ring": (c_void_p, c_void_p, c_uint32),
     "henge_view_endpoint": (c_uint32, c_void_p, c_uint32, POINTER(_Endpoint)),
+    "henge_view_is_unreachable": (c_bool, c_void_p, c_uint32),
     "henge_view_locate_many": (c_uint32, c_void_p, POINTER(c_uint64), c_size_t, c_size_t,
                                POINTER(_Endpoint)),
     "henge_view_route_many": (c_uint32, c_void_p, POINTER(c_uint64), c_size_t, c_size_t,

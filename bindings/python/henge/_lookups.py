@@ -98,7 +98,10 @@ class Lookups:
         return endpoint
 
     def locate(self, key: Key, replicas: int) -> Optional[Endpoint]:
-        """The first of a key's `replicas` owners that is up and serving, or None."""
+        """The first of a key's `replicas` owners that is up and serving, or None.
+
+        Owners that this node can reach are preferred.
+        """
         if type(key) is str:
             key = key.encode()
         if (type(key) is bytes and type(replicas) is int and 0 < replicas <= OWNERS_MAX
@@ -202,6 +205,14 @@ class Lookups:
     def health(self, name: str) -> Optional[Health]:
         """A member's health, or None if it is unknown."""
         return self._find(name, _health)
+
+    def is_unreachable(self, name: str) -> bool:
+        """Whether a member is alive, but does not answer this node or its publisher directly."""
+        def test(view: c_void_p) -> bool:
+            found = _Member()
+            return (_henge.henge_members_find(view, _c_string(name), byref(found)) == OK
+                    and _henge.henge_view_is_unreachable(view, found.slot))
+        return self._with_view(test)
 
     def ring_member(self, name: str) -> Optional[RingMember]:
         """The placement that a member advertises, for install_ring(), or None if it is unknown."""

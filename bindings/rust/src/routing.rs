@@ -99,7 +99,14 @@ impl Section<'_> {
         self.found(|member| unsafe { henge_members_by_slot(self.view, slot.into(), member) })
     }
 
-    /// The first of a key's `replicas` owners that is up and serving. Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
+    /// Whether the member in a slot is alive, but does not answer this node directly. It is still up in a [`Route`].
+    pub fn is_unreachable(&self, slot: u16) -> bool {
+        // SAFETY: the section is open, and an unused slot is an ordinary result.
+        unsafe { henge_view_is_unreachable(self.view, slot.into()) }
+    }
+
+    /// The first of a key's `replicas` owners that is up and serving, preferring those that this node can reach.
+    /// Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
     pub fn locate(&self, key: &[u8], replicas: usize) -> Option<Endpoint> {
         self.locate_hash(key_hash(key), replicas)
     }

@@ -64,6 +64,7 @@ fn batches_agree_with_single_lookups() -> Result<(), Error> {
         assert!(names.eq(view.owners(key.as_bytes(), 3).map(|owner| owner.name())));
         assert_eq!(route.pending().count(), 0);
         let slot = route.owners().find(|owner| owner.is_up).unwrap().slot;
+        assert!(!view.is_unreachable(slot));
         for found in [located.unwrap(), view.locate(key.as_bytes(), 3).unwrap()] {
             assert_eq!((found.slot(), found.id()), (slot, view.endpoint(slot).unwrap().id()));
             assert_eq!(found.address(), view.member(slot).unwrap().address());

@@ -123,6 +123,14 @@ def udp_blocked(cluster):
     yield node
 
 
+@scenario(["members_unreachable"], READY, ["HengeLinkBroken"], mentioned="members: east")
+def broken_link(cluster):
+    one, other = cluster.form(zone="east")[-2:]
+    yield
+    drop(f"ip saddr {one.host} ip daddr {other.host}")
+    yield other
+
+
 @scenario(["address_lost"], UNREADY, ["HengeNetworkFault"])
 def lost_address(cluster):
     node = cluster.form()[-1]

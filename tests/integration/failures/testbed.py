@@ -1,11 +1,10 @@
 """Real daemons, one per network namespace, and what an operator can see of each."""
 import json
-import subprocess
 import threading
 
 from harness import web
 from harness.daemons import Daemon, henge
-from harness.namespaces import create_bridge, shell
+from harness.namespaces import create_bridge, pin_neighbors, shell
 from harness.waiting import wait_for
 
 HOSTS_MAX = 12
@@ -30,14 +29,8 @@ class Node(Daemon):
                          "join": "10.0.0.1:7946,10.0.0.2:7946",
                          "http": f"{self.management}:7980"} | settings
         self.is_scraped = False
-        # All namespaces share one ARP cache of 1,024 entries, which concurrent clusters would
-        # overflow. Permanent entries do not count against that limit.
-        commands = [f"link set wire address 02:00:00:00:00:{number:02x}",
-                    f"address add {self.management}/24 dev wire"]
-        commands += [f"neighbor replace 10.0.0.{peer} lladdr 02:00:00:00:00:{peer:02x} dev wire"
-                     for peer in range(1, HOSTS_MAX + 1)]
-        subprocess.run(["ip", "-n", self.name, "-batch", "-"], input="\n".join(commands),
-                       text=True, check=True)
+        pin_neighbors(self.name, number, HOSTS_MAX)
+        shell(f"ip -n {self.name} address add {self.management}/24 dev wire")
 
     def start(self, is_scraped=True):
         with open(f"{self.name}.conf", "w") as file:

@@ -10,6 +10,7 @@
 #include <criterion/criterion.h>
 
 static struct stage stage;
+static bool tracks_paths = true;
 
 static uint32_t last_host(void) {
     return stage.settings.hosts - 1;
@@ -18,6 +19,7 @@ static uint32_t last_host(void) {
 /* All start at once, the last one with this fault, for good. */
 static void start(uint32_t hosts, uint64_t seed, enum sim_action_kind fault, int64_t amount) {
     stage_init(&stage, hosts, seed);
+    stage.settings.config.probe_reachability = tracks_paths;
     stage_open(&stage);
     stage_act(&stage, fault, last_host(), 1, 0, amount);
     stage_act(&stage, SIM_START, 0, 1, 0, -1);
@@ -72,6 +74,7 @@ Test(reaching, a_member_with_a_wrong_address_leaves_the_ring_within_half_a_minut
 /* A node of the released version does not find out by itself. It leaves the ring since the others
  * declare it dead, time and again. */
 Test(reaching, a_member_unaware_that_it_is_unreachable_owns_no_keys_either, TIER_CI) {
+    tracks_paths = false; /* as in that version */
     const uint32_t sizes[] = {2, 3, 4, 5, 8, 40};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         for (uint64_t seed = 1; seed <= 3; seed++) {

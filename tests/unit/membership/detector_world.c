@@ -122,6 +122,9 @@ static void note_report(struct world_node *node, const struct detector_report *r
     case REPORT_PEER_STREAMED:
     case REPORT_UNEXPECTED_PING:
         break;
+    case REPORT_PATH:
+        node->paths[slot] = report->number;
+        break;
     case REPORT_PEER_SILENT:
         node->silent[slot]++;
         break;
@@ -157,6 +160,7 @@ static void on_contact(void *context, uint32_t slot, uint64_t now_ns, uint32_t r
 
 uint64_t world_timeout_min_ns = 50 * NS_PER_MS;
 uint32_t world_zones = 1;
+bool world_tracks_paths;
 
 static void start(struct world_node *node) {
     uint32_t number = (uint32_t)(node - world.nodes);
@@ -184,7 +188,8 @@ void world_know(uint32_t node, uint32_t peer, uint64_t generation, uint32_t vers
                                   .name_hash = world_name(peer),
                                   .generation = generation,
                                   .version = version,
-                                  .status = status};
+                                  .status = status,
+                                  .is_path_tracked = world_tracks_paths};
     detector_peer_set(world.nodes[node].detector, peer + 1, &known);
 }
 

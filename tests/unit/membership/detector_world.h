@@ -55,6 +55,7 @@ struct world_node {
     uint32_t unreachable[WORLD_NODES_MAX + 1];  /* of failed */
     uint32_t not_me[WORLD_NODES_MAX + 1], contacts[WORLD_NODES_MAX + 1];
     uint32_t fingerprints[WORLD_NODES_MAX + 1], silent[WORLD_NODES_MAX + 1];
+    uint32_t paths[WORLD_NODES_MAX + 1]; /* enum path_flags */
     uint32_t rtt_us[WORLD_NODES_MAX + 1];
     uint64_t failed_ns, last_generation, fingerprint, fingerprint_age_ns;
     uint32_t last_version, alive_version, self_versions, self_version, refusals;
@@ -93,6 +94,7 @@ struct henge_address world_address(uint32_t node);
 void world_create(uint32_t count, uint32_t ghosts_from);
 extern uint64_t world_timeout_min_ns; /* of the nodes that start from now on; 50 ms by default */
 extern uint32_t world_zones;          /* node i is in zone i % world_zones; 1 by default */
+extern bool world_tracks_paths;       /* for later calls of world_know; false by default */
 void world_create_as(const struct profile *profile, uint32_t count, uint32_t ghosts_from);
 void world_destroy(void);
 /* Tells the node's detector about `peer`, as gossip would. */

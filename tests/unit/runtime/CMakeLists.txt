@@ -49,7 +49,7 @@ henge_unit_test(test_primary TIER quick
     LINK runtime)
 
 henge_unit_test(test_view_file TIER ci
-    SOURCES followed_view.c gossip_world.c test_follower.c test_view_publisher.c topology_world.c
+    SOURCES followed_view.c gossip_world.c test_follower.c test_unreachable.c test_view_publisher.c topology_world.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
     LINK runtime)
 set_property(SOURCE test_follower.c PROPERTY COMPILE_DEFINITIONS

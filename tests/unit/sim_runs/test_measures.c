@@ -266,10 +266,13 @@ Test(measures, stalls_that_end_before_a_suspicion_is_firm_cause_no_down_mark) {
 }
 
 Test(measures, heavy_loss_gets_healthy_members_marked_down) {
-    /* The store loses requests too, so only some runs commit a mark. */
+    /* The store loses requests too, so only some runs commit a mark. The pings of
+     * probe.reachability would make that rarer still. */
     for (int seed = 1; seed <= 40 && result.figures.topology.wrong_marks == 0; seed++) {
         char text[128];
-        (void)snprintf(text, sizeof(text), "seed %d\n" MANAGED "at 21 loss 85%% for 30\n", seed);
+        (void)snprintf(text, sizeof(text),
+                       "seed %d\nset probe.reachability no\n" MANAGED "at 21 loss 85%% for 30\n",
+                       seed);
         run(text);
     }
     cr_expect_gt(result.figures.topology.wrong_marks, 0);

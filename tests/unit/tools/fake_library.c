@@ -348,6 +348,12 @@ enum henge_status henge_member_version(const struct henge_member *member,
     return HENGE_NOT_FOUND;
 }
 
+bool henge_view_is_unreachable(const struct henge_view *view, uint32_t slot) {
+    (void)view;
+    (void)slot;
+    return false;
+}
+
 uint32_t henge_view_features(const struct henge_view *view) {
     (void)view;
     return 0;

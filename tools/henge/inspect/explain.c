@@ -176,6 +176,11 @@ static void owners_explain(const json_t *document, FILE *out) {
             fprintf(out, "%s is down but still in the ring; 'henge explain %s' shows why.\n", name,
                     name);
         }
+        if (json_flag(element, "unreachable")) {
+            fprintf(out,
+                    "%s does not answer this node directly, so this node prefers another owner.\n",
+                    name);
+        }
         if (json_flag(element, "leaving")) {
             fprintf(out, "%s gives up this key once the joins and drains in progress complete.\n",
                     name);

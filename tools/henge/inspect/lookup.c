@@ -83,8 +83,9 @@ void show_lookup(const json_t *document, FILE *out) {
         table_cell(table, "%s", json_text(owner, "zone", ""));
         const bool is_not_serving = json_flag(owner, "not_serving");
         const char *unused = is_not_serving ? "skipped" : "down";
-        table_cell(table, "%s%s%s", json_flag(owner, "up") ? "up" : unused,
+        table_cell(table, "%s%s%s%s", json_flag(owner, "up") ? "up" : unused,
                    is_not_serving ? ", not serving" : "",
+                   json_flag(owner, "unreachable") ? ", unreachable" : "",
                    json_flag(owner, "leaving") ? ", leaving" : "");
     }
     table_finish(table, out);

@@ -167,6 +167,9 @@ static void member_cells(struct table *table, const json_t *member, const char *
 }
 
 static const char *health_text(const json_t *member) {
+    if (json_flag(member, "is_unreachable")) {
+        return "unreachable";
+    }
     if (json_is_false(json_object_get(member, "is_serving"))) {
         return "not serving";
     }

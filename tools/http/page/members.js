@@ -34,10 +34,16 @@ function rosterStatus(member) {
   return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
 }
 
-function statusOf(row) {
+function clusterStatus(row) {
   if (row.roster) return rosterStatus(row.roster);
   const [word, color] = gossipStatus(row.gossip ?? row.former);
   return seen.topology ? [word.toLowerCase(), word === 'DEAD' || word === 'SUSPECT' ? color : ''] : [word, color];
+}
+
+// A member may be healthy for the cluster, although the node that serves this page cannot reach it.
+function statusOf(row) {
+  const [word, color] = clusterStatus(row);
+  return row.gossip?.is_unreachable && color !== 'bad' ? [`${word}, unreachable from this node`, 'warn'] : [word, color];
 }
 
 const flagText = flag => flag.replace('_', ' ');

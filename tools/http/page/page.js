@@ -128,7 +128,7 @@ async function lookUp() {
     list.replaceChildren(...answer.owners.map((owner, rank) => {
       const line = element('div');
       line.append(spot(owner.zone), `${rank + 1}. ${owner.name} `,
-        element('span', `${owner.address} ${owner.zone}${owner.not_serving ? ', not serving' : owner.up ? '' : ', down'}${owner.name === answer.primary ? ', primary' : ''}`, 'owner'));
+        element('span', `${owner.address} ${owner.zone}${owner.not_serving ? ', not serving' : owner.up ? '' : ', down'}${owner.unreachable ? ', unreachable' : ''}${owner.name === answer.primary ? ', primary' : ''}`, 'owner'));
       return line;
     }));
     if (answer.owners.length === 0) list.textContent = 'The ring is empty, so this key has no owner.';

@@ -1,0 +1,171 @@
+/* membership/detector/path_checks.c - decides that a peer is unreachable. See paths.h.
+ *
+ * A check is a series of pings, one timeout apart. Any ACK from the peer ends it, however late, so
+ * it needs no sequence numbers. */
+#include "membership/detector/detector_internal.h"
+
+#include "base/clock.h"
+
+enum {
+    /* If 10% of all packets are lost, one check in 20,000 fails by chance. */
+    CHECK_PINGS = 6,
+    PINGS_BEFORE_STREAM = 2,
+    CHECKS_MAX = 48,
+    WRONG_HINTS_PER_PERIOD = 8,
+    /* Streams across a broken path hang, and the probes need the others. */
+    BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4
+};
+
+/* These pings do not mention a suspicion, which is left to the probes. */
+static const struct held NOT_HELD = {0};
+
+bool path_ping(struct detector *detector, uint32_t slot) {
+    const bool is_sent = send_ping(detector, peers_at(&detector->peers, slot),
+                                   send_next_sequence(detector), &NOT_HELD);
+    detector->counters.path_pings += is_sent;
+    return is_sent;
+}
+
+bool path_ping_by_stream(struct detector *detector, uint32_t slot) {
+    const bool is_sent = send_busy_streams(detector) < BUSY_STREAMS_MAX &&
+                         send_ping_by_stream(detector, peers_at(&detector->peers, slot),
+                                             send_next_sequence(detector), &NOT_HELD);
+    detector->counters.path_pings += is_sent;
+    return is_sent;
+}
+
+struct path_check *path_checks_find(const struct path_checks *checks, uint32_t slot) {
+    for (uint32_t i = 0; i < checks->count; i++) {
+        if (checks->active[i].slot == slot) {
+            return &checks->active[i];
+        }
+    }
+    return NULL;
+}
+
+static bool needs_check(const struct detector *detector, uint32_t slot) {
+    const struct peer *peer = peers_at(&detector->peers, slot);
+    if (peer == NULL) {
+        return false;
+    }
+    const struct detector_peer *known = peers_known(&detector->peers, peer);
+    return known->is_path_tracked && peers_is_probed(known->status) &&
+           (slot_flags_get(&detector->paths.unreachable, slot) & PATH_UNREACHABLE) == 0 &&
+           path_checks_find(&detector->paths.checks, slot) == NULL;
+}
+
+bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check_cause cause) {
+    struct path_checks *checks = &detector->paths.checks;
+    const bool is_throttled = cause == CHECK_FOR_HINT &&
+                              checks->hints_ns >= detector->now_ns + detector->settings.period_ns;
+    if (is_throttled || !needs_check(detector, slot) ||
+        !memory_grow_array(detector->memory, &checks->active, &checks->capacity, checks->count,
+                           CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
+        return false;
+    }
+    checks->active[checks->count++] = (struct path_check){
+        .due_ns = detector->now_ns, .slot = (uint16_t)slot, .cause = (uint8_t)cause};
+    return true;
+}
+
+bool path_checks_end(struct detector *detector, uint32_t slot) {
+    struct path_checks *checks = &detector->paths.checks;
+    struct path_check *check = path_checks_find(checks, slot);
+    if (check == NULL) {
+        return false;
+    }
+    if (check->cause == CHECK_FOR_HINT) {
+        checks->hints_ns = time_later(checks->hints_ns, detector->now_ns) +
+                           detector->settings.period_ns / WRONG_HINTS_PER_PERIOD;
+    }
+    *check = checks->active[--checks->count];
+    return true;
+}
+
+static bool is_ping_due(const struct detector *detector, const struct path_check *check) {
+    return check->pings < CHECK_PINGS && check->due_ns <= detector->now_ns;
+}
+
+static void await_reply(const struct detector *detector, struct path_check *check) {
+    const struct peer *peer = peers_at(&detector->peers, check->slot);
+    check->pings++;
+    check->due_ns = detector->now_ns + schedule_path_timeout(detector, peer);
+}
+
+void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream) {
+    struct path_check *check = path_checks_find(&detector->paths.checks, slot);
+    if (check != NULL && is_by_stream) {
+        check->has_tried_stream = true;
+    } else if (check != NULL && is_ping_due(detector, check)) {
+        await_reply(detector, check);
+    }
+}
+
+void path_checks_postpone(struct path_checks *checks, uint64_t until_ns) {
+    for (uint32_t i = 0; i < checks->count; i++) {
+        struct path_check *check = &checks->active[i];
+        *check =
+            (struct path_check){.due_ns = until_ns, .slot = check->slot, .cause = check->cause};
+    }
+}
+
+/* If only datagrams are blocked, streams complete quickly, so every check gets one. If they hang, a
+ * check goes without, unless datagrams to its peer are known to prove nothing. */
+static bool may_continue(struct detector *detector, struct path_check *check) {
+    if (check->pings < PINGS_BEFORE_STREAM || check->has_tried_stream) {
+        return true;
+    }
+    check->has_tried_stream = path_ping_by_stream(detector, check->slot);
+    return check->has_tried_stream || detector->datagram_path.streamed == 0;
+}
+
+void path_checks_step(struct detector *detector) {
+    const struct path_checks *checks = &detector->paths.checks;
+    for (uint32_t i = 0; i < checks->count; i++) {
+        struct path_check *check = &checks->active[i];
+        if (!is_ping_due(detector, check)) {
+            continue;
+        }
+        if (may_continue(detector, check) && path_ping(detector, check->slot)) {
+            await_reply(detector, check);
+        } else {
+            check->due_ns = detector->now_ns + schedule_retry(detector);
+        }
+    }
+}
+
+bool path_checks_take_failed(struct detector *detector, uint64_t watermark_ns,
+                             struct path_check *check_out) {
+    struct path_checks *checks = &detector->paths.checks;
+    for (uint32_t i = 0; i < checks->count; i++) {
+        struct path_check *check = &checks->active[i];
+        check->wants_watermark = check->pings == CHECK_PINGS && check->due_ns <= detector->now_ns;
+        /* Until the watermark has passed the timeout, a reply may still be queued. */
+        if (check->wants_watermark && check->due_ns <= watermark_ns) {
+            *check_out = *check;
+            *check = checks->active[--checks->count];
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t path_checks_deadline(const struct detector *detector) {
+    const struct path_checks *checks = &detector->paths.checks;
+    const uint64_t poll_ns = detector->now_ns + detector->settings.period_ns;
+    uint64_t due_ns = TIME_NEVER;
+    for (uint32_t i = 0; i < checks->count; i++) {
+        const struct path_check *check = &checks->active[i];
+        due_ns = time_earlier(due_ns, check->wants_watermark ? poll_ns : check->due_ns);
+    }
+    return due_ns;
+}
+
+bool path_checks_want_watermark(const struct path_checks *checks) {
+    for (uint32_t i = 0; i < checks->count; i++) {
+        if (checks->active[i].wants_watermark) {
+            return true;
+        }
+    }
+    return false;
+}

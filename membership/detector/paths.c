@@ -1,0 +1,156 @@
+/* membership/detector/paths.c - the list of unreachable peers, and its reports. See paths.h. */
+#include "membership/detector/detector_internal.h"
+
+#include "base/clock.h"
+
+void paths_clear(struct detector *detector) {
+    struct paths *paths = &detector->paths;
+    slot_flags_clear(&paths->unreachable, detector->memory);
+    memory_release(detector->memory, paths->checks.active,
+                   paths->checks.capacity * sizeof(struct path_check), HENGE_MEMORY_MEMBER);
+    *paths = (struct paths){0};
+}
+
+static unsigned flags_of(const struct detector *detector, uint32_t slot) {
+    return slot_flags_get(&detector->paths.unreachable, slot) & ~(unsigned)PATH_UNREPORTED;
+}
+
+/* Stores and reports the flags. Without memory, the peer stays in routes until its next check. */
+static void set_flags(struct detector *detector, uint32_t slot, unsigned flags) {
+    struct paths *paths = &detector->paths;
+    if (!slot_flags_set(&paths->unreachable, detector->memory, slot, flags | PATH_UNREPORTED)) {
+        return;
+    }
+    const struct peer *peer = peers_at(&detector->peers, slot);
+    const struct detector_report report = {
+        .kind = REPORT_PATH,
+        .slot = slot,
+        .number = flags & (PATH_UNREACHABLE | PATH_BROKEN),
+        .generation = peer != NULL ? peers_generation(&detector->peers, peer) : 0};
+    if (notify(detector, &report)) {
+        (void)slot_flags_set(&paths->unreachable, detector->memory, slot, flags);
+    } else {
+        paths->has_unreported = true;
+    }
+}
+
+/* Iterates backward, because reporting a recovery removes its entry. */
+static void retry_reports(struct detector *detector) {
+    struct paths *paths = &detector->paths;
+    paths->has_unreported = false;
+    for (uint32_t i = paths->unreachable.count; i > 0 && !paths->has_unreported; i--) {
+        const struct flagged_slot entry = paths->unreachable.entries[i - 1];
+        if ((entry.flags & PATH_UNREPORTED) != 0) {
+            set_flags(detector, entry.slot, flags_of(detector, entry.slot));
+        }
+    }
+}
+
+bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
+    if (flags_of(detector, slot) == 0) {
+        return path_checks_end(detector, slot);
+    }
+    set_flags(detector, slot, 0);
+    path_retries_recovered(&detector->paths.retries, is_by_stream);
+    return true;
+}
+
+void paths_reached_by_others(struct detector *detector, uint32_t slot) {
+    struct path_check *check = path_checks_find(&detector->paths.checks, slot);
+    const unsigned flags = flags_of(detector, slot);
+    if (check != NULL) {
+        check->is_reached_by_others = true;
+    } else if (flags != 0 && (flags & PATH_BROKEN) == 0) {
+        set_flags(detector, slot, flags | PATH_BROKEN);
+        if ((flags & PATH_SWEPT) == 0) {
+            path_sweep_begin(detector);
+        }
+    }
+}
+
+static void forget(struct detector *detector, uint32_t slot) {
+    const unsigned flags = flags_of(detector, slot);
+    (void)path_checks_end(detector, slot);
+    if (flags != 0) {
+        set_flags(detector, slot, 0);
+    }
+    /* A restart is unlikely to have repaired the network. */
+    if ((flags & PATH_BROKEN) != 0) {
+        (void)path_checks_begin(detector, slot, CHECK_FOR_PROBE);
+    }
+}
+
+void paths_peer_changed(struct detector *detector, uint32_t slot,
+                        const struct detector_peer *before) {
+    const unsigned flags = flags_of(detector, slot);
+    if (flags == 0 && path_checks_find(&detector->paths.checks, slot) == NULL) {
+        return;
+    }
+    const struct peer *peer = peers_at(&detector->peers, slot);
+    const struct detector_peer *known = peer != NULL ? peers_known(&detector->peers, peer) : NULL;
+    if (known == NULL || !known->is_path_tracked || known->name_hash != before->name_hash ||
+        known->generation != before->generation ||
+        !peers_is_at(&detector->peers, peer, &before->address)) {
+        forget(detector, slot);
+    } else if (!peers_is_probed(known->status)) {
+        /* It remains unreachable, in case a refutation arrives through other members. */
+        (void)path_checks_end(detector, slot);
+        if ((flags & PATH_BROKEN) != 0) {
+            set_flags(detector, slot, flags & ~(unsigned)PATH_BROKEN);
+        }
+    } else if (!peers_is_probed(before->status)) {
+        path_retries_wake(detector);
+    } else if (known->version > before->version) {
+        paths_reached_by_others(detector, slot);
+    }
+}
+
+void paths_strained(struct detector *detector) {
+    detector->paths.is_strained = true;
+}
+
+static void mark_unreachable(struct detector *detector, const struct path_check *check) {
+    const bool is_swept = check->cause == CHECK_FOR_SWEEP;
+    set_flags(detector, check->slot, PATH_UNREACHABLE | (is_swept ? PATH_SWEPT : 0U));
+    path_retries_wake(detector);
+    if (is_swept) {
+        path_sweep_extend(&detector->paths.sweep);
+    }
+    if (check->is_reached_by_others) {
+        paths_reached_by_others(detector, check->slot);
+    }
+}
+
+void paths_step(struct detector *detector, uint64_t watermark_ns) {
+    struct paths *paths = &detector->paths;
+    if (paths->has_unreported) {
+        retry_reports(detector);
+    }
+    /* Local health would not do here, because an outage of the network worsens it too. */
+    if (paths->is_strained || detector->backlog_ns >= detector->settings.timeout_min_ns) {
+        paths->is_strained = false;
+        paths->overloaded_until_ns = detector->now_ns + detector->settings.period_ns;
+    }
+    if (detector->now_ns < paths->overloaded_until_ns) {
+        path_checks_postpone(&paths->checks, paths->overloaded_until_ns);
+    }
+    struct path_check failed;
+    while (path_checks_take_failed(detector, watermark_ns, &failed)) {
+        mark_unreachable(detector, &failed);
+    }
+    path_sweep_step(detector);
+    path_checks_step(detector);
+    path_retries_step(detector);
+}
+
+uint64_t paths_deadline(const struct detector *detector) {
+    const struct paths *paths = &detector->paths;
+    uint64_t due_ns = time_earlier(path_checks_deadline(detector), path_sweep_deadline(paths));
+    if (paths->retries.is_active) {
+        due_ns = time_earlier(due_ns, paths->retries.due_ns);
+    }
+    if (paths->has_unreported) {
+        due_ns = time_earlier(due_ns, detector->now_ns + schedule_retry(detector));
+    }
+    return time_later(due_ns, detector->now_ns);
+}

@@ -1,0 +1,129 @@
+/* membership/detector/paths.h - which peers answer this node directly.
+ *
+ * Indirect probes keep a member alive as long as anyone reaches it, but a request needs a direct
+ * path. The detector therefore tracks its own paths, for routing only: the result is not gossiped,
+ * starts no suspicion, and does not affect local health.
+ *
+ *                 a hint, a missed ping,            six pings and a stream
+ *                 or a sweep                        go unanswered
+ *     working  --------------------------> checked ------------------------> unreachable
+ *        ^------------------------------------'----------- the peer's own ACK ----'
+ *
+ * An unreachable peer may simply have crashed. Its path is *broken* once there is evidence that
+ * other members reach it. Paths tend to break together, so that starts a *sweep*, which checks
+ * other peers without waiting for their periodic probes.
+ *
+ *     paths.c         the entry points, and the list of unreachable peers
+ *     path_checks.c   decides that a peer is unreachable
+ *     path_sweep.c    looks for more of them
+ *     path_retries.c  pings them until they answer
+ *
+ * While all pings are answered, this sends nothing and has no timer. Detector thread only. */
+#ifndef MEMBERSHIP_DETECTOR_PATHS_H
+#define MEMBERSHIP_DETECTOR_PATHS_H
+
+#include "membership/detector/slot_flags.h"
+
+struct detector;
+struct detector_peer;
+
+/* Sweeps and retries each start at most one batch of pings per tick. */
+enum { PATH_TICKS_PER_PERIOD = 20, PATH_BATCH = 10 };
+
+/* The detector's private additions to enum path_flags. */
+enum {
+    PATH_SWEPT = 1 << 8,     /* found by a sweep, so it starts no other */
+    PATH_UNREPORTED = 1 << 9 /* the observer has yet to accept the current flags */
+};
+
+enum path_check_cause { CHECK_FOR_PROBE, CHECK_FOR_HINT, CHECK_FOR_SWEEP };
+
+struct path_check {
+    uint64_t due_ns; /* when the last ping times out */
+    uint16_t slot;
+    uint8_t cause; /* enum path_check_cause */
+    uint8_t pings;
+    bool has_tried_stream;
+    bool is_reached_by_others;
+    bool wants_watermark;
+};
+
+struct path_checks {
+    struct path_check *active;
+    uint32_t count, capacity;
+    uint64_t hints_ns; /* runs ahead of the clock as wrong hints use up their rate limit */
+};
+
+struct path_sweep {
+    uint32_t slots, stride, slot; /* visits (slot + i * stride) % slots */
+    uint32_t remaining;           /* slots to visit */
+    uint32_t credit;              /* checks to start, unless another one fails */
+    uint64_t due_ns;
+};
+
+struct path_retries {
+    bool is_active;
+    uint32_t slot;   /* where the current round continues */
+    uint32_t credit; /* pings beyond the steady rate, earned by recoveries */
+    uint64_t due_ns, next_round_ns, stream_due_ns, inquiry_due_ns;
+};
+
+/* Start with all zero. */
+struct paths {
+    struct slot_flags unreachable;
+    struct path_checks checks;
+    struct path_sweep sweep;
+    struct path_retries retries;
+    uint64_t overloaded_until_ns;
+    bool is_strained; /* since the last step */
+    bool has_unreported;
+};
+
+/* paths.c */
+void paths_clear(struct detector *detector);
+void paths_step(struct detector *detector, uint64_t watermark_ns);
+uint64_t paths_deadline(const struct detector *detector);
+/* This node is overloaded or was paused, so missing replies say nothing about its peers. */
+void paths_strained(struct detector *detector);
+/* The peer's own ACK has arrived. Returns whether its path was in doubt. */
+bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream);
+/* There is evidence that the peer is in contact with another member. */
+void paths_reached_by_others(struct detector *detector, uint32_t slot);
+/* Call it after the peer in this slot was updated, replaced or removed. */
+void paths_peer_changed(struct detector *detector, uint32_t slot,
+                        const struct detector_peer *before);
+
+/* path_checks.c */
+/* Returns false if the peer needs no check, or a limit is reached. */
+bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check_cause cause);
+struct path_check *path_checks_find(const struct path_checks *checks, uint32_t slot);
+/* A probe has pinged this peer, which saves its check from doing so. */
+void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream);
+/* Ends the peer's check without a failure. Returns false if it has none. */
+bool path_checks_end(struct detector *detector, uint32_t slot);
+/* Discards the missed pings, and sends no more before this time. */
+void path_checks_postpone(struct path_checks *checks, uint64_t until_ns);
+void path_checks_step(struct detector *detector);
+/* Removes and returns a check that has failed, or returns false. */
+bool path_checks_take_failed(struct detector *detector, uint64_t watermark_ns,
+                             struct path_check *check_out);
+uint64_t path_checks_deadline(const struct detector *detector);
+bool path_checks_want_watermark(const struct path_checks *checks);
+/* Both return false if nothing was sent. */
+bool path_ping(struct detector *detector, uint32_t slot);
+bool path_ping_by_stream(struct detector *detector, uint32_t slot);
+
+/* path_sweep.c */
+void path_sweep_begin(struct detector *detector);
+/* One of the sweep's checks has failed, so it is worth continuing. */
+void path_sweep_extend(struct path_sweep *sweep);
+void path_sweep_step(struct detector *detector);
+uint64_t path_sweep_deadline(const struct paths *paths);
+
+/* path_retries.c */
+/* There may be a live, unreachable peer. */
+void path_retries_wake(struct detector *detector);
+void path_retries_recovered(struct path_retries *retries, bool is_by_stream);
+void path_retries_step(struct detector *detector);
+
+#endif
