@@ -255,8 +255,6 @@ void schedule_silence_check(struct detector *detector, const struct peer *peer);
 bool schedule_is_verification_due(const struct detector *detector);
 /* The timeout of a probe's direct ping. */
 uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer);
-/* The same for a path check, which local health does not slow down. */
-uint64_t schedule_path_timeout(const struct detector *detector, const struct peer *peer);
 /* True if two round trips to this peer exceed the maximum timeout, in which case the operator
  * should change the settings. */
 bool schedule_is_far(const struct detector *detector, const struct peer *peer);

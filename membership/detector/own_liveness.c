@@ -99,7 +99,7 @@ void own_resume(struct detector *detector) {
     detector->is_unscheduled = true;
     count_pause(detector, pause_ns);
     notify_paused(detector, pause_ns);
-    paths_strained(detector);
+    paths_strained(&detector->paths);
     probing_end_all(detector);
     pending_drop_all(&detector->pending_reports, PENDING_FAILED);
     unanswered_drop_all(&detector->unanswered_peers);
@@ -137,7 +137,7 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
     bool is_new = detector->strained_ns == 0 ||
                   detector->now_ns - detector->strained_ns >= detector->settings.period_ns;
     if (is_strained) {
-        paths_strained(detector);
+        paths_strained(&detector->paths);
     }
     if (is_strained && detector->recovery.due_ns != TIME_NEVER) {
         detector->recovery.due_ns = detector->now_ns + detector->settings.period_ns;

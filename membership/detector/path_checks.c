@@ -86,10 +86,22 @@ static bool is_ping_due(const struct detector *detector, const struct path_check
     return check->pings < CHECK_PINGS && check->due_ns <= detector->now_ns;
 }
 
+/* Unlike a probe's timeout, this does not grow with poor local health. A distant peer gets its
+ * round-trip time and a margin even if that exceeds the configured maximum. */
+static uint64_t timeout_of(const struct detector *detector, const struct peer *peer) {
+    const struct detector_settings *settings = &detector->settings;
+    const struct rtt measured = peers_rtt(&detector->peers, peer);
+    const struct rtt *rtt = measured.smoothed != 0 ? &measured : &detector->rtt_of_all;
+    const uint64_t usual_ns =
+        rtt_timeout_ns(rtt, settings->timeout_min_ns, settings->timeout_max_ns);
+    return time_later(usual_ns, rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4) +
+           2 * detector->backlog_ns;
+}
+
 static void await_reply(const struct detector *detector, struct path_check *check) {
     const struct peer *peer = peers_at(&detector->peers, check->slot);
     check->pings++;
-    check->due_ns = detector->now_ns + schedule_path_timeout(detector, peer);
+    check->due_ns = detector->now_ns + timeout_of(detector, peer);
 }
 
 void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream) {
@@ -129,7 +141,7 @@ void path_checks_step(struct detector *detector) {
         if (may_continue(detector, check) && path_ping(detector, check->slot)) {
             await_reply(detector, check);
         } else {
-            check->due_ns = detector->now_ns + schedule_retry(detector);
+            check->due_ns = detector->now_ns + detector->settings.period_ns / RETRY_DIVISOR;
         }
     }
 }

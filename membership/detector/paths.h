@@ -13,7 +13,7 @@
  * other members reach it. Paths tend to break together, so that starts a *sweep*, which checks
  * other peers without waiting for their periodic probes.
  *
- *     paths.c         the entry points, and the list of unreachable peers
+ *     path_list.c     the entry points, and the list of unreachable peers
  *     path_checks.c   decides that a peer is unreachable
  *     path_sweep.c    looks for more of them
  *     path_retries.c  pings them until they answer
@@ -79,12 +79,15 @@ struct paths {
     bool has_unreported;
 };
 
-/* paths.c */
+/* This node is overloaded or was paused, so missing replies say nothing about its peers. */
+static inline void paths_strained(struct paths *paths) {
+    paths->is_strained = true;
+}
+
+/* path_list.c */
 void paths_clear(struct detector *detector);
 void paths_step(struct detector *detector, uint64_t watermark_ns);
 uint64_t paths_deadline(const struct detector *detector);
-/* This node is overloaded or was paused, so missing replies say nothing about its peers. */
-void paths_strained(struct detector *detector);
 /* The peer's own ACK has arrived. Returns whether its path was in doubt. */
 bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream);
 /* There is evidence that the peer is in contact with another member. */

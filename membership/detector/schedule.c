@@ -100,14 +100,6 @@ uint64_t schedule_direct_timeout(const struct detector *detector, const struct p
     return timeout_ns < half_ns ? timeout_ns : half_ns;
 }
 
-uint64_t schedule_path_timeout(const struct detector *detector, const struct peer *peer) {
-    const struct detector_settings *settings = &detector->settings;
-    const struct rtt rtt = rtt_of(detector, peer);
-    const uint64_t timeout_ns =
-        rtt_timeout_ns(&rtt, settings->timeout_min_ns, settings->timeout_max_ns);
-    return time_later(timeout_ns, round_trip(detector, peer)) + schedule_backlogs(detector);
-}
-
 /* The duration of a probe. In SWIM it is the whole period, but with known round-trip times a probe
  * can end after a few of them: a later reply is unlikely, and the suspect still has time to
  * refute. */

@@ -45,8 +45,8 @@ Test(bypassing, both_ends_of_a_one_way_cut_skip_each_other_until_it_ends) {
     form();
     impair(SIM_CUT, 0, 1, 0);
     stage_run(&stage, 20 * STAGE_SECOND);
-    cr_assert_eq(totals().skipped, 2 * THIRD * THIRD);
-    cr_assert_eq(totals().warning, 2 * THIRD);
+    cr_assert_eq(totals().skipped, UINT64_C(2) * THIRD * THIRD);
+    cr_assert_eq(totals().warning, UINT64_C(2) * THIRD);
     stage_heal(&stage);
     stage_run(&stage, 2 * STAGE_SECOND);
     const struct totals healed = totals();

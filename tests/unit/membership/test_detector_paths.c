@@ -68,7 +68,7 @@ Test(paths, are_swept_once_and_then_retried_at_a_fixed_rate) {
     cr_assert_eq(unreachable_count(), NODES / 2);
     const uint64_t before = world_counters(0).path_pings;
     world_run(20 * PERIOD);
-    cr_assert_leq(world_counters(0).path_pings - before, 20 * 11);
+    cr_assert_leq(world_counters(0).path_pings - before, UINT64_C(20) * 11);
     world.drops = NULL;
     world_run(PERIOD);
     cr_assert_eq(unreachable_count(), 0);
@@ -95,7 +95,7 @@ Test(paths, limit_the_pings_for_wrong_hints) {
         hint(1 + i % (NODES - 1));
         world_run(PERIOD / 100);
     }
-    cr_assert_leq(world_counters(0).path_pings, 11 * 8);
+    cr_assert_leq(world_counters(0).path_pings, UINT64_C(11) * 8);
 }
 
 Test(paths, are_not_checked_by_an_overloaded_node) {

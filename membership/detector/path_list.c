@@ -1,4 +1,4 @@
-/* membership/detector/paths.c - the list of unreachable peers, and its reports. See paths.h. */
+/* membership/detector/path_list.c - the list of unreachable peers, and its reports. See paths.h. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
@@ -103,10 +103,6 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
     } else if (known->version > before->version) {
         paths_reached_by_others(detector, slot);
     }
-}
-
-void paths_strained(struct detector *detector) {
-    detector->paths.is_strained = true;
 }
 
 static void mark_unreachable(struct detector *detector, const struct path_check *check) {
