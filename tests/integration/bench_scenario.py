@@ -58,12 +58,18 @@ def test_crashes_match_the_simulator() -> None:
         assert report["detect_ms"]["count"] == 12 and report["false_positives"] == 0, report
         assert report["impact"]["wrong_rings"] == 0, report
         assert abs(report["impact"]["majority"]["keys_moved"] - 1 / 6) < 1e-3, report
+        assert 0 < report["requests"]["failed_peak"] < 1 / 6 + 1e-3, report
     assert [(entry["action"], entry["hosts"]) for entry in real["actions"]] == [("crash", 2)], real
     last = real["timeline"][-1]
     assert (last["flagged"], last["flagged_reachable"], last["rings"]) == (2, 0, 1), last
     # The nodes publish the new ring one after the other, if only microseconds apart.
     assert min(point["agreement"] for point in real["timeline"]) == 0.5, real
     assert max(point["rings"] for point in real["timeline"]) == 2 and last["agreement"] == 1, real
+
+
+def test_routes_avoid_a_broken_link() -> None:
+    report = run("hints on\nat 1 mark\nat 1 cut 0..1 from 2..3")
+    assert report["timeline"][-1]["failed"] < report["requests"]["failed_peak"] / 2, report
 
 
 def test_settings_match_the_simulator() -> None:
@@ -166,7 +172,8 @@ def main() -> None:
     hints = ["hints on", "at 2 hint 0 6\nat 2 hint 1 7"]
     tests = [test_refusals, test_crashes_match_the_simulator, test_delay, test_lifecycle,
              test_outside_member, test_outside_files_are_removed, test_text_marks_slowed_time,
-             test_settings_match_the_simulator, test_actions_in_quick_succession]
+             test_settings_match_the_simulator, test_actions_in_quick_succession,
+             test_routes_avoid_a_broken_link]
     with ThreadPoolExecutor(len(faults) + len(hints) + len(tests)) as pool:
         futures = [pool.submit(test) for test in tests]
         futures += [pool.submit(test_isolation, *fault) for fault in faults]

@@ -26,7 +26,8 @@ target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 add_library(reach STATIC impact/reach.c)
 target_link_libraries(reach PUBLIC base)
 add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
-    impact/impact_report.c impact/impact_rings.c impact/impact_snapshot.c impact/key_shares.c)
+    impact/impact_report.c impact/impact_rings.c impact/impact_snapshot.c impact/key_shares.c
+    impact/impact_requests.c impact/request_shares.c)
 target_link_libraries(impact PUBLIC reach m PkgConfig::JANSSON)
 
 # Scenarios, runs and reports, on top of the engine and the checkers.

@@ -15,7 +15,6 @@ enum {
     LINE = 16,
     TITLE = 44, /* the space above each panel */
     PANEL = 84,
-    PANELS = 4,
     LANES = 4, /* lines for the labels of markers */
     MARKER_BYTES = 96
 };
@@ -29,7 +28,7 @@ struct panel {
     bool is_from_scenario;
 };
 
-static const struct panel phase_panels[PANELS] = {
+static const struct panel phase_panels[] = {
     {.title = "Nodes with the correct view (%)", .fields = {"agreement"}, .scale = PERCENT},
     {.title = "Running nodes", .fields = {"nodes"}},
     {.title = "CPU of all nodes (% of one core)", .fields = {"cpus"}, .scale = PERCENT},
@@ -37,7 +36,12 @@ static const struct panel phase_panels[PANELS] = {
      .fields = {"resident_mib", "allocated_mib"},
      .keys = {"resident", "allocated"}}};
 
-static const struct panel scenario_panels[PANELS] = {
+static const struct panel scenario_panels[] = {
+    {.title = "Requests (%)",
+     .fields = {"failed", "diverted"},
+     .keys = {"failed", "diverted needlessly"},
+     .scale = PERCENT,
+     .is_from_scenario = true},
     {.title = "Members flagged as down",
      .fields = {"flagged", "flagged_reachable"},
      .keys = {"by any node", "by a node that can reach them"},
@@ -56,6 +60,8 @@ struct timeline {
     struct plot plot;
     json_t *markers; /* x and text; lane, if there is space for the text */
     int lanes;
+    const struct panel *panels;
+    int panels_count;
 };
 
 bool timeline_exists(const json_t *run) {
@@ -213,7 +219,8 @@ static double header_draw(const struct timeline *timeline) {
              json_text(timeline->scenario, "scenario", "Cluster benchmark"),
              run_parameter(run, "nodes"), json_flag(run, "failed") ? " (the run failed)" : "");
     chart_begin(out, WIDTH,
-                HEADER + (lines + timeline->lanes) * LINE + PANELS * (TITLE + PANEL) + FOOTER,
+                HEADER + (lines + timeline->lanes) * LINE +
+                    timeline->panels_count * (TITLE + PANEL) + FOOTER,
                 text);
     chart_text(out, LEFT, y - 20, TEXT_HEADING, text);
     snprintf(text, sizeof(text), "henge %s; %s", json_text(run, "version", ""),
@@ -248,20 +255,25 @@ void timeline_write(FILE *out, const json_t *run) {
     if (scenario != NULL) {
         plot->x_high = last_of(scenario, "timeline", "at_s") - timeline.origin_s;
         markers_add_actions(&timeline);
+        /* Results that an earlier release saved have no requests. */
+        const int first = json_object_get(scenario, "requests") == NULL;
+        timeline.panels = scenario_panels + first;
+        timeline.panels_count = (int)(sizeof(scenario_panels) / sizeof(scenario_panels[0])) - first;
     } else {
         plot->x_high = last_of(run, "phases", "end_s");
         markers_add_phases(&timeline);
+        timeline.panels = phase_panels;
+        timeline.panels_count = sizeof(phase_panels) / sizeof(phase_panels[0]);
     }
     markers_place(&timeline);
     double y = header_draw(&timeline);
-    for (size_t i = 0; i < PANELS; i++) {
+    for (int i = 0; i < timeline.panels_count; i++) {
         plot->top = y + TITLE;
         if (i == 0) {
             plot->top += timeline.lanes * LINE;
             markers_draw_labels(&timeline);
         }
-        panel_draw(&timeline, scenario != NULL ? &scenario_panels[i] : &phase_panels[i],
-                   y + TITLE - 8);
+        panel_draw(&timeline, &timeline.panels[i], y + TITLE - 8);
         y = plot->top + PANEL;
     }
     plot_x_axis(plot);

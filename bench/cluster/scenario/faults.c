@@ -185,11 +185,14 @@ static uint64_t amount_of(uint32_t host, uint8_t kind) {
     return fault != NULL ? (uint64_t)fault->action.amount : 0;
 }
 
-static uint64_t loss_ppm(uint32_t from, uint32_t to) {
+uint64_t faults_network_loss_ppm(void) {
     const struct fault *loss = find(&table.network, SIM_LOSS);
-    uint64_t passing_ppm =
-        SIM_MILLION -
-        (loss != NULL ? (uint64_t)loss->action.amount : plan_scenario()->settings.network.loss_ppm);
+    return loss != NULL ? (uint64_t)loss->action.amount
+                        : plan_scenario()->settings.network.loss_ppm;
+}
+
+static uint64_t loss_ppm(uint32_t from, uint32_t to) {
+    uint64_t passing_ppm = SIM_MILLION - faults_network_loss_ppm();
     passing_ppm -= passing_ppm * amount_of(from, SIM_LOSS_OUT) / SIM_MILLION;
     passing_ppm -= passing_ppm * amount_of(to, SIM_LOSS_IN) / SIM_MILLION;
     return SIM_MILLION - passing_ppm;

@@ -36,6 +36,7 @@ bool faults_is_up(uint32_t host);
 bool faults_has(uint32_t host, enum sim_action_kind kind);
 /* The host is neither paused nor deaf. */
 bool faults_is_receiving(uint32_t host);
+uint64_t faults_network_loss_ppm(void);
 struct path faults_path(uint32_t from, uint32_t to);
 /* As sim_delivers. */
 bool faults_delivers(uint32_t from, uint32_t to);

@@ -118,14 +118,28 @@ static void on_change(void *context, const struct member_change *change) {
     const uint32_t subject = plan_host_named(member->record->name);
     const uint8_t changes = detection_changes_of(change, member->record, ANNOTATION_KEY);
     if (subject != SIM_NOBODY) {
-        observer_record((struct observation){.kind = OBSERVED_MEMBER,
-                                             .host = host,
-                                             .subject = (uint16_t)subject,
-                                             .generation = member_generation(member),
-                                             .status = change->status,
-                                             .changes = changes,
-                                             .is_verdict = (changes & DETECTION_DEAD) &&
-                                                           change->origin == CHANGE_DETECTED});
+        observer_record((struct observation){
+            .kind = OBSERVED_MEMBER,
+            .host = host,
+            .subject = (uint16_t)subject,
+            .generation = member_generation(member),
+            .status = change->status,
+            .state = (uint8_t)gossip_node_slot_state(node->gossip, change->slot),
+            .changes = changes,
+            .is_verdict = (changes & DETECTION_DEAD) && change->origin == CHANGE_DETECTED});
+    }
+}
+
+static void on_path_change(void *context, uint32_t slot) {
+    const struct henge_node *node = context;
+    const uint16_t host = host_of(node);
+    nodes[host].hooks.on_path_change(context, slot);
+    const uint32_t subject =
+        plan_host_named(membership_member(node->gossip->membership, slot)->record->name);
+    if (is_observing && subject != SIM_NOBODY) {
+        const uint8_t state = (uint8_t)gossip_node_slot_state(node->gossip, slot);
+        observer_record((struct observation){
+            .kind = OBSERVED_PATH, .host = host, .subject = (uint16_t)subject, .state = state});
     }
 }
 
@@ -165,6 +179,7 @@ bool __wrap_node_halves_create(const struct node_start *start, uint64_t now_ns,
     nodes[host].hooks = start->gossip_hooks;
     hooked.gossip_hooks.on_change = on_change;
     hooked.gossip_hooks.on_event = on_event;
+    hooked.gossip_hooks.on_path_change = on_path_change;
     if (!__real_node_halves_create(&hooked, now_ns, gossip_out, detector_out)) {
         return false;
     }

@@ -28,7 +28,7 @@ static struct {
     struct impact_snapshot worst; /* of the current interval */
     uint64_t now_ns;
     bool is_marked;
-    bool is_truth_stale;
+    bool is_truth_stale, are_links_stale;
 } recorder;
 
 /* The truth. */
@@ -38,8 +38,11 @@ static enum reach_state state_of(const void *context, uint32_t host) {
     if (!faults_is_up(host) || recorder.hosts[host].is_leaving) {
         return REACH_DOWN;
     }
+    if (!faults_is_receiving(host)) {
+        return REACH_SILENT;
+    }
     const bool is_lossy = faults_has(host, SIM_LOSS_IN) || faults_has(host, SIM_LOSS_OUT);
-    return is_lossy || !faults_is_receiving(host) ? REACH_IMPAIRED : REACH_WORKING;
+    return is_lossy ? REACH_IMPAIRED : REACH_WORKING;
 }
 
 static bool is_owner(const void *context, uint32_t host) {
@@ -121,7 +124,10 @@ void recorder_advance(uint64_t now_ns) {
     if (recorder.is_truth_stale) {
         const struct reach_truth truth = {NULL, state_of, is_owner, delivers};
         impact_truth(recorder.impact, &truth);
-        recorder.is_truth_stale = false;
+        if (recorder.are_links_stale) {
+            impact_links(recorder.impact, &truth);
+        }
+        recorder.is_truth_stale = recorder.are_links_stale = false;
     }
     update_worst();
     recorder.now_ns = time_later(recorder.now_ns, now_ns);
@@ -174,6 +180,8 @@ void recorder_boot(uint32_t host, bool is_end) {
 void recorder_applied(const struct site_command *commands, size_t count) {
     for (size_t i = 0; i < count; i++) {
         recorder.is_truth_stale |= commands[i].kind != SITE_HINT;
+        recorder.are_links_stale |=
+            commands[i].kind == SITE_FAULT_END || sim_changes_links(commands[i].action.kind);
     }
 }
 
@@ -199,7 +207,7 @@ static void observe_member(const struct observation *seen) {
         return;
     }
     recorder.hosts[seen->host].statuses[seen->subject] = seen->status;
-    impact_flag(recorder.impact, seen->host, seen->subject, seen->status != HENGE_ALIVE);
+    impact_route(recorder.impact, seen->host, seen->subject, seen->state);
     if ((seen->changes & DETECTION_DEAD) && faults_is_up(seen->subject) &&
         seen->generation >= subject->generation) {
         impact_death(recorder.impact, seen->host, seen->subject);
@@ -218,6 +226,9 @@ void recorder_observe(const struct observation *observation) {
     switch (observation->kind) {
     case OBSERVED_MEMBER:
         observe_member(observation);
+        break;
+    case OBSERVED_PATH:
+        impact_route(recorder.impact, observation->host, observation->subject, observation->state);
         break;
     case OBSERVED_OWNER_ADDED:
     case OBSERVED_OWNER_REMOVED:
@@ -243,8 +254,13 @@ void recorder_observe(const struct observation *observation) {
     }
 }
 
-bool recorder_considers_alive(uint32_t host, uint32_t subject) {
-    return recorder.hosts[host].statuses[subject] == HENGE_ALIVE;
+bool recorder_prefers(uint32_t host, uint32_t subject) {
+    return recorder.hosts[host].statuses[subject] == HENGE_ALIVE &&
+           impact_is_preferred(recorder.impact, host, subject);
+}
+
+struct request_shares recorder_take_worst_requests(void) {
+    return impact_take_worst_requests(recorder.impact);
 }
 
 struct impact_snapshot recorder_take_worst(void) {

@@ -28,8 +28,10 @@ void recorder_boot(uint32_t host, bool is_end);
 void recorder_applied(const struct site_command *commands, size_t count);
 void recorder_observe(const struct observation *observation);
 
-bool recorder_considers_alive(uint32_t host, uint32_t subject);
+/* Returns whether the host's routes send the subject its share of requests. */
+bool recorder_prefers(uint32_t host, uint32_t subject);
 /* Returns the worst value of each field since the previous call, however briefly it lasted. */
 struct impact_snapshot recorder_take_worst(void);
+struct request_shares recorder_take_worst_requests(void);
 
 #endif

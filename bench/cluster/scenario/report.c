@@ -14,7 +14,8 @@ static struct {
     uint64_t begin_ns;
     json_t *actions, *timeline, *report;
     struct impact_snapshot last;
-    uint32_t repeats; /* of `last` */
+    struct request_shares last_requests;
+    uint32_t repeats; /* of those two */
 } results;
 
 static double seconds(uint64_t ns) {
@@ -56,18 +57,23 @@ void scenario_report_action(const struct sim_action *action, bool is_end, uint64
 }
 
 /* Keeps only the first and the last of consecutive equal points. */
-void scenario_report_snapshot(const struct impact_snapshot *snapshot, uint64_t now_ns) {
-    const bool is_same = memcmp(snapshot, &results.last, sizeof(*snapshot)) == 0;
+void scenario_report_snapshot(const struct impact_snapshot *snapshot,
+                              struct request_shares requests, uint64_t now_ns) {
+    const bool is_same = memcmp(snapshot, &results.last, sizeof(*snapshot)) == 0 &&
+                         requests.failed == results.last_requests.failed &&
+                         requests.diverted == results.last_requests.diverted;
     const double agreement =
         snapshot->observers > 0 ? (double)snapshot->agreeing / snapshot->observers : 1;
     results.repeats = is_same ? results.repeats + 1 : 1;
     results.last = *snapshot;
+    results.last_requests = requests;
     if (results.repeats > 2) {
         json_array_remove(results.timeline, json_array_size(results.timeline) - 1);
     }
     json_array_append_new(results.timeline,
-                          json_pack("{s:f, s:i, s:i, s:i, s:f}", "at_s", seconds(now_ns), "flagged",
-                                    (int)snapshot->flagged, "flagged_reachable",
+                          json_pack("{s:f, s:f, s:f, s:i, s:i, s:i, s:f}", "at_s", seconds(now_ns),
+                                    "failed", requests.failed, "diverted", requests.diverted,
+                                    "flagged", (int)snapshot->flagged, "flagged_reachable",
                                     (int)snapshot->flagged_reachable, "rings", (int)snapshot->rings,
                                     "agreement", agreement));
 }
@@ -115,6 +121,8 @@ static json_t *describe_run(void) {
 static void add_json(const struct recording *recording) {
     json_t *report = json_object();
     json_t *run = describe_run();
+    json_object_set_new(report, "requests",
+                        impact_requests_json(&recording->figures.impact.requests));
     report_detection_json(report, &recording->counts, &recording->figures);
     json_object_set_new(report, "impact", impact_json(&recording->figures.impact));
     scenario_rows(report, row);
@@ -132,6 +140,7 @@ static void print_text(const struct recording *recording) {
     if (cluster.options.clock == CLOCK_MODE_SLOWED) {
         puts("  all times are on the slowed clock, and are not real time");
     }
+    impact_requests_print(&recording->figures.impact.requests, clock_mode_unit("ms"), stdout);
     report_detection_text(&recording->counts, &recording->figures, clock_mode_unit("ms"), stdout);
     impact_print(&recording->figures.impact, clock_mode_unit("ms"), stdout);
     putchar('\n');

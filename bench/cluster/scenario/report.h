@@ -9,7 +9,8 @@
 void scenario_report_open(void);
 /* These add to the timeline. */
 void scenario_report_action(const struct sim_action *action, bool is_end, uint64_t now_ns);
-void scenario_report_snapshot(const struct impact_snapshot *snapshot, uint64_t now_ns);
+void scenario_report_snapshot(const struct impact_snapshot *snapshot,
+                              struct request_shares requests, uint64_t now_ns);
 /* Adds the results to the benchmark's JSON and rows, or prints them as the simulator does. */
 void scenario_report_close(const struct recording *recording);
 

@@ -8,6 +8,7 @@
 #include "bench/cluster/scenario/report.h"
 #include "tools/sim/engine/event_queue.h"
 #include "tools/sim/engine/sim_memory.h"
+#include "tools/sim/engine/sampling.h"
 #include "tools/sim/scenario/scenario.h"
 #include <stdlib.h>
 
@@ -160,7 +161,9 @@ static void take_step(const struct event *step, uint64_t now_ns) {
 /* Hints, from the same model of an application as in tools/sim/engine/hints.c. */
 
 static bool is_answered(uint32_t client, uint32_t server) {
-    return faults_is_up(server) && faults_is_receiving(server) && faults_is_receiving(client) &&
+    const uint64_t loss_ppm = sim_round_trip_loss_ppm(faults_network_loss_ppm());
+    return !sample_chance(&runner.random, loss_ppm) && faults_is_up(server) &&
+           faults_is_receiving(server) && faults_is_receiving(client) &&
            faults_delivers(client, server) && faults_delivers(server, client);
 }
 
@@ -168,7 +171,7 @@ static uint32_t first_unanswered(uint32_t client) {
     for (uint32_t i = 0; i < SIM_REQUESTS_PER_INTERVAL; i++) {
         const uint32_t server = (uint32_t)random_below(&runner.random, cluster.options.nodes);
         if (server != client && plan_is_owner(server) && !is_answered(client, server) &&
-            recorder_considers_alive(client, server)) {
+            recorder_prefers(client, server)) {
             return server;
         }
     }
@@ -195,7 +198,7 @@ static void give_hints(uint64_t elapsed_ns) {
 
 static void take_snapshot(uint64_t now_ns) {
     const struct impact_snapshot snapshot = recorder_take_worst();
-    scenario_report_snapshot(&snapshot, now_ns);
+    scenario_report_snapshot(&snapshot, recorder_take_worst_requests(), now_ns);
     runner.snapshot_ns = now_ns;
 }
 

@@ -27,6 +27,7 @@ struct site_command {
 
 enum observation_kind {
     OBSERVED_MEMBER, /* a change of `subject` in the member table */
+    OBSERVED_PATH,   /* the host has found `subject` unreachable, or reachable again */
     /* A ring is sent as its differences from the host's previous one, followed by RING, or by START
      * if the node is new. Initially, each host's ring has all of the scenario's owners. */
     OBSERVED_OWNER_ADDED,
@@ -44,6 +45,7 @@ struct observation {
     uint16_t host, subject;
     uint8_t kind;    /* enum observation_kind */
     uint8_t status;  /* MEMBER: as in henge_member */
+    uint8_t state;   /* MEMBER, PATH: enum slot_state */
     uint8_t changes; /* MEMBER: enum detection_change */
     bool is_verdict; /* MEMBER: the host itself has declared the subject dead */
 };

@@ -1,5 +1,6 @@
 /* The impact of faults, from observations whose cost is known beforehand. Sets are bit masks. */
 #include "henge/ring.h"
+#include "ring/owner_choice.h"
 #include "tools/sim/impact/impact.h"
 #include "tools/sim/impact/key_shares.h"
 #include <criterion/criterion.h>
@@ -163,6 +164,23 @@ Test(impact, each_partition_needs_its_own_absence) {
     cr_expect(majority->dead == 0 && reachable->dead == 1);
 }
 
+Test(impact, requests_fail_until_they_avoid_a_crash) {
+    const uint64_t second_ns = 1000000000;
+    crashed = 1 << 7;
+    cut(0, 0);
+    flag(second_ns, 0, crashed | 1 << 1);
+    for (uint32_t i = 1; i < 7; i++) {
+        impact_route(impact, i, 7, SLOT_SERVING | SLOT_UNREACHABLE);
+    }
+    impact_advance(impact, 4 * second_ns);
+    impact_finish(impact, &result);
+    impact_destroy(impact);
+    cr_expect_float_eq(result.requests.failed.peak, 1.0 / 8, 1e-9);
+    cr_expect_float_eq(result.requests.failed.mean, 1.0 / 8 / 4, 1e-9);
+    cr_expect_eq(result.requests.failed.until_ns, second_ns + second_ns / 10);
+    cr_expect_float_eq(result.requests.diverted.peak, 1.0 / 8 / 7, 1e-9);
+}
+
 enum { OWNERS = 12, DOWN = 7, KEYS = 4000 };
 
 static struct henge_ring *ring_of(uint64_t owners, uint32_t zones) {
@@ -207,6 +225,39 @@ Test(key_shares, failed_lookups_match_real_rings) {
         }
         cr_expect_float_eq(key_share_down(down, owners, zones), (double)failed / KEYS, 0.02,
                            "%u zones", zones);
+        henge_ring_destroy(ring);
+    }
+}
+
+Test(request_shares, match_lookups_in_a_real_ring) {
+    for (uint32_t zones = 1; zones <= 5; zones++) {
+        struct henge_ring *ring = ring_of((1 << OWNERS) - 1, zones);
+        struct owner_class classes[OWNERS];
+        struct request_shares counted = {0};
+        for (uint32_t i = 0; i < OWNERS; i++) {
+            classes[i] = (struct owner_class){1, i % zones, i < 5 ? SLOT_DOWN : SLOT_SERVING,
+                                              i % 3 == 0 ? ANSWER_NEVER : ANSWER_SURELY};
+        }
+        for (uint64_t key = 0; key < KEYS; key++) {
+            struct henge_route route;
+            enum slot_state states[3];
+            uint32_t answering = 0;
+            cr_assert_eq(henge_ring_owners(ring, henge_ring_hash(&key, sizeof(key)), 3, &route),
+                         HENGE_OK);
+            for (uint32_t i = 0; i < 3; i++) {
+                const struct owner_class *owner =
+                    &classes[*henge_ring_name(ring, route.owners[i].slot) - 'a'];
+                states[i] = owner->state;
+                answering |= (uint32_t)(owner->answer == ANSWER_SURELY) << i;
+            }
+            const uint32_t chosen = owner_choose(states, 3);
+            const bool succeeds = (answering >> chosen & 1) != 0;
+            counted.failed += !succeeds && answering != 0;
+            counted.diverted += succeeds && chosen > 0 && (answering & 1) != 0;
+        }
+        const struct request_shares expected = request_shares_of(classes, OWNERS);
+        cr_expect_float_eq(counted.failed / KEYS, expected.failed, 0.03, "%u zones", zones);
+        cr_expect_float_eq(counted.diverted / KEYS, expected.diverted, 0.03, "%u zones", zones);
         henge_ring_destroy(ring);
     }
 }

@@ -39,6 +39,16 @@ Test(impact_runs, sets_of_hosts) {
     cr_expect_eq(hosts_in("group zone 2\ngroup not 3\nat 1 cut zone from not for 1"), 0xc);
 }
 
+#define PARTIAL_CUT "nodes 12\nzones 3\nduration 30\nat 10 cut zone 1 to zone 2\nat 20 mark\n"
+
+Test(impact_runs, requests_need_a_direct_link) {
+    run(PARTIAL_CUT "set probe.reachability no\n");
+    cr_expect_float_eq(impact->requests.failed_partitioned, 1.0 / 3, 0.02);
+    cr_expect_float_eq(impact->requests.failed.mean, 2.0 / 9, 0.02);
+    run(PARTIAL_CUT "hints on\n");
+    cr_expect_lt(impact->requests.failed_partitioned, 0.01);
+}
+
 Test(impact_runs, mistakes_are_explained) {
     static const char *const cases[][2] = {
         {"at 1 crash zone 0", "there are no zones"},

@@ -52,6 +52,8 @@ Test(pictures, the_text_shows_who_was_held_dead) {
     cr_expect_lt(strcspn(row, "\n"), 100);
     cr_expect_gt(count(strstr(text, "n2 "), "~"), 5, "n2 is under a fault");
     cr_expect_eq(count(row, "~"), 0);
+    cr_expect(strstr(text, "failed ____________________#"), "an eighth, from the crash on: %s",
+              text);
     cr_expect_eq(count(other, "X"), 0);
     free(text);
     timeline_destroy(timeline);
@@ -148,6 +150,7 @@ Test(pictures, json_has_its_keys) {
                                        "broadcasts",
                                        "topology",
                                        "impact",
+                                       "requests",
                                        "packets_per_node_s",
                                        "bytes_per_node_s",
                                        "stream_bytes",

@@ -308,6 +308,11 @@ bool sim_is_impaired(const struct sim *sim, uint32_t host) {
     return is_impaired;
 }
 
+bool sim_is_silent(const struct sim *sim, uint32_t host) {
+    const struct host *own = &sim->hosts[host];
+    return host_has(own, SIM_PAUSE) || host_has(own, SIM_DEAF) || host_has(own, SIM_HIDDEN);
+}
+
 bool sim_is_owner(const struct sim *sim, uint32_t host) {
     return sim->settings.config.weight > 0 && !sim_hosts_has(&sim->settings.routers, host);
 }
@@ -343,6 +348,13 @@ uint64_t sim_name_hash(const struct sim *sim, uint32_t host) {
 
 struct henge_address sim_address(const struct sim *sim, uint32_t host) {
     return host_address_of(sim->hosts[host].address);
+}
+
+enum slot_state sim_route_state(const struct sim *sim, uint32_t at, uint32_t subject) {
+    const struct gossip_node *node = sim->hosts[at].gossip;
+    const uint32_t slot =
+        table_find(membership_table(node->membership), sim->hosts[subject].name_hash);
+    return slot != NO_SLOT ? gossip_node_slot_state(node, slot) : SLOT_DOWN;
 }
 
 const struct member *sim_look(const struct sim *sim, uint32_t at, uint32_t subject) {

@@ -342,6 +342,7 @@ void trace_send(struct host *from, uint32_t to, uint8_t channel, const uint8_t *
                 size_t bytes);
 /* Hooks of a gossip_node: `context` is its host. */
 void trace_change(void *context, const struct member_change *change);
+void trace_path(void *context, uint32_t slot);
 void trace_event(void *context, const struct henge_event *event);
 void trace_broadcast(void *context, const struct broadcast_message *message);
 void trace_commit(struct host *host);

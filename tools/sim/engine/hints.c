@@ -1,9 +1,10 @@
 /* tools/sim/engine/hints.c - an application that routes requests and reports their failures, as
  * docs/embedding.md advises.
  *
- * In each interval, every host sends requests to random owners that it has not flagged as down.
- * The first that gets no answer times out one interval later, and causes a hint, even if the fault
- * has ended by then. The requests themselves put no load on the network. */
+ * In each interval, every host sends requests to random owners that its routes prefer. The first
+ * that gets no answer, or loses a packet to network-wide loss, times out one interval later, and
+ * causes a hint, even if the fault has ended by then. The requests themselves put no load on the
+ * network. */
 #include "base/hash.h"
 #include "tools/sim/engine/engine.h"
 
@@ -29,9 +30,10 @@ void hints_start(struct sim *sim) {
 }
 
 static bool is_answered(const struct host *client, const struct host *server) {
-    const struct sim *sim = client->sim;
-    return server->is_up && !host_has(server, SIM_PAUSE) && !host_has(server, SIM_HIDDEN) &&
-           !host_has(server, SIM_DEAF) && !host_has(client, SIM_DEAF) &&
+    struct sim *sim = client->sim;
+    const uint64_t loss_ppm = sim->network.loss_ppm;
+    return server->is_up && !sim_is_silent(sim, server->number) && !host_has(client, SIM_DEAF) &&
+           !sample_chance(&sim->hints_random, sim_round_trip_loss_ppm(loss_ppm)) &&
            sim_delivers(sim, client->number, server->number) &&
            sim_delivers(sim, server->number, client->number);
 }
@@ -44,8 +46,7 @@ static struct host *send_requests(const struct host *client) {
         if (server == client || !sim_is_owner(sim, server->number) || is_answered(client, server)) {
             continue;
         }
-        const struct member *member = sim_look(sim, client->number, server->number);
-        if (member != NULL && member->status == HENGE_ALIVE) {
+        if (sim_route_state(sim, client->number, server->number) == SLOT_SERVING) {
             return server;
         }
     }

@@ -53,6 +53,10 @@ struct sim_network {
     uint64_t replay_ppm;      /* comes once more, up to 10 s later */
 };
 
+static inline uint64_t sim_round_trip_loss_ppm(uint64_t one_way_ppm) {
+    return 2 * one_way_ppm - one_way_ppm * one_way_ppm / SIM_MILLION;
+}
+
 struct sim_settings {
     uint64_t seed;
     uint32_t hosts; /* numbers 0..hosts-1; all are down at first. Host i is named "n<i>" */
@@ -139,6 +143,11 @@ static inline bool sim_is_of_links(uint8_t kind) {
     return kind == SIM_CUT || kind == SIM_LINK_DELAY;
 }
 
+/* Can its start or its end change sim_delivers? */
+static inline bool sim_changes_links(uint8_t kind) {
+    return sim_is_of_links(kind) || kind == SIM_DELAY || kind == SIM_HEAL;
+}
+
 enum { SIM_CRASH_PROCESS = 1 }; /* a flag of SIM_CRASH: the machine stays up */
 
 enum sim_restart {
@@ -167,6 +176,8 @@ struct sim_observer {
                       const struct member_change *change);
     void (*on_event)(void *context, struct sim *sim, uint32_t host,
                      const struct henge_event *event);
+    /* The host has found the member in this slot unreachable, or reachable again. */
+    void (*on_path)(void *context, struct sim *sim, uint32_t host, uint32_t slot);
     /* The application on this host receives a broadcast, from its own node or another one. */
     void (*on_broadcast)(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message);
@@ -215,6 +226,8 @@ bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
 bool sim_delivers(const struct sim *sim, uint32_t from, uint32_t to);
 /* The host has a fault that may keep it from answering any other host. */
 bool sim_is_impaired(const struct sim *sim, uint32_t host);
+/* It has one that surely does: it is paused, deaf or hidden. */
+bool sim_is_silent(const struct sim *sim, uint32_t host);
 /* Its weight is not 0. */
 bool sim_is_owner(const struct sim *sim, uint32_t host);
 /* False while it has an earlier version. */
@@ -232,6 +245,8 @@ struct henge_address sim_address(const struct sim *sim, uint32_t host);
 bool sim_is_at(const struct sim *sim, uint32_t host, const struct henge_address *address);
 /* The member as `at` (up) holds `subject`; NULL: not known there. */
 const struct member *sim_look(const struct sim *sim, uint32_t at, uint32_t subject);
+/* How the lookups of `at` (up) treat `subject`. */
+enum slot_state sim_route_state(const struct sim *sim, uint32_t at, uint32_t subject);
 
 /* The topology record of a host that is up; all 0: none. */
 struct topology_id sim_topology_id(const struct sim *sim, uint32_t host);

@@ -35,6 +35,12 @@ void trace_change(void *context, const struct member_change *change) {
     NOTIFY(sim, on_change, host->number, change);
 }
 
+void trace_path(void *context, uint32_t slot) {
+    const struct host *host = context;
+    struct sim *sim = host->sim;
+    NOTIFY(sim, on_path, host->number, slot);
+}
+
 void trace_event(void *context, const struct henge_event *event) {
     const struct host *host = context;
     struct sim *sim = host->sim;

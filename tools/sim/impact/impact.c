@@ -19,11 +19,13 @@ struct impact *impact_create(uint32_t members, uint32_t zones) {
     impact->scratch_set = calloc(impact->words, sizeof(uint64_t));
     impact->zone_rows = calloc((size_t)impact->zones * members, ZONE_ROWS * sizeof(uint32_t));
     impact->census.entries = calloc(members, sizeof(*impact->census.entries));
+    impact->requests.sets = calloc(impact->words, SHARED_SETS * sizeof(uint64_t));
     memory_init(&impact->census.memory, NULL);
     impact->census.holders = map_of(&impact->census.memory, HENGE_MEMORY_CORE);
     bool ok = impact->census.entries != NULL && impact->members != NULL && impact->sets != NULL &&
               impact->scratch_set != NULL && impact->zone_rows != NULL &&
-              reach_init(&impact->reach, members) && reach_init(&impact->spare_reach, members);
+              impact->requests.sets != NULL && reach_init(&impact->reach, members) &&
+              reach_init(&impact->spare_reach, members);
     for (uint32_t s = 0; s < SCOPES && ok; s++) {
         ok = distinct_init(&impact->totals[s].rings);
     }
@@ -46,6 +48,7 @@ void impact_destroy(struct impact *impact) {
     map_deinit(&impact->census.holders);
     free(impact->census.entries);
     free(impact->members);
+    free(impact->requests.sets);
     free(impact->sets);
     free(impact->scratch_set);
     free(impact->zone_rows);
@@ -58,6 +61,7 @@ void impact_advance(struct impact *impact, uint64_t now_ns) {
     if (elapsed_ns == 0) {
         return;
     }
+    impact_requests_advance(impact, now_ns);
     impact->now_ns = now_ns;
     if (impact->is_agreement_stale) {
         impact_rings_compare(impact);
@@ -84,6 +88,7 @@ void impact_truth(struct impact *impact, const struct reach_truth *truth) {
     impact_absences_truth(impact, &next);
     impact->spare_reach = impact->reach;
     impact->reach = next;
+    impact_requests_truth(impact);
     impact->census.is_valid = false;
     impact->truth_ns = impact->now_ns;
     impact->is_agreement_stale = true;
@@ -101,6 +106,8 @@ void impact_truth(struct impact *impact, const struct reach_truth *truth) {
 void impact_mark(struct impact *impact) {
     impact_rings_credit(impact);
     impact->result = (struct impact_result){0};
+    impact->requests.total = (struct request_sums){0};
+    impact->requests.mark_ns = impact->now_ns;
     for (uint32_t i = 0; i < impact->count; i++) {
         struct impact_member *member = &impact->members[i];
         member->tally = (struct impact_tally){.was_absent = member->owes_absence};
@@ -114,6 +121,7 @@ void impact_start(struct impact *impact, uint32_t observer, const uint64_t *owne
     const size_t bytes = impact->words * sizeof(*owners);
     impact_census_flags(impact, observer, -1);
     memset(impact_set(impact, observer, SET_FLAGGED), 0, bytes);
+    memset(impact_set(impact, observer, SET_FALLBACK), 0, bytes);
     memcpy(impact_set(impact, observer, SET_NECESSARY_RING), owners, bytes);
     impact_rings_replace(impact, observer, owners);
 }

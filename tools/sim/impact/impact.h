@@ -12,6 +12,7 @@
 #include "tools/sim/impact/impact_result.h"
 #include "tools/sim/impact/member_set.h"
 #include "tools/sim/impact/reach.h"
+#include "tools/sim/impact/request_shares.h"
 
 struct impact;
 
@@ -23,6 +24,9 @@ void impact_destroy(struct impact *impact);
 void impact_advance(struct impact *impact, uint64_t now_ns);
 /* Call this first, and whenever the faults may have changed. */
 void impact_truth(struct impact *impact, const struct reach_truth *truth);
+/* Call this after impact_truth if links may have changed. Only the measures of requests need it. It
+ * takes quadratic time. */
+void impact_links(struct impact *impact, const struct reach_truth *truth);
 /* Resets the results. Earlier faults still decide which members are healthy or absent. */
 void impact_mark(struct impact *impact);
 
@@ -32,11 +36,18 @@ void impact_start(struct impact *impact, uint32_t observer, const uint64_t *owne
 void impact_ring(struct impact *impact, uint32_t observer, const uint64_t *owners);
 /* Whether the observer's lookups skip the subject, which may be unchanged. */
 void impact_flag(struct impact *impact, uint32_t observer, uint32_t subject, bool is_down);
+/* The same in full detail, which the measures of requests need. */
+void impact_route(struct impact *impact, uint32_t observer, uint32_t subject,
+                  enum slot_state state);
 /* The observer has come to consider the subject's current process dead. */
 void impact_death(struct impact *impact, uint32_t observer, uint32_t subject);
 /* The member has reported an absence to its application. */
 void impact_absence(struct impact *impact, uint32_t member);
 
+/* Returns whether the observer neither flags nor avoids the subject. */
+bool impact_is_preferred(const struct impact *impact, uint32_t observer, uint32_t subject);
+/* Returns the highest shares of all observers' requests since the previous call. */
+struct request_shares impact_take_worst_requests(struct impact *impact);
 /* Takes constant time unless the faults have changed. Returns false if out of memory. */
 bool impact_snapshot(struct impact *impact, struct impact_snapshot *snapshot_out);
 

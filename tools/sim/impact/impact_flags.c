@@ -40,6 +40,7 @@ static double ownerless_share(const struct impact *impact, uint32_t observer, ui
 
 static void update_lookups(struct impact *impact, uint32_t observer) {
     struct impact_member *member = &impact->members[observer];
+    impact_requests_touch(impact, observer);
     for (uint32_t s = 0; s < SCOPES; s++) {
         impact->totals[s].ownerless_ppb -= member->ownerless_ppb[s];
         member->ownerless_ppb[s] = (uint64_t)ceil(1e9 * ownerless_share(impact, observer, s));

@@ -3,6 +3,7 @@
  *     impact.c           time, changes of the faults, and the result
  *     impact_rings.c     rings, disagreement and moved keys
  *     impact_flags.c     flags, and lookups without an owner
+ *     impact_requests.c  failed and diverted requests
  *     impact_snapshot.c  the current state, for timelines
  *     impact_absences.c  deaths and absences */
 #ifndef TOOLS_SIM_IMPACT_IMPACT_INTERNAL_H
@@ -11,12 +12,15 @@
 #include "base/map.h"
 #include "tools/sim/impact/distinct.h"
 #include "tools/sim/impact/impact_result.h"
+#include "tools/sim/impact/request_shares.h"
 #include <stddef.h>
 
 enum observer_set {
     SET_RING,
     SET_NECESSARY_RING, /* the ring after only the necessary changes */
     SET_FLAGGED,
+    SET_FALLBACK, /* chosen only for lack of a better owner: unreachable, or flagged but only suspected */
+    SET_CUT, /* the direct link to them fails in some direction */
     OBSERVER_SETS
 };
 
@@ -29,6 +33,10 @@ struct impact_member {
     uint32_t ring_size;
     uint32_t flags[SCOPES];         /* that it has on other members */
     uint64_t ownerless_ppb[SCOPES]; /* of its lookups */
+
+    struct request_shares requests;
+    bool are_requests_stale;
+    bool is_partitioned; /* from some owner */
 
     bool may_count_absence; /* it has been absent or down */
     bool has_counted;       /* since it last lost the majority */
@@ -56,6 +64,27 @@ struct impact_census {
     } * entries;
 };
 
+/* Further zones are folded onto these, which bounds the cost and changes the shares only
+ * slightly. */
+enum { REQUEST_ZONES_MAX = 8 };
+enum {
+    SHARED_WORKING,
+    SHARED_IMPAIRED,
+    SHARED_ZONES,
+    SHARED_SETS = SHARED_ZONES + REQUEST_ZONES_MAX
+};
+
+struct request_meter {
+    uint64_t *sets; /* SHARED_SETS of them */
+    bool is_stale;
+    uint64_t mark_ns;
+    struct request_sums { /* in units of what one observer sends between two samples */
+        double sent, failed, diverted;
+        double partitioned_sent, partitioned_failed;
+    } latest, total;
+    struct request_shares worst; /* since it was last taken */
+};
+
 struct impact {
     uint32_t count, zones;
     size_t words;                       /* of a set */
@@ -73,6 +102,7 @@ struct impact {
         struct distinct rings;
     } totals[SCOPES];
     struct impact_census census;
+    struct request_meter requests;
     struct impact_result result; /* its durations and peaks so far */
 };
 
@@ -109,6 +139,12 @@ void impact_flags_recount(struct impact *impact, uint32_t observer);
 void impact_census_flag(struct impact *impact, uint32_t observer, uint32_t subject, int step);
 void impact_census_flags(struct impact *impact, uint32_t observer, int step);
 void impact_census_ring(struct impact *impact, uint32_t observer, int step);
+
+/* impact_requests.c */
+void impact_requests_touch(struct impact *impact, uint32_t observer);
+void impact_requests_truth(struct impact *impact);
+/* Takes the samples that are due after impact->now_ns, up to this time. */
+void impact_requests_advance(struct impact *impact, uint64_t now_ns);
 
 /* impact_absences.c */
 void impact_absences_truth(struct impact *impact, const struct reach *next);

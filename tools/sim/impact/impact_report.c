@@ -103,3 +103,31 @@ void impact_print(const struct impact_result *result, const char *ms, FILE *out)
         fprintf(out, " %10" PRIu64 "\n", ms_of(result->settled_ns));
     }
 }
+
+json_t *impact_requests_json(const struct impact_requests *requests) {
+    const struct request_measure *failed = &requests->failed, *diverted = &requests->diverted;
+    return json_pack("{s:f, s:f, s:I, s:f, s:f, s:f, s:I}", "failed", failed->mean, "failed_peak",
+                     failed->peak, "failed_until_ms", (json_int_t)ms_of(failed->until_ns),
+                     "failed_partitioned", requests->failed_partitioned, "diverted", diverted->mean,
+                     "diverted_peak", diverted->peak, "diverted_until_ms",
+                     (json_int_t)ms_of(diverted->until_ns));
+}
+
+static void print_requests(const char *label, const struct request_measure *measure, const char *ms,
+                           FILE *out) {
+    fprintf(out, "  %-34s %13.3f%%", label, 100 * measure->mean);
+    if (measure->until_ns > 0) {
+        fprintf(out, " (peak: %.3f%%; the last after %" PRIu64 " %s)", 100 * measure->peak,
+                ms_of(measure->until_ns), ms);
+    }
+    fputc('\n', out);
+}
+
+void impact_requests_print(const struct impact_requests *requests, const char *ms, FILE *out) {
+    print_requests("failed requests", &requests->failed, ms, out);
+    if (requests->failed_partitioned > 0) {
+        fprintf(out, "  %-34s %13.3f%%\n", "on nodes partitioned from an owner",
+                100 * requests->failed_partitioned);
+    }
+    print_requests("needlessly diverted requests", &requests->diverted, ms, out);
+}

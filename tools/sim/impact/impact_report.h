@@ -11,4 +11,8 @@ json_t *impact_json(const struct impact_result *result);
 /* `ms` is the name of the unit of time. */
 void impact_print(const struct impact_result *result, const char *ms, FILE *out);
 
+/* The same for the requests, with which a report starts. */
+json_t *impact_requests_json(const struct impact_requests *requests);
+void impact_requests_print(const struct impact_requests *requests, const char *ms, FILE *out);
+
 #endif

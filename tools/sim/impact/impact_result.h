@@ -34,7 +34,17 @@ struct impact_absences {
     uint32_t missed;         /* owners that were absent, are back, and have not counted it */
 };
 
+/* Shares of the requests of all working members. request_shares.h defines the two kinds. */
+struct impact_requests {
+    struct request_measure {
+        double mean, peak;
+        uint64_t until_ns; /* from the mark to the last such request, rounded up; 0: none */
+    } failed, diverted;
+    double failed_partitioned; /* the mean for members whose link to some owner was cut */
+};
+
 struct impact_result {
+    struct impact_requests requests;
     struct impact_scope scopes[SCOPES];
     struct impact_absences absences;
     /* Working members whose final ring is not exactly the owners on their side. Impaired owners may

@@ -88,7 +88,9 @@ bool impact_rings_is_wrong(const struct impact *impact, uint32_t observer) {
     const uint32_t side = reach_side(reach, observer);
     for (uint32_t i = 0; i < impact->count && side != REACH_NONE; i++) {
         const bool belongs = reach->members[i].is_owner && reach_side(reach, i) == side;
-        if (reach->members[i].state != REACH_IMPAIRED && member_set_has(ring, i) != belongs) {
+        const enum reach_state state = reach->members[i].state;
+        if (state != REACH_SILENT && state != REACH_IMPAIRED &&
+            member_set_has(ring, i) != belongs) {
             return true;
         }
     }

@@ -15,7 +15,8 @@
 
 enum reach_state {
     REACH_DOWN,     /* not running, or it has left */
-    REACH_IMPAIRED, /* running, but paused, overloaded or losing packets */
+    REACH_SILENT,   /* running, but paused or deaf */
+    REACH_IMPAIRED, /* running, but overloaded or losing packets */
     REACH_WORKING
 };
 

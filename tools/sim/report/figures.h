@@ -46,8 +46,9 @@ struct figures {
     uint64_t packets_per_node_s_milli;
     uint64_t bytes_per_node_s_mean, bytes_per_node_s_max; /* max: one node, one second */
     uint64_t stream_bytes;
-    uint64_t memory_bytes;     /* of all nodes together, at the end */
-    uint64_t bytes_per_member; /* that, by hosts that are up squared */
+    uint64_t memory_bytes;             /* of all nodes together, at the end */
+    uint64_t bytes_per_member;         /* that, by hosts that are up squared */
+    uint64_t failed_ppm, diverted_ppm; /* impact.requests, rounded up; UINT64_MAX without it */
     bool has_impact;
     struct impact_result impact;
 };

@@ -20,6 +20,7 @@ struct impact_measures {
     struct impact *impact; /* NULL until measuring starts */
     struct observed_host *hosts;
     uint64_t changed_ns; /* when the faults changed; TIME_NEVER if `impact` knows them */
+    bool have_links_changed;
     struct ring_member *gathered;
     uint64_t *owners; /* of the ring that was read last */
     uint64_t owners_fingerprint;
@@ -34,6 +35,9 @@ static enum reach_state state_of(const void *context, uint32_t host) {
     if (!sim_is_up(sim, host) || observed->is_exiting ||
         sim_look(sim, host, host)->status >= HENGE_DEAD) {
         return REACH_DOWN;
+    }
+    if (sim_is_silent(sim, host)) {
+        return REACH_SILENT;
     }
     return observed->is_evicted || sim_is_impaired(sim, host) ? REACH_IMPAIRED : REACH_WORKING;
 }
@@ -51,6 +55,10 @@ static bool delivers(const void *context, uint32_t from, uint32_t to) {
 static void report_truth(struct impact_measures *measures) {
     const struct reach_truth truth = {measures, state_of, is_owner, delivers};
     impact_truth(measures->impact, &truth);
+    if (measures->have_links_changed) {
+        impact_links(measures->impact, &truth);
+        measures->have_links_changed = false;
+    }
     measures->changed_ns = TIME_NEVER;
 }
 
@@ -90,6 +98,15 @@ static const uint64_t *owners_at(struct impact_measures *measures, uint32_t host
     return measures->owners;
 }
 
+/* Returns the host in the slot. */
+static uint32_t report_route(struct impact_measures *measures, uint32_t host, uint32_t slot) {
+    const struct gossip_node *node = sim_gossip(measures->sim, host);
+    const uint32_t subject = sim_host_of_name_hash(
+        measures->sim, membership_member(node->membership, slot)->record->name_hash);
+    impact_route(measures->impact, host, subject, gossip_node_slot_state(node, slot));
+    return subject;
+}
+
 static void start_host(struct impact_measures *measures, uint32_t host) {
     const struct gossip_node *node = sim_gossip(measures->sim, host);
     const struct table *table = membership_table(node->membership);
@@ -97,9 +114,8 @@ static void start_host(struct impact_measures *measures, uint32_t host) {
     impact_start(measures->impact, host, owners_at(measures, host));
     for (uint32_t slot = 1; slot < table->count; slot++) {
         const struct member *member = table_member(table, slot);
-        if (member->record != NULL && member->status != HENGE_ALIVE) {
-            impact_flag(measures->impact, host,
-                        sim_host_of_name_hash(measures->sim, member->record->name_hash), true);
+        if (member->record != NULL && gossip_node_slot_state(node, slot) != SLOT_SERVING) {
+            report_route(measures, host, slot);
         }
     }
 }
@@ -114,6 +130,7 @@ static void start(struct impact_measures *measures) {
         sim_no_memory();
     }
     impact_advance(measures->impact, sim_now_ns(measures->sim));
+    impact_mark(measures->impact);
     report_truth(measures);
     for (uint32_t host = 0; host < measures->count; host++) {
         if (sim_is_up(measures->sim, host)) {
@@ -154,12 +171,20 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     }
     const struct member *member =
         membership_member(sim_gossip(sim, host)->membership, change->slot);
-    const uint32_t subject = sim_host_of_name_hash(sim, member->record->name_hash);
     advance(measures);
-    impact_flag(measures->impact, host, subject, change->status != HENGE_ALIVE);
+    const uint32_t subject = report_route(measures, host, change->slot);
     if (change->status == HENGE_DEAD && sim_is_up(sim, subject) &&
         member_generation(member) == member_generation(sim_look(sim, subject, subject))) {
         impact_death(measures->impact, host, subject);
+    }
+}
+
+static void on_path(void *context, struct sim *sim, uint32_t host, uint32_t slot) {
+    struct impact_measures *measures = context;
+    (void)sim;
+    if (measures->impact != NULL) {
+        advance(measures);
+        report_route(measures, host, slot);
     }
 }
 
@@ -171,10 +196,13 @@ static void on_action(void *context, struct sim *sim, const struct sim_action *a
     if (action->kind != SIM_START) {
         start(measures);
     }
+    if (measures->impact != NULL) {
+        advance(measures);
+    }
+    measures->have_links_changed |= sim_changes_links(action->kind);
     if (measures->impact == NULL) {
         return;
     }
-    advance(measures);
     /* These take effect within their instant, so the truth cannot wait for its end. */
     if (action->kind == SIM_EVICT) {
         measures->hosts[action->amount].is_evicted = true;
@@ -225,6 +253,7 @@ struct impact_measures *impact_measures_create(struct sim *sim) {
     };
     const struct sim_observer observer = {.context = measures,
                                           .on_change = on_change,
+                                          .on_path = on_path,
                                           .on_gossip_step = on_gossip_step,
                                           .on_step = on_step,
                                           .on_action = on_action,
@@ -247,6 +276,14 @@ void impact_measures_mark(struct impact_measures *measures) {
         advance(measures);
         impact_mark(measures->impact);
     }
+}
+
+struct request_shares impact_measures_take_worst(struct impact_measures *measures) {
+    if (measures->impact == NULL) {
+        return (struct request_shares){0};
+    }
+    advance(measures);
+    return impact_take_worst_requests(measures->impact);
 }
 
 bool impact_measures_get(struct impact_measures *measures, struct impact_result *result_out) {

@@ -13,6 +13,8 @@ struct impact_measures;
 struct impact_measures *impact_measures_create(struct sim *sim);
 void impact_measures_destroy(struct impact_measures *measures);
 void impact_measures_mark(struct impact_measures *measures);
+/* As impact_take_worst_requests. */
+struct request_shares impact_measures_take_worst(struct impact_measures *measures);
 /* Call this once, at the end. Returns false if measuring never started. */
 bool impact_measures_get(struct impact_measures *measures, struct impact_result *result_out);
 

@@ -5,6 +5,7 @@
 #include "tools/sim/impact/distinct.h"
 #include "tools/sim/report/detection.h"
 #include "tools/sim/engine/sim_memory.h"
+#include <math.h>
 #include <stdlib.h>
 
 struct host_watch {
@@ -178,6 +179,10 @@ void measures_second(struct measures *measures) {
     }
 }
 
+struct request_shares measures_take_worst_requests(struct measures *measures) {
+    return impact_measures_take_worst(measures->impact);
+}
+
 /* The results. */
 
 static uint64_t views_of_now(const struct measures *measures) {
@@ -283,5 +288,10 @@ void measures_get(struct measures *measures, struct figures *out) {
     out->views_at_end = views_of_now(measures);
     out->faulty_owners = faulty_owners(measures);
     out->has_impact = impact_measures_get(measures->impact, &out->impact);
+    out->failed_ppm = out->diverted_ppm = UINT64_MAX;
+    if (out->has_impact) {
+        out->failed_ppm = (uint64_t)ceil(out->impact.requests.failed.mean * SIM_MILLION);
+        out->diverted_ppm = (uint64_t)ceil(out->impact.requests.diverted.mean * SIM_MILLION);
+    }
     get_traffic(measures, out);
 }

@@ -21,6 +21,8 @@ void measures_destroy(struct measures *measures);
 void measures_mark(struct measures *measures);
 /* Once per virtual second: what peaks are taken from. */
 void measures_second(struct measures *measures);
+/* Returns the highest shares since the previous call. */
+struct request_shares measures_take_worst_requests(struct measures *measures);
 
 void measures_get(struct measures *measures, struct figures *figures_out);
 

@@ -123,6 +123,9 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
     set(object, "nodes", settings->hosts);
     json_object_set_new(object, "profile", json_string(settings->profile->name));
     json_object_set_new(object, "scenario", json_string(head->scenario));
+    json_object_set_new(object, "requests",
+                        figures->has_impact ? impact_requests_json(&figures->impact.requests)
+                                            : json_null());
     json_object_set_new(object, "virtual_s",
                         json_real(thousandths(result->virtual_ns / NS_PER_MS)));
     json_object_set_new(object, "interrupted", json_boolean(result->is_interrupted));
@@ -262,6 +265,9 @@ void report_text(const struct report_head *head, const struct run_result *result
     fprintf(out, "%s%s%" PRIu32 " nodes, profile %s, seed %" PRIu64 "\n", head->scenario,
             head->scenario[0] != '\0' ? ": " : "", settings->hosts, settings->profile->name,
             settings->seed);
+    if (result->figures.has_impact) {
+        impact_requests_print(&result->figures.impact.requests, "ms", out);
+    }
     fprintf(out, "  %-34s %11.3f s in %.2f s (%" PRIu64 " events)\n", "virtual time",
             thousandths(result->virtual_ns / NS_PER_MS), (double)result->wall_ms / 1000,
             result->events);
@@ -291,8 +297,8 @@ void report_text(const struct report_head *head, const struct run_result *result
 }
 
 void report_line_head(FILE *out) {
-    fprintf(out, "%8s %6s %9s %8s %6s %6s %10s %10s %7s  %s\n", "seed", "nodes", "virtual s",
-            "wall s", "FP", "FP-", "detect ms", "all ms", "agree", "violations");
+    fprintf(out, "%8s %6s %9s %8s %9s %6s %6s %10s %10s %7s  %s\n", "seed", "nodes", "virtual s",
+            "wall s", "failed", "FP", "FP-", "detect ms", "all ms", "agree", "violations");
 }
 
 static void put_ms(FILE *out, uint64_t ns) {
@@ -304,10 +310,11 @@ static void put_ms(FILE *out, uint64_t ns) {
 }
 
 void report_line(const struct report_head *head, const struct run_result *result, FILE *out) {
-    fprintf(out, "%8" PRIu64 " %6" PRIu32 " %9.1f %8.2f %6" PRIu64 " %6" PRIu64,
+    fprintf(out, "%8" PRIu64 " %6" PRIu32 " %9.1f %8.2f %8.3f%% %6" PRIu64 " %6" PRIu64,
             head->settings->seed, head->settings->hosts,
             thousandths(result->virtual_ns / NS_PER_MS), (double)result->wall_ms / 1000,
-            result->counts.false_positives, result->counts.false_positives_healthy);
+            100 * result->figures.impact.requests.failed.mean, result->counts.false_positives,
+            result->counts.false_positives_healthy);
     put_ms(out, result->figures.detect.median_ns);
     put_ms(out, result->figures.detect_all.median_ns);
     fprintf(out, " %7s  %" PRIu64 "\n", result->is_converged ? "yes" : "no",

@@ -20,6 +20,7 @@ struct report_head {
  *
  *   seed, nodes, profile, scenario  as requested
  *   replay, trace_hash        the command that reproduces the run; 16 hex digits
+ *   requests                  failed and diverted ones (docs/simulator.md); null if `impact` is
  *   interrupted               a signal stopped the run; the other fields cover the time until then
  *   virtual_s, wall_s, events simulated and real duration; node steps and arrivals processed
  *   violations                the first 64: invariant, at_ms, node, about (may be null), text

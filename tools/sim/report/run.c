@@ -57,7 +57,7 @@ static void run_until(struct run *run, uint64_t until_ns) {
         mark(run);
         measures_second(run->measures);
         if (run->options->timeline != NULL && !is_marking) {
-            timeline_second(run->options->timeline);
+            timeline_second(run->options->timeline, measures_take_worst_requests(run->measures));
         }
         now_ns = next_ns;
     }

@@ -13,6 +13,8 @@ static const struct {
     size_t
         offset; /* of a uint64_t in struct run_result, which is UINT64_MAX if it was not measured */
 } metrics[SUMMARY_METRICS] = {
+    {"failed requests", " ppm", 1, METRIC(figures.failed_ppm)},
+    {"needlessly diverted requests", " ppm", 1, METRIC(figures.diverted_ppm)},
     {"false positives (FP)", "", 1, METRIC(counts.false_positives)},
     {"among healthy nodes (FP-)", "", 1, METRIC(counts.false_positives_healthy)},
     {"crash detection, per node", " ms", NS_PER_MS, METRIC(figures.detect.median_ns)},

@@ -1,8 +1,10 @@
 /* tools/sim/report/timeline_gather.c - gathers what timeline.h draws. When there are too many
  * columns, every two become one. */
 #include "base/clock.h"
+#include "base/min_max.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/report/timeline_internal.h"
+#include <math.h>
 #include <stdlib.h>
 
 struct timeline *timeline_create(void) {
@@ -119,7 +121,25 @@ static struct timeline_cell later(struct timeline_cell before, struct timeline_c
     return now;
 }
 
+uint32_t timeline_peak_ppm(const struct timeline *timeline, enum timeline_curve curve,
+                           uint32_t from, uint32_t to) {
+    uint32_t peak_ppm = 0;
+    for (uint32_t i = from; i < to && i <= timeline->columns; i++) {
+        peak_ppm = max_of(peak_ppm, timeline->requests_ppm[curve][i]);
+    }
+    return peak_ppm;
+}
+
+static void raise_peak(uint32_t *peak_ppm, double share) {
+    *peak_ppm = max_of(*peak_ppm, (uint32_t)lround(share * SIM_MILLION));
+}
+
 static void halve(struct timeline *timeline) {
+    for (enum timeline_curve curve = 0; curve < TIMELINE_CURVES; curve++) {
+        for (uint32_t i = 0; i <= TIMELINE_COLUMNS_MAX; i++) {
+            timeline->requests_ppm[curve][i] = timeline_peak_ppm(timeline, curve, 2 * i, 2 * i + 2);
+        }
+    }
     for (uint32_t host = 0; host < timeline->hosts; host++) {
         struct timeline_cell *row = timeline->cells + (size_t)host * TIMELINE_COLUMNS_MAX;
         for (size_t i = 0; i < TIMELINE_COLUMNS_MAX / 2; i++) {
@@ -130,7 +150,9 @@ static void halve(struct timeline *timeline) {
     timeline->seconds_per_column *= 2;
 }
 
-void timeline_second(struct timeline *timeline) {
+void timeline_second(struct timeline *timeline, struct request_shares requests) {
+    raise_peak(&timeline->requests_ppm[CURVE_FAILED][timeline->columns], requests.failed);
+    raise_peak(&timeline->requests_ppm[CURVE_DIVERTED][timeline->columns], requests.diverted);
     for (uint32_t host = 0; host < timeline->hosts; host++) {
         timeline->column[host] = later(timeline->column[host], look(timeline, host));
     }

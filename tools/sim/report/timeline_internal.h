@@ -29,6 +29,8 @@ struct timeline_bar {
     uint8_t kind; /* enum sim_action_kind */
 };
 
+enum timeline_curve { CURVE_FAILED, CURVE_DIVERTED, TIMELINE_CURVES };
+
 struct timeline {
     struct sim *sim;
     uint32_t hosts;
@@ -38,11 +40,21 @@ struct timeline {
     struct timeline_cell *column; /* being gathered */
     struct timeline_bar *bars;
     uint32_t bars_count, bars_lost;
+    /* The peak share of requests in each column, including the one being gathered. */
+    uint32_t requests_ppm[TIMELINE_CURVES][TIMELINE_COLUMNS_MAX + 1];
 };
 
 static inline struct timeline_cell timeline_cell(const struct timeline *timeline, uint32_t host,
                                                  uint32_t column) {
     return timeline->cells[(size_t)host * TIMELINE_COLUMNS_MAX + column];
+}
+
+/* The peak of the columns from `from` up to, but not including, `to`. */
+uint32_t timeline_peak_ppm(const struct timeline *timeline, enum timeline_curve curve,
+                           uint32_t from, uint32_t to);
+
+static inline const char *timeline_curve_name(enum timeline_curve curve) {
+    return curve == CURVE_FAILED ? "failed" : "diverted";
 }
 
 #endif

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 enum { LEFT = 56, TOP = 64, WIDTH = 1200, MARGIN = 16, TICKS_MAX = 12, LEGEND_STEP = 150 };
+enum { CURVE_TITLE = 16, CURVE_HEIGHT = 40 };
 
 static const struct {
     const char *name, *colour;
@@ -177,6 +178,33 @@ static void draw_axis(const struct drawing *drawing, uint32_t y) {
     }
 }
 
+/* The scale is the peak, rounded up to a whole percent. */
+static void draw_requests(const struct drawing *drawing, enum timeline_curve curve) {
+    enum { PERCENT_PPM = SIM_MILLION / 100 };
+    const struct timeline *timeline = drawing->timeline;
+    const uint64_t column_ns = timeline->seconds_per_column * NS_PER_S;
+    const uint32_t percent =
+        timeline_peak_ppm(timeline, curve, 0, timeline->columns) / PERCENT_PPM + 1;
+    const uint32_t scale_ppm = percent * PERCENT_PPM;
+    const uint32_t top = TOP + curve * (CURVE_TITLE + CURVE_HEIGHT) + CURVE_TITLE / 2;
+    char title[64];
+    snprintf(title, sizeof(title), "%s requests, 0 to %" PRIu32 "%%", timeline_curve_name(curve),
+             percent);
+    text(drawing, LEFT, top - 3, title);
+    rectangle(drawing, LEFT * UINT64_C(100), top, WIDTH * UINT64_C(100), CURVE_HEIGHT, "#f4f4f4",
+              NULL);
+    for (uint32_t i = 0; i < timeline->columns; i++) {
+        const uint32_t height =
+            (timeline->requests_ppm[curve][i] * CURVE_HEIGHT + scale_ppm - 1) / scale_ppm;
+        const uint64_t x = x_of(drawing, i * column_ns);
+        if (height > 0) {
+            rectangle(drawing, x, top + CURVE_HEIGHT - height,
+                      x_of(drawing, (i + 1) * column_ns) - x, height,
+                      curve == CURVE_FAILED ? "#9c1b1b" : "#3f72af", NULL);
+        }
+    }
+}
+
 static uint32_t row_height(uint32_t hosts) {
     return hosts <= 40 ? 14 : hosts <= 128 ? 9 : 5;
 }
@@ -188,7 +216,7 @@ bool timeline_write_svg(const struct timeline *timeline, const char *title, FILE
                                            timeline->seconds_per_column * NS_PER_S,
                               .row = row_height(timeline->hosts)};
     drawing.length_ns = drawing.length_ns > 0 ? drawing.length_ns : NS_PER_S;
-    drawing.top = TOP + drawing.row;
+    drawing.top = TOP + TIMELINE_CURVES * (CURVE_TITLE + CURVE_HEIGHT) + drawing.row;
     uint32_t bottom = drawing.top + timeline->hosts * drawing.row;
     fprintf(out,
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%u\" height=\"%u\">\n"
@@ -197,6 +225,8 @@ bool timeline_write_svg(const struct timeline *timeline, const char *title, FILE
             (unsigned)(LEFT + WIDTH + MARGIN), bottom + 24 + MARGIN);
     text(&drawing, 4, 16, title);
     draw_legend(&drawing);
+    draw_requests(&drawing, CURVE_FAILED);
+    draw_requests(&drawing, CURVE_DIVERTED);
     text(&drawing, 4, drawing.top - 2, "network");
     for (uint32_t host = 0; host < timeline->hosts; host++) {
         char name[16];

@@ -40,6 +40,21 @@ static char letter(const struct timeline *timeline, uint32_t host, uint32_t from
                : most_letters[cell.most];
 }
 
+static void write_requests(const struct timeline *timeline, uint32_t columns, FILE *out) {
+    fputs("  share of requests: _ none  0 under 1%  1 to 9 that many percent  # 10% or more\n",
+          out);
+    for (enum timeline_curve curve = 0; curve < TIMELINE_CURVES; curve++) {
+        fprintf(out, "%10s ", timeline_curve_name(curve));
+        for (uint32_t i = 0; i < columns; i++) {
+            const uint32_t ppm = timeline_peak_ppm(timeline, curve, i * timeline->columns / columns,
+                                                   (i + 1) * timeline->columns / columns);
+            const int percent = (int)ppm / (SIM_MILLION / 100);
+            fputc(ppm == 0 ? '_' : percent < 10 ? '0' + percent : '#', out);
+        }
+        fputc('\n', out);
+    }
+}
+
 bool timeline_write_text(const struct timeline *timeline, FILE *out) {
     uint32_t columns = timeline->columns < TEXT_COLUMNS ? timeline->columns : TEXT_COLUMNS;
     uint64_t seconds = (uint64_t)timeline->columns * timeline->seconds_per_column;
@@ -48,6 +63,7 @@ bool timeline_write_text(const struct timeline *timeline, FILE *out) {
             "suspected  x dead\n"
             "  ~ alive, under a fault      0 to %" PRIu64 " s\n",
             seconds);
+    write_requests(timeline, columns, out);
     for (uint32_t host = 0; host < timeline->hosts && columns > 0; host++) {
         fprintf(out, "%6s%-4" PRIu32 " ", "n", host);
         for (uint32_t i = 0; i < columns; i++) {
