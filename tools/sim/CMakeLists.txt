@@ -18,16 +18,17 @@ add_library(sim_checkers STATIC
     checkers/i19_committed.c checkers/watch_columns.c checkers/watch_reach.c
     checkers/i20_evidence.c checkers/i21_majority.c checkers/i22_batching.c checkers/i23_routers.c
     checkers/i24_absences.c checkers/i25_claims.c checkers/i26_evictions.c
+    checkers/i27_requests.c checkers/i28_diversions.c checkers/i29_warnings.c checkers/routes.c
     checkers/cuts.c checkers/incident.c checkers/sides.c)
-target_link_libraries(sim_checkers PUBLIC sim m)
+target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 
 # What faults cost a storage engine. It does not depend on the simulator.
-add_library(reach STATIC impact/reach.c)
+add_library(reach STATIC impact/reach.c impact/request_shares.c)
 target_link_libraries(reach PUBLIC base)
 add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
     impact/impact_report.c impact/impact_rings.c impact/impact_snapshot.c impact/key_shares.c
-    impact/impact_requests.c impact/request_shares.c)
+    impact/impact_requests.c)
 target_link_libraries(impact PUBLIC reach m PkgConfig::JANSSON)
 
 # Scenarios, runs and reports, on top of the engine and the checkers.

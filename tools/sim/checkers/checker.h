@@ -90,5 +90,8 @@ extern const struct checker checker_routers;     /* I23 */
 extern const struct checker checker_absences;    /* I24 */
 extern const struct checker checker_claims;      /* I25 */
 extern const struct checker checker_evictions;   /* I26 */
+extern const struct checker checker_requests;    /* I27 */
+extern const struct checker checker_diversions;  /* I28 */
+extern const struct checker checker_warnings;    /* I29 */
 
 #endif

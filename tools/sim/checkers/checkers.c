@@ -13,6 +13,8 @@
  *     I21 checkers/i21_majority.c      I22 checkers/i22_batching.c
  *     I23 checkers/i23_routers.c       I24 checkers/i24_absences.c
  *     I25 checkers/i25_claims.c        I26 checkers/i26_evictions.c
+ *     I27 checkers/i27_requests.c      I28 checkers/i28_diversions.c
+ *     I29 checkers/i29_warnings.c
  *
  * What they share is in checkers/watch.h. */
 #include "tools/sim/checkers/checkers.h"
@@ -54,9 +56,12 @@ const struct invariant checkers_invariants[CHECKERS_INVARIANTS] = {
     {25, false, "I25 one-majority",
      "a minority soon knows that it is one, and the majority never thinks so"},
     {26, false, "I26 evictions", "an evicted process stays out, even if the others restart"},
+    {27, true, "I27 requests", "routes soon avoid the owners that a node cannot reach"},
+    {28, true, "I28 no-diversion", "routes are normal while the network works"},
+    {29, true, "I29 warnings", "nodes warn of broken links, and only of those"},
 };
 
-enum { LISTED = 25 };
+enum { LISTED = 28 };
 static const struct checker *const listed[LISTED] = {
     &checker_monotone,  &checker_tombstone,  &checker_semilattice, &checker_issued,
     &checker_ring,      &checker_lookup,     &checker_events,      &checker_verdicts,
@@ -64,14 +69,15 @@ static const struct checker *const listed[LISTED] = {
     &checker_agreement, &checker_quiescence, &checker_restarts,    &checker_broadcasts,
     &checker_installed, &checker_committed,  &checker_evidence,    &checker_majority,
     &checker_batching,  &checker_routers,    &checker_absences,    &checker_claims,
-    &checker_evictions,
+    &checker_evictions, &checker_requests,   &checker_diversions,  &checker_warnings,
 };
 
 /* What only profile henge promises. */
 static const uint32_t strict_only =
     CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) | CHECKERS_BIT(13) | CHECKERS_BIT(14) |
     CHECKERS_BIT(15) | CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) | CHECKERS_BIT(22) |
-    CHECKERS_BIT(23) | CHECKERS_BIT(24) | CHECKERS_BIT(25) | CHECKERS_BIT(26);
+    CHECKERS_BIT(23) | CHECKERS_BIT(24) | CHECKERS_BIT(25) | CHECKERS_BIT(26) | CHECKERS_BIT(27) |
+    CHECKERS_BIT(28) | CHECKERS_BIT(29);
 
 struct checkers {
     struct watch watch;
@@ -157,7 +163,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
             incident_sight(watch, host, sight.subject, sight.status);
         }
     }
-#pragma GCC unroll 25
+#pragma GCC unroll 28
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -172,7 +178,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     watch_advance(watch, sim_now_ns(sim));
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
-#pragma GCC unroll 25
+#pragma GCC unroll 28
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -226,7 +232,7 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
     }
     note_joined(watch, host);
     note_views(checkers, host);
-#pragma GCC unroll 25
+#pragma GCC unroll 28
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);

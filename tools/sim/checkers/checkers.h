@@ -1,4 +1,4 @@
-/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I26, watched while
+/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I29, watched while
  * the simulator runs.
  *
  * One checker per invariant, each in a file of its own (tools/sim/checkers/checkers.c says which).

@@ -35,4 +35,8 @@ static inline bool groups_have(uint64_t groups, uint32_t group) {
     return (groups >> group & 1) != 0;
 }
 
+static inline bool cuts_are_linked(const struct cuts *cuts, uint32_t host, uint32_t other) {
+    return host == other || groups_have(cuts->linked[cuts->group_of[host]], cuts->group_of[other]);
+}
+
 #endif

@@ -4,7 +4,7 @@
 
 #include "tools/sim/engine/sim.h"
 
-enum { CHECKERS_INVARIANTS = 26, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
+enum { CHECKERS_INVARIANTS = 29, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
     uint8_t number; /* from 1, as in docs/testing.md */

@@ -7,15 +7,11 @@
 
 enum { STALE_PERIODS = 2 };
 
-static bool is_member(const struct watch *watch, uint32_t host) {
-    const struct side_host *own = &watch->incidents.sides.hosts[host];
-    return own->has_list && !own->is_evicted;
-}
-
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     (void)state;
     if (watch->incidents.judging != JUDGING_ON || !sight_enters(sight, HENGE_DEAD) ||
-        sight->is_outdated || !is_member(watch, sight->host) || !is_member(watch, sight->subject)) {
+        sight->is_outdated || !incident_is_member(watch, sight->host) ||
+        !incident_is_member(watch, sight->subject)) {
         return;
     }
     const uint64_t healed_for_ns = incident_healed_for_ns(watch);

@@ -145,9 +145,11 @@ void incident_catch_up(struct watch *watch) {
 
 /* Inputs. */
 
-static bool is_harmless(const struct sim_action *action) {
+static bool is_harmless(const struct watch *watch, const struct sim_action *action) {
     return action->kind == SIM_START || action->kind == SIM_JOIN || action->kind == SIM_HINT ||
            action->kind == SIM_METADATA || action->kind == SIM_BROADCAST ||
+           (action->kind == SIM_LINK_DELAY && (uint64_t)action->amount <= WATCH_DELAY_LIGHT_NS &&
+            4 * (uint64_t)action->amount <= watch->period_ns) ||
            (action->kind == SIM_LOSS && action->amount <= WATCH_LOSS_LIGHT_PPM);
 }
 
@@ -203,7 +205,7 @@ static bool admit(struct watch *watch, const struct sim_action *action) {
 
 void incident_action(struct watch *watch, const struct sim_action *action) {
     struct incidents *incidents = &watch->incidents;
-    if (is_harmless(action)) {
+    if (is_harmless(watch, action)) {
         return;
     }
     if (incidents->judging == JUDGING_AWAITED && is_agreed(watch, watch->now_ns)) {
@@ -236,12 +238,11 @@ void incident_running(struct watch *watch, uint32_t host, bool is_running) {
 
 void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_t status) {
     struct true_sides *sides = &watch->incidents.sides;
-    const struct cuts *cuts = &sides->cuts;
     struct side_host *own = &sides->hosts[host];
     if (status == HENGE_LEFT) {
         sides->hosts[subject].has_departed |= own->place == PLACE_MAJORITY;
     } else if (!own->has_list && own->is_running && sides->hosts[subject].has_list &&
-               groups_have(cuts->linked[cuts->group_of[host]], cuts->group_of[subject])) {
+               cuts_are_linked(&sides->cuts, host, subject)) {
         own->has_list = true;
         own->list_ns = watch->now_ns;
         /* A process that was slow to find its cluster has been on a side of its own. */
@@ -254,6 +255,11 @@ void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_
 }
 
 /* Questions. */
+
+bool incident_is_member(const struct watch *watch, uint32_t host) {
+    const struct side_host *own = &watch->incidents.sides.hosts[host];
+    return own->has_list && !own->is_evicted;
+}
 
 bool incident_spares(const struct watch *watch, uint32_t host) {
     const struct incidents *incidents = &watch->incidents;

@@ -1,4 +1,4 @@
-/* tools/sim/checkers/incident.h - the faults that I20 to I26 judge, and whom they have spared.
+/* tools/sim/checkers/incident.h - the faults that I20 to I29 judge, and whom they have spared.
  *
  * An incident is everything that happens between two moments at which the cluster is settled: any
  * sequence of cuts, crashes, restarts, leaves, new members and evictions. A host is spared if it
@@ -60,6 +60,8 @@ void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_
 /* Call this whenever the time has passed due_ns. */
 void incident_catch_up(struct watch *watch);
 
+/* Returns whether the host runs, has joined, and has not been evicted. */
+bool incident_is_member(const struct watch *watch, uint32_t host);
 /* Returns whether the host, which may be SIM_NOBODY, is spared and has joined. */
 bool incident_spares(const struct watch *watch, uint32_t host);
 /* Returns whether there were cuts, but for too short a time to kill a member. */

@@ -155,7 +155,7 @@ void watch_calm(struct watch *watch);
 bool watch_in_fault_set(const struct watch *watch, uint32_t host);
 /* Loss of more than 10 % each way, now or a settle ago: I8 only counts. */
 bool watch_is_heavy(const struct watch *watch);
-/* is_quiet, and no action has added loss so far. */
+/* is_quiet, and no action has added loss or delay so far. */
 bool watch_is_quiet(const struct watch *watch);
 
 /* watch_reach.c: may liveness be asked for? */

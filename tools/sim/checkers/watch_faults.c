@@ -241,7 +241,7 @@ bool watch_in_fault_set(const struct watch *watch, uint32_t host) {
 }
 
 bool watch_is_quiet(const struct watch *watch) {
-    return watch->is_quiet && watch->network_ns[SIM_LOSS] == 0;
+    return watch->is_quiet && watch->network_ns[SIM_LOSS] == 0 && watch->delayed_ns == 0;
 }
 
 bool watch_is_heavy(const struct watch *watch) {

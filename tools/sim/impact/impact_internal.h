@@ -64,9 +64,6 @@ struct impact_census {
     } * entries;
 };
 
-/* Further zones are folded onto these, which bounds the cost and changes the shares only
- * slightly. */
-enum { REQUEST_ZONES_MAX = 8 };
 enum {
     SHARED_WORKING,
     SHARED_IMPAIRED,

@@ -8,6 +8,9 @@
 
 #include "ring/ring.h"
 
+/* Callers fold further zones onto these, which bounds the cost and hardly changes the shares. */
+enum { REQUEST_ZONES_MAX = 8 };
+
 /* Whether an owner would answer this node. A lossy or overloaded one may or may not. */
 enum answer { ANSWER_SURELY, ANSWER_MAYBE, ANSWER_NEVER, ANSWERS };
 

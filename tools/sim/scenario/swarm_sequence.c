@@ -103,14 +103,20 @@ static void add_reactions(struct sequence *sequence, const struct sim_hosts side
     }
 }
 
-/* Most cuts are complete. The others are one-way, or spare one host, which reaches both sides. */
+/* Most cuts are complete. Of the others, some are one-way, some spare one host, and some separate
+ * only a part of each side. */
 static void add_cut(struct sequence *sequence, const struct sim_hosts sides[2], uint64_t at_ns,
                     uint64_t length_ns) {
+    enum { LEAKY, PARTIAL, PARTIAL_ONE_WAY, ONE_WAY };
     const uint32_t lot = draw(sequence, 0, 9);
     const uint32_t from = draw(sequence, 0, 1);
     struct sim_hosts ends[2] = {sides[from], sides[1 - from]};
-    ends[0].count -= lot < 2 && ends[0].count > 1;
-    for (uint32_t way = 0; way < (lot == 2 ? 1 : 2); way++) {
+    ends[0].count -= lot == LEAKY && ends[0].count > 1;
+    if (lot == PARTIAL || lot == PARTIAL_ONE_WAY) {
+        ends[0].count = draw(sequence, 1, ends[0].count);
+        ends[1].count = draw(sequence, 1, ends[1].count);
+    }
+    for (uint32_t way = 0; way < (lot == PARTIAL_ONE_WAY || lot == ONE_WAY ? 1 : 2); way++) {
         const struct sim_action cut = {.at_ns = at_ns,
                                        .kind = SIM_CUT,
                                        .duration_ns = length_ns,
