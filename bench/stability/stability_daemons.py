@@ -3,10 +3,13 @@
 bench/stability/run starts this file in private namespaces, with two build directories that the
 hosts take in turn. It reads the output of `henge sim --actions`, and prints those fields of the
 simulator's report that the daemons' events reveal. Absences are not among them."""
+import functools
+import itertools
 import json
 import os
 import re
 import socket
+import statistics
 import subprocess
 import sys
 import threading
@@ -19,10 +22,13 @@ from harness.daemons import Daemon  # noqa: E402
 from harness.namespaces import create_bridge  # noqa: E402
 from harness.process import ignore_inherited_settings  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
+from stability_requests import REPLICAS, failed_share  # noqa: E402
 
 PORT = 7946
 QUIET_S = 5  # without any event, before the cut
 CONNECT_S = 0.5
+ADAPT_S = 10  # into a cut, before requests are counted
+SAMPLE_S = 0.25
 # Tries one connection for each line of input, which is its timeout.
 TCP_PROBE = """import socket, sys
 for line in sys.stdin:
@@ -52,11 +58,13 @@ class Plan:
         self.crashes = {int(host): (int(at_ns) - healed_ns) / 1e9
                         for at_ns, host in re.findall(r"at (\d+)ns crash (\d+)$", actions, re.M)}
 
+    def are_linked(self, one: int, other: int) -> bool:
+        return not any((one in source and other in target) or (other in source and one in target)
+                       for source, target in self.cuts)
+
     def is_healthy(self, host: int) -> bool:
         """Host 0 is always on the larger side."""
-        return host not in self.crashes and not any(
-            (0 in source and host in target) or (host in source and 0 in target)
-            for source, target in self.cuts)
+        return host not in self.crashes and self.are_linked(0, host)
 
 
 class Member(Daemon):
@@ -64,6 +72,7 @@ class Member(Daemon):
         super().__init__(f"n{number}", host=f"10.0.0.{number + 1}", tools=f"{build}/tools")
         self.number = number
         self.lines: list[str] = []
+        self.listings: list[list[dict[str, Any]]] = []  # of members, during the cut
         self.follower = threading.Thread(target=self.follow, daemon=True)
 
     def send(self, **request: object) -> socket.socket:
@@ -145,6 +154,21 @@ def cut(plan: Plan) -> None:
     """)
 
 
+def sample_listings(plan: Plan, members: list[Member], healed: float) -> None:
+    """Asks the nodes that the cut affects for their members, one at a time."""
+    affected = [member for member in members
+                if not all(plan.are_linked(member.number, host) for host in range(plan.nodes))]
+    sleep_until(healed - plan.cut_s + ADAPT_S)
+    for member in itertools.cycle(affected):
+        with member.send(verb="members") as client:
+            client.settimeout(PATIENCE_S)
+            listing = json.load(client.makefile())["members"]
+        if time.monotonic() > healed - 1:
+            return
+        member.listings.append(listing)
+        time.sleep(SAMPLE_S)
+
+
 def inject(plan: Plan, members: list[Member]) -> int:
     """Returns the time at which the partition healed, in milliseconds since the Unix epoch."""
     client, server = (members[hosts[0]] for hosts in plan.cuts[0])
@@ -164,6 +188,8 @@ def inject(plan: Plan, members: list[Member]) -> int:
     assert not connects(CONNECT_S), (
         "the cut does not stop TCP" if time.monotonic() < began + plan.cut_s
         else "the machine is too busy to check TCP during the cut")
+    if plan.cut_s > ADAPT_S and plan.zones >= REPLICAS:
+        sample_listings(plan, members, healed)
     for host, after_s in plan.crashes.items():
         sleep_until(healed + after_s)
         members[host].kill()
@@ -211,7 +237,10 @@ def report(plan: Plan, members: list[Member], healed_ms: int) -> dict[str, Any]:
     wrong_rings = sum(member.owners() != names for member in running)
     partitioned = names - {member.name for member in healthy}
     cut_ms = healed_ms - round(plan.cut_s * 1000)
+    failed = [failed_share(listing, plan.zones, functools.partial(plan.are_linked, member.number))
+              for member in members for listing in member.listings]
     return {
+        "failed_percent": 100 * statistics.fmean(failed) if failed else None,
         "partition_detected_ms": time_to_detect(healthy, partitioned, cut_ms),
         "rejoined_ms": None if wrong_rings else time_to_last(running, "member-joined", healed_ms),
         "undetected": sum(f"n{host}" not in member.subjects("member-failed")

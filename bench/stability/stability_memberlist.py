@@ -21,10 +21,13 @@ RETURN = [Figure("rack dead, ms", "partition_detected_ms"),
           Figure("all alive, ms", "rejoined_ms"),
           Figure("final ring, ms", "impact.settled_ms"),
           WRONG_RINGS, CPU_WAIT]
+PARTIAL = [Figure("failed requests, %", "failed_percent"),
+           Figure("deaths", "impact.reachable.dead"), CPU_WAIT]
 COMPARED_ROWS = {
     "cut": [Case("zone cut, 2 s", "short-cut", {"FOR": "2"}, CUT),
             # Shows the price of detecting failures sooner.
-            Case("zone cut, 5 s", "short-cut", {"FOR": "5", "AFTER": "60"}, CUT)],
+            Case("zone cut, 5 s", "short-cut", {"FOR": "5", "AFTER": "60"}, CUT),
+            Case("partial cut", "partial-cut", {}, PARTIAL)],
     # With 100 members, each memberlist node exchanges its full state every 90 s.
     "return": [Case("rack returns", "rack-returns", {"AFTER": "180"}, RETURN)],
 }

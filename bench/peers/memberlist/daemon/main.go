@@ -1,8 +1,9 @@
 // One memberlist node that stands in for henged in bench/stability/run --memberlist.
 //
-// It takes the same flags and cluster key, and answers the control requests "events" and "ring",
-// so that the same code injects the faults and counts the results for both. memberlist has no hash
-// ring, so "ring" lists Members(), from which an application would build one.
+// It takes the same flags and cluster key, and answers the control requests "events", "members" and
+// "ring", so that the same code injects the faults and counts the results for both. memberlist has
+// no hash ring, so the last two list Members(), from which an application would build one. That
+// list does not reveal suspicions.
 package main
 
 import (
@@ -47,10 +48,10 @@ func serve(client net.Conn, list *memberlist.Memberlist, events *observer) {
 	case "events":
 		for replies.Encode(<-events.queue) == nil {
 		}
-	case "ring":
+	case "ring", "members":
 		var members []map[string]string
 		for _, member := range list.Members() {
-			members = append(members, map[string]string{"name": member.Name})
+			members = append(members, map[string]string{"name": member.Name, "status": "ALIVE"})
 		}
 		_ = replies.Encode(map[string]any{"members": members})
 	}
