@@ -19,7 +19,7 @@ add_library(sim_checkers STATIC
     checkers/i20_evidence.c checkers/i21_majority.c checkers/i22_batching.c checkers/i23_routers.c
     checkers/i24_absences.c checkers/i25_claims.c checkers/i26_evictions.c
     checkers/i27_requests.c checkers/i28_diversions.c checkers/i29_warnings.c checkers/routes.c
-    checkers/cuts.c checkers/incident.c checkers/sides.c)
+    checkers/cuts.c checkers/incident.c checkers/incident_state.c checkers/sides.c)
 target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 

@@ -5,6 +5,7 @@
 #ifndef TOOLS_SIM_CHECKERS_CHECKER_H
 #define TOOLS_SIM_CHECKERS_CHECKER_H
 
+#include "tools/sim/checkers/incident.h"
 #include "tools/sim/checkers/watch.h"
 
 /* One change in one node's table, with the member as it is after it. */

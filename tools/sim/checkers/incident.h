@@ -10,46 +10,13 @@
 #ifndef TOOLS_SIM_CHECKERS_INCIDENT_H
 #define TOOLS_SIM_CHECKERS_INCIDENT_H
 
-#include "tools/sim/checkers/sides.h"
+#include "tools/sim/checkers/watch.h"
 
 enum {
     INCIDENT_NOTICE_PERIODS = 15, /* and at least as many seconds; see sides.notice_ns */
     INCIDENT_SPREAD_PERIODS = 5,  /* after which a whole side knows of a join or a death */
     INCIDENT_RESTART_PERIODS = 2  /* a quick restart, from the exit to having joined again */
 };
-
-enum judging { JUDGING_AWAITED, JUDGING_ON, JUDGING_OVER };
-
-/* All zero while the cluster is settled. */
-struct incident {
-    uint64_t begin_ns, changed_ns; /* its first and its last event */
-    uint64_t cut_ns, links_ns;     /* when the links first and last changed; 0: they have not */
-    uint32_t link_changes;
-    /* The shortest time that nodes had to adapt to one state of the links. It is 0 if a cut was not
-     * complete, since they never can then. */
-    uint64_t shortest_ns;
-    uint32_t crashes;
-    bool has_churn; /* members have started, left or been evicted */
-    bool was_leaky;
-    bool has_hit_owners;
-    bool inherits_rings; /* an earlier incident may still change the ring */
-};
-
-struct incidents {
-    enum judging judging;
-    struct true_sides sides;
-    struct incident current;
-    bool *is_hit;           /* by host: not spared */
-    uint32_t steady_owners; /* listed, spared, and not just restarted */
-    bool have_links_changed;
-    uint64_t due_ns; /* of the next update */
-};
-
-struct watch;
-
-/* Returns false if out of memory, after which incidents_deinit is still safe. */
-bool incidents_init(struct incidents *incidents, uint32_t hosts);
-void incidents_deinit(struct incidents *incidents);
 
 /* One event may consist of many actions, so these inputs take effect once their instant is over. */
 void incident_action(struct watch *watch, const struct sim_action *action);
@@ -59,6 +26,13 @@ void incident_running(struct watch *watch, uint32_t host, bool is_running);
 void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_t status);
 /* Call this whenever the time has passed due_ns. */
 void incident_catch_up(struct watch *watch);
+
+static inline void watch_advance(struct watch *watch, uint64_t now_ns) {
+    watch->now_ns = now_ns;
+    if (watch->incidents.due_ns < now_ns) {
+        incident_catch_up(watch);
+    }
+}
 
 /* Returns whether the host runs, has joined, and has not been evicted. */
 bool incident_is_member(const struct watch *watch, uint32_t host);

@@ -2,6 +2,7 @@
 #ifndef TOOLS_SIM_CHECKERS_ROUTES_H
 #define TOOLS_SIM_CHECKERS_ROUTES_H
 
+#include "tools/sim/checkers/incident.h"
 #include "tools/sim/checkers/watch.h"
 #include "tools/sim/impact/request_shares.h"
 

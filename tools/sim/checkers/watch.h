@@ -9,7 +9,7 @@
 #define TOOLS_SIM_CHECKERS_WATCH_H
 
 #include "tools/sim/checkers/findings.h"
-#include "tools/sim/checkers/incident.h"
+#include "tools/sim/checkers/incident_state.h"
 
 #define WATCH_NEVER UINT64_MAX
 
@@ -128,13 +128,6 @@ struct watch {
 
 bool watch_init(struct watch *watch, struct sim *sim, uint32_t hosts);
 void watch_deinit(struct watch *watch);
-
-static inline void watch_advance(struct watch *watch, uint64_t now_ns) {
-    watch->now_ns = now_ns;
-    if (watch->incidents.due_ns < now_ns) {
-        incident_catch_up(watch);
-    }
-}
 
 /* Something is wrong. `format` says what; host and subject may be SIM_NOBODY. */
 __attribute__((format(printf, 5, 6))) void watch_report(struct watch *watch, uint8_t invariant,

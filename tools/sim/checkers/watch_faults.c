@@ -2,6 +2,7 @@
  *
  * It follows from the actions: each names its hosts and its duration, a second one of a kind
  * replaces the first, and HEAL ends all. A host is down as long as it has no node. */
+#include "tools/sim/checkers/incident.h"
 #include "tools/sim/checkers/watch.h"
 
 enum effect { EFFECT_NONE, EFFECT_HOST, EFFECT_NETWORK, EFFECT_DOWN };
