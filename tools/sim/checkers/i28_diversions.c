@@ -9,6 +9,7 @@
 enum { SUSPICIONS_ALLOWED = 3 };
 
 struct diversions {
+    uint32_t samples;
     double sent, diverted; /* in units of what one node sends in a period */
 };
 
@@ -17,8 +18,10 @@ static void on_sample(struct watch *watch, void *state) {
     if (watch->incidents.sides.cuts.count > 0 || !routes_are_due(watch, ROUTES_ADAPT_PERIODS)) {
         return;
     }
-    for (uint32_t host = routes_first_host(watch); host < watch->hosts_count;
-         host += routes_stride(watch)) {
+    /* A settled cluster on a quiet network is cheap to simulate, so its hosts take turns. */
+    const bool is_idle = watch->incidents.current.begin_ns == 0 && watch_is_quiet(watch);
+    const uint32_t stride = is_idle ? watch->hosts_count : routes_stride(watch);
+    for (uint32_t host = own->samples++ % stride; host < watch->hosts_count; host += stride) {
         if (!incident_is_member(watch, host)) {
             continue;
         }
