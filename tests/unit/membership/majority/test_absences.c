@@ -270,3 +270,11 @@ Test(absences, finding_the_members_of_a_saved_list_is_no_absence) {
     announce(1);
     cr_assert_eq(membership_absences(node), 0);
 }
+
+Test(absences, the_restart_of_a_peer_with_a_slow_clock_is_no_absence) {
+    form(2);
+    run(60 * SECOND);
+    peers[1].generation++;
+    announce(1);
+    cr_assert_eq(membership_absences(node), 0);
+}
