@@ -1,7 +1,7 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        departures.c diagnosis.c majority.c membership.c messages.c own_record.c reactions.c
+        diagnosis.c majority.c membership.c messages.c own_record.c reactions.c
         reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/path_checks.c detector/path_list.c detector/path_retries.c detector/path_sweep.c
@@ -25,7 +25,8 @@ henge_room(membership
         protocol/liveness/refutation.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
-        protocol/partitions/absence.c protocol/partitions/inheritance.c
+        protocol/partitions/absence.c protocol/partitions/departures.c
+        protocol/partitions/inheritance.c
         protocol/partitions/older_peers.c protocol/partitions/own_side.c
         protocol/partitions/return_notice.c protocol/partitions/quorum_check.c
         protocol/partitions/stale_reports.c protocol/partitions/verdict.c

@@ -310,6 +310,25 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
     return HENGE_OK;
 }
 
+enum henge_status membership_evict_forgotten(struct membership *membership, uint64_t name_hash,
+                                             uint64_t now_ns) {
+    struct node_state *state = &membership->state;
+    state->now_ns = now_ns;
+    const uint64_t generation = departures_evictable_generation(state, name_hash);
+    if (generation == 0 || !node_state_is_active(state) ||
+        table_find(&state->table, name_hash) != NO_SLOT) {
+        return HENGE_NOT_FOUND;
+    }
+    const struct update eviction = {.name_hash = name_hash,
+                                    .liveness = {generation, VERSION_MAX, HENGE_LEFT},
+                                    .proof = {.kind = PROOF_EVICTED, .evictor = state->name_hash}};
+    if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_CHANGED) {
+        return HENGE_NOT_FOUND;
+    }
+    state->counters.evictions++;
+    return HENGE_OK;
+}
+
 bool membership_broadcast(struct membership *membership, const void *payload, size_t payload_bytes,
                           uint64_t now_ns) {
     membership->state.now_ns = now_ns;

@@ -156,6 +156,10 @@ uint32_t membership_leave_acks(const struct membership *membership);
  * it stops participating until an explicit join. Returns HENGE_NOT_FOUND if the slot has no member
  * to evict, or HENGE_NO_MEMORY. */
 enum henge_status membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns);
+/* Evicts a member that is not in the table, in the latest generation that this node knows. Returns
+ * HENGE_NOT_FOUND if the member has already left, or is unknown. */
+enum henge_status membership_evict_forgotten(struct membership *membership, uint64_t name_hash,
+                                             uint64_t now_ns);
 /* True if the member is LEFT because it was evicted. */
 bool membership_is_evicted(const struct membership *membership, uint32_t slot);
 

@@ -8,7 +8,6 @@
  *     reports.c      detector report handlers
  *     returns.c      handles the return of a member that was considered dead
  *     majority.c     the list of owners, and this node's side of a partition
- *     departures.c   evictions, leaves and replacements of missing members
  *     diagnosis.c    network faults, and differences between members
  *     topology.c     topology records and the census
  *     own_record.c   this node's own record
@@ -18,7 +17,6 @@
 #ifndef MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 #define MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 
-#include "membership/departures.h"
 #include "membership/protocol/dissemination/anti_entropy.h"
 #include "membership/protocol/dissemination/broadcast.h"
 #include "membership/protocol/liveness/challenge.h"
@@ -37,6 +35,7 @@
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
 #include "membership/protocol/partitions/absence.h"
+#include "membership/protocol/partitions/departures.h"
 #include "membership/protocol/partitions/inheritance.h"
 #include "membership/protocol/partitions/own_side.h"
 #include "membership/protocol/partitions/return_notice.h"

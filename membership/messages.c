@@ -2,7 +2,6 @@
  *
  * All updates go through apply_updates, after the whole message has been validated. Each update is
  * merged, and its reactions run, before the next one is read. */
-#include "membership/departures.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/cluster_merge.h"

@@ -17,7 +17,6 @@
 #include "core/faults/serving.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/conditions.h"
-#include "membership/departures.h"
 #include "core/roles/gossip_role.h"
 #include "core/background/maintenance.h"
 #include "core/background/seed_names.h"

@@ -6,6 +6,7 @@
 #ifndef TESTS_UNIT_MEMBERSHIP_MAJORITY_SCRIPTED_PEERS_H
 #define TESTS_UNIT_MEMBERSHIP_MAJORITY_SCRIPTED_PEERS_H
 
+#include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/owner_list.h"
 #include "membership/state/record_marks.h"

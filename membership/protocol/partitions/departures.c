@@ -1,9 +1,10 @@
-/* membership/departures.c - see departures.h. */
-#include "membership/departures.h"
+/* departures.c - see departures.h. */
+#include "membership/protocol/partitions/departures.h"
 #include "base/min_max.h"
-#include "membership/membership_internal.h"
+#include "membership/state/merge.h"
 #include "membership/state/record_marks.h"
 #include "membership/state/replacements.h"
+#include "membership/wire/owners_wire.h"
 
 /* The interval between queries doubles with each pass in which nothing has changed. */
 enum { QUERY_PERIODS = 2, DOUBLINGS_MAX = 4 };
@@ -160,23 +161,8 @@ static uint64_t missing_generation(const struct node_state *state, uint64_t name
     return entry->id.generation != 0 ? entry->id.generation : entry->since_ms;
 }
 
-enum henge_status membership_evict_forgotten(struct membership *membership, uint64_t name_hash,
-                                             uint64_t now_ns) {
-    struct node_state *state = &membership->state;
-    state->now_ns = now_ns;
+uint64_t departures_evictable_generation(const struct node_state *state, uint64_t name_hash) {
     const struct dead_member_id member = {name_hash, missing_generation(state, name_hash)};
     const struct update held = merge_held_update(state, name_hash, false);
-    const uint64_t generation = max_of(held.liveness.generation, member.generation);
-    if (generation == 0 || has_departed(&held, &member) || !node_state_is_active(state) ||
-        table_find(&state->table, name_hash) != NO_SLOT) {
-        return HENGE_NOT_FOUND;
-    }
-    const struct update eviction = {.name_hash = name_hash,
-                                    .liveness = {generation, VERSION_MAX, HENGE_LEFT},
-                                    .proof = {.kind = PROOF_EVICTED, .evictor = state->name_hash}};
-    if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_CHANGED) {
-        return HENGE_NOT_FOUND;
-    }
-    state->counters.evictions++;
-    return HENGE_OK;
+    return has_departed(&held, &member) ? 0 : max_of(held.liveness.generation, member.generation);
 }

@@ -1,5 +1,4 @@
-/* membership/departures.h - evicts members that are no longer in the table, and discovers the
- * evictions, leaves and replacements that this node missed.
+/* departures.h - discovers the evictions, leaves and replacements that this node has missed.
  *
  * Fingerprints cover live members only, so anti-entropy never notices that one node considers a
  * member dead while the others know that it was evicted. A node that still counts dead members
@@ -10,13 +9,10 @@
  * The peer replies with a GOSSIP_REPLY that contains its LEFT updates for that generation or a
  * later one, and with an OWNERS that names the members that have been replaced. It omits an empty
  * reply. Gossip thread only. */
-#ifndef MEMBERSHIP_DEPARTURES_H
-#define MEMBERSHIP_DEPARTURES_H
+#ifndef MEMBERSHIP_PROTOCOL_PARTITIONS_DEPARTURES_H
+#define MEMBERSHIP_PROTOCOL_PARTITIONS_DEPARTURES_H
 
-#include "membership/membership.h"
-
-struct incoming_message;
-struct node_state;
+#include "membership/protocol/exchange/message_io.h"
 
 enum { DEPARTURE_QUERY_MAX = 16 };
 
@@ -34,9 +30,7 @@ void departures_receive_query(struct node_state *state, struct incoming_message 
 /* Applies the validated items of an OWNERS_REPLACEMENTS. */
 void departures_receive_replacements(struct node_state *state, struct incoming_message *incoming);
 
-/* Evicts a member that is not in the table, in the latest generation that this node knows. Returns
- * HENGE_NOT_FOUND if the member has already left, or is unknown. */
-enum henge_status membership_evict_forgotten(struct membership *membership, uint64_t name_hash,
-                                             uint64_t now_ns);
+/* The generation that an eviction of this member must name, or 0 if it is unknown or has left. */
+uint64_t departures_evictable_generation(const struct node_state *state, uint64_t name_hash);
 
 #endif
