@@ -8,6 +8,7 @@
 #include "membership/membership_internal.h"
 #include "membership/state/reporter_limits.h"
 #include "membership/state/suspicion.h"
+#include "membership/state/targets.h"
 
 static struct merge_result merge_status(struct membership *membership, const struct member *member,
                                         uint32_t version, uint8_t status,
@@ -113,6 +114,13 @@ static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot,
     }
 }
 
+/* Many members probe a lone suspect, and their failures say nothing new. */
+static bool may_indicate_partition(const struct node_state *state, const struct member *target) {
+    return ((target != NULL && target->status == HENGE_ALIVE) ||
+            state->suspicions.count >= CORRELATED_SUSPECTS) &&
+           !MUTANT(QUORUM_UNCHECKED);
+}
+
 static void note_displaced(struct membership *membership, const struct member *member,
                            uint32_t slot) {
     struct node_state *state = &membership->state;
@@ -139,7 +147,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
     state->now_ns = now_ns;
     switch (report->kind) {
     case REPORT_PROBE_FAILED:
-        membership->own_side.wants_quorum_check |= !MUTANT(QUORUM_UNCHECKED);
+        membership->own_side.wants_quorum_check |= may_indicate_partition(state, member);
         if (is_current && member->version == report->version) {
             suspect(membership, member, slot);
             suspicion_probed(state, slot, report->flag, report->is_port_closed);

@@ -140,7 +140,9 @@ static int run_command(int count, char **arguments) {
     if (!output_prepare()) {
         return 1;
     }
-    record_begin();
+    const char *scenario_path = request_argument("scenario");
+    uint64_t hash;
+    record_begin(scenario_path != NULL && plan_file_hash(scenario_path, &hash) ? &hash : NULL);
     if (!request_starts_nodes()) {
         return run_without_nodes();
     }

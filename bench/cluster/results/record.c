@@ -6,7 +6,6 @@
 #include "bench/cluster/results/output.h"
 #include "bench/cluster/results/request.h"
 #include "bench/cluster/saturation.h"
-#include "bench/cluster/scenario/plan.h"
 #include <sched.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,12 +14,10 @@ enum { VALUE_DIGITS = 4, TIME_DIGITS = 7, SETTING_BYTES = 4096, KIB = 1024 };
 
 static json_t *scenario_hash;
 
-void record_begin(void) {
-    const char *path = request_argument("scenario");
-    uint64_t hash;
+void record_begin(const uint64_t *hash) {
     cluster.started_ms = clock_wall_ms();
-    if (path != NULL && plan_file_hash(path, &hash)) {
-        scenario_hash = json_sprintf("%016llx", (unsigned long long)hash);
+    if (hash != NULL) {
+        scenario_hash = json_sprintf("%016llx", (unsigned long long)*hash);
     }
 }
 

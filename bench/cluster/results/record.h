@@ -6,8 +6,9 @@
 #include "admin/common/json_tools.h"
 #include "henge/config.h"
 
-/* Notes the time, and the hash of the scenario file, which may be edited during the run. */
-void record_begin(void);
+/* Notes the time, and the hash of the scenario file, which may be edited during the run.
+ * `hash` is NULL if there is no such file. */
+void record_begin(const uint64_t *hash);
 /* Returns what real and simulated runs have in common: rows, machine, version and settings. */
 json_t *record_create(const struct henge_config *config, const char *clock);
 /* Prints and saves the results of a run on real nodes, with its scenario's report unless that is

@@ -100,7 +100,7 @@ void own_side_prove(struct own_side *side, struct node_state *state, uint64_t si
     struct quorum_check *check = &side->cluster.quorum_check;
     if (check->open == NULL && (check->result == NULL || check->result->started_ns < since_ns) &&
         !state->is_udp_blocked) {
-        quorum_check_start(check, state, owner_list_electorate(&state->owners));
+        quorum_check_start(check, state, owner_list_electorate(&state->owners), false);
     }
 }
 
@@ -141,15 +141,17 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
         (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
          contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
     const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked;
+    /* A few lucky answers must not overturn the result of a whole sample. */
+    const bool may_screen = !is_still_needed && !side->presumes_minority;
     side->wants_quorum_check = false;
     if (starts) {
-        quorum_check_start(&side->cluster.quorum_check, state, electorate);
+        quorum_check_start(&side->cluster.quorum_check, state, electorate, may_screen);
     } else {
         quorum_check_discard(&side->cluster.quorum_check, state);
     }
     /* A sample of the whole cluster may contain no member of a small role. */
     if (starts && list->groups[GROUP_ROLE].alive < list->groups[electorate].alive) {
-        quorum_check_start(&side->role.quorum_check, state, GROUP_ROLE);
+        quorum_check_start(&side->role.quorum_check, state, GROUP_ROLE, may_screen);
     } else {
         quorum_check_discard(&side->role.quorum_check, state);
     }

@@ -22,7 +22,8 @@ static bool is_eligible(const struct node_state *state, enum group group, uint32
     return member_at(state, slot)->status == HENGE_ALIVE && owner_list_includes(state, group, slot);
 }
 
-void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group) {
+void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
+                        bool may_screen) {
     ASSERT(check->open == NULL);
     struct sample *sample =
         memory_alloc_zeroed(state->memory, sizeof(*sample), HENGE_MEMORY_MEMBER);
@@ -41,12 +42,15 @@ void quorum_check_start(struct quorum_check *check, struct node_state *state, en
         if (is_eligible(state, group, slot) &&
             random_below(&state->random, left--) < QUORUM_CHECK_SAMPLE - sample->count) {
             const struct record *record = member_at(state, slot)->record;
-            sample->members[sample->count++] =
-                (struct sampled){.name_hash = record->name_hash,
-                                 .generation = record->held_generation,
-                                 .slot = slot};
+            /* The table is ordered by zone, so shuffle. */
+            const uint64_t place = random_below(&state->random, sample->count + 1);
+            sample->members[sample->count++] = sample->members[place];
+            sample->members[place] = (struct sampled){.name_hash = record->name_hash,
+                                                      .generation = record->held_generation,
+                                                      .slot = slot};
         }
     }
+    check->is_screening = may_screen && sample->count > SCREENING_SAMPLE;
 }
 
 void quorum_check_answered(struct quorum_check *check, const struct identity_answer *answer) {
@@ -72,19 +76,23 @@ static bool is_awaited(const struct node_state *state, const struct sampled *sam
     return !sampled->has_answered && status_of(state, sampled) < HENGE_DEAD;
 }
 
-static bool awaits_any(const struct sample *sample, const struct node_state *state) {
-    for (uint32_t i = 0; i < sample->count; i++) {
-        if (is_awaited(state, &sample->members[i])) {
-            return true;
-        }
+static uint32_t asked_count(const struct quorum_check *check) {
+    return check->is_screening ? SCREENING_SAMPLE : check->open->count;
+}
+
+static uint32_t awaited_count(const struct quorum_check *check, const struct node_state *state) {
+    uint32_t awaited = 0;
+    for (uint32_t i = 0; i < asked_count(check); i++) {
+        awaited += is_awaited(state, &check->open->members[i]);
     }
-    return false;
+    return awaited;
 }
 
 /* Returns false if the outbox is full. */
-static bool ask(const struct sample *sample, const struct node_state *state,
+static bool ask(const struct quorum_check *check, const struct node_state *state,
                 const struct wire_claim *claim) {
-    for (uint32_t i = 0; i < sample->count; i++) {
+    const struct sample *sample = check->open;
+    for (uint32_t i = 0; i < asked_count(check); i++) {
         const struct sampled *sampled = &sample->members[i];
         if (!is_awaited(state, sampled)) {
             continue;
@@ -118,18 +126,28 @@ void quorum_check_step(struct quorum_check *check, struct node_state *state,
     if (check->open == NULL || check->due_ns > state->now_ns) {
         return;
     }
-    const bool has_timed_out = check->tries == QUORUM_CHECK_TRIES && check->due_ns <= watermark_ns;
-    if (has_timed_out || !awaits_any(check->open, state)) {
+    /* The answers may be waiting to be read. Asking again would only add to the backlog. */
+    if (check->tries > 0 && check->due_ns > watermark_ns) {
+        return;
+    }
+    if (check->is_screening && awaited_count(check, state) <= 1) {
+        check->is_screening = false;
+        check->open->count = 0;
+    } else if (check->is_screening && check->tries == SCREENING_TRIES) {
+        check->is_screening = false;
+        check->tries = 0;
+    }
+    if (check->tries == QUORUM_CHECK_TRIES || awaited_count(check, state) == 0) {
         finish(check, state);
-    } else if (check->tries < QUORUM_CHECK_TRIES) {
-        check->tries += ask(check->open, state, claim);
+    } else {
+        check->tries += ask(check, state, claim);
         check->due_ns = state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
     }
 }
 
 bool quorum_check_wants_watermark(const struct quorum_check *check,
                                   const struct node_state *state) {
-    return check->tries == QUORUM_CHECK_TRIES && check->due_ns <= state->now_ns;
+    return check->tries > 0 && check->due_ns <= state->now_ns;
 }
 
 uint64_t quorum_check_deadline(const struct quorum_check *check, const struct node_state *state) {

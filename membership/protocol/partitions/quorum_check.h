@@ -2,8 +2,11 @@
  *
  * A member counts as ALIVE until some probe of it has failed. The smaller a minority is, the fewer
  * probes it sends, so a single node would need minutes to suspect half of a large cluster. A quorum
- * check takes a period and a half at any size, which is less than the shortest suspicion. A node
+ * check takes about two periods at any size, which is less than the shortest suspicion. A node
  * therefore knows its side of a partition before it declares the other side dead.
+ *
+ * A burst of answers can make an overloaded node miss its probes, which would start more checks. So
+ * a large sample is screened first: if nearly all of its first few members answer, the check ends.
  *
  * The question is an IDENTITY_QUERY, which every release answers. The result is local, and changes
  * no member's status. Gossip thread only. */
@@ -15,6 +18,8 @@
 
 enum {
     QUORUM_CHECK_SAMPLE = 32,
+    SCREENING_SAMPLE = 6,
+    SCREENING_TRIES = 3,
     QUORUM_CHECK_TRIES =
         6 /* at 10% packet loss, a member misses all of them once in 20,000 times */
 };
@@ -35,11 +40,13 @@ struct quorum_check {
     struct sample *result; /* the last one, until the caller discards it */
     uint64_t due_ns;       /* of the next try; afterwards, when the quorum check ended */
     uint32_t tries;
+    bool is_screening;
 };
 
 void quorum_check_deinit(struct quorum_check *check, const struct node_state *state);
 /* Draws a sample of the group's ALIVE members. Does nothing if out of memory. O(members). */
-void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group);
+void quorum_check_start(struct quorum_check *check, struct node_state *state, enum group group,
+                        bool may_screen);
 void quorum_check_answered(struct quorum_check *check, const struct identity_answer *answer);
 /* Sends the queries that are due, and ends the quorum check once all have answered or timed out. */
 void quorum_check_step(struct quorum_check *check, struct node_state *state,

@@ -19,8 +19,8 @@ enum observer_set {
     SET_RING,
     SET_NECESSARY_RING, /* the ring after only the necessary changes */
     SET_FLAGGED,
-    SET_FALLBACK, /* chosen only for lack of a better owner: unreachable, or flagged but only suspected */
-    SET_CUT, /* the direct link to them fails in some direction */
+    SET_FALLBACK, /* the last choice among owners: unreachable, or flagged but only suspected */
+    SET_CUT,      /* the direct link to them fails in some direction */
     OBSERVER_SETS
 };
 
