@@ -1,7 +1,7 @@
 /* membership/detector/path_checks.c - decides that a peer is unreachable. See paths.h.
  *
- * A check is a series of pings, one timeout apart. Any ACK from the peer ends it, however late, so
- * it needs no sequence numbers. */
+ * A check is a series of pings, at least a timeout apart. Any ACK from the peer ends it, however
+ * late, so it needs no sequence numbers. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
@@ -10,6 +10,9 @@ enum {
     /* If 10% of all packets are lost, one check in 20,000 fails by chance. */
     CHECK_PINGS = 6,
     PINGS_BEFORE_STREAM = 2,
+    /* One missed ping usually means loss or overload, and its probe is already retrying. Such a
+     * check spaces its pings further apart, so that they do not add to that burst. */
+    UNHURRIED_TIMEOUTS = 4,
     CHECKS_MAX = 48,
     WRONG_HINTS_PER_PERIOD = 8,
     /* Streams across a broken path hang, and the probes need the others. */
@@ -58,6 +61,11 @@ bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check
     struct path_checks *checks = &detector->paths.checks;
     const bool is_throttled = cause == CHECK_FOR_HINT &&
                               checks->hints_ns >= detector->now_ns + detector->settings.period_ns;
+    struct path_check *running = path_checks_find(checks, slot);
+    if (running != NULL && cause == CHECK_FOR_HINT && !is_throttled &&
+        running->cause == CHECK_FOR_PROBE) {
+        running->cause = CHECK_FOR_HINT;
+    }
     if (is_throttled || !needs_check(detector, slot) ||
         !memory_grow_array(detector->memory, &checks->active, &checks->capacity, checks->count,
                            CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
@@ -101,7 +109,8 @@ static uint64_t timeout_of(const struct detector *detector, const struct peer *p
 static void await_reply(const struct detector *detector, struct path_check *check) {
     const struct peer *peer = peers_at(&detector->peers, check->slot);
     check->pings++;
-    check->due_ns = detector->now_ns + timeout_of(detector, peer);
+    const uint32_t timeouts = check->cause == CHECK_FOR_PROBE ? UNHURRIED_TIMEOUTS : 1;
+    check->due_ns = detector->now_ns + timeouts * timeout_of(detector, peer);
 }
 
 void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream) {

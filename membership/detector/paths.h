@@ -58,6 +58,7 @@ struct path_sweep {
     uint32_t slots, stride, slot; /* visits (slot + i * stride) % slots */
     uint32_t remaining;           /* slots to visit */
     uint32_t credit;              /* checks to start, unless another one fails */
+    uint32_t found;               /* of its checks, those that have failed */
     uint64_t due_ns;
 };
 

@@ -395,3 +395,28 @@ enum henge_status henge_down_members_restore(struct henge_node *node,
     (void)node, (void)members, (void)count;
     return HENGE_OK;
 }
+
+/* The application's conditions are accepted, and never shown. */
+enum henge_status henge_condition_define(struct henge_node *node, const char *name,
+                                         enum henge_severity severity, bool blocks_readiness) {
+    (void)node;
+    (void)name;
+    (void)severity;
+    (void)blocks_readiness;
+    return HENGE_OK;
+}
+
+enum henge_status henge_condition_clear(struct henge_node *node, const char *name) {
+    (void)node;
+    (void)name;
+    return HENGE_OK;
+}
+
+enum henge_status henge_condition_raise(struct henge_node *node, const char *name,
+                                        const char *cause, const char *remedy) {
+    (void)node;
+    (void)name;
+    (void)cause;
+    (void)remedy;
+    return HENGE_OK;
+}
