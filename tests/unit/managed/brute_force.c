@@ -48,7 +48,7 @@ void pieces_cut(struct pieces *pieces, const struct random_cluster *cluster) {
     }
 }
 
-static bool is_majority(uint32_t members, uint32_t owners) {
+static bool has_most_of(uint32_t members, uint32_t owners) {
     return __builtin_popcount(owners & members) > __builtin_popcount(owners & ~members);
 }
 
@@ -58,8 +58,8 @@ struct outages brute_force_outages(const struct pieces *pieces, uint32_t answeri
     struct outages outages = {.unserved = 0};
     for (const struct piece *piece = pieces->all; piece < pieces->all + pieces->count; piece++) {
         const uint32_t voters = answering & ~cluster->empty;
-        const bool has_current = is_majority(voters, piece->owners[HENGE_RING_CURRENT]);
-        const bool has_next = is_majority(voters, piece->owners[HENGE_RING_NEXT]);
+        const bool has_current = has_most_of(voters, piece->owners[HENGE_RING_CURRENT]);
+        const bool has_next = has_most_of(voters, piece->owners[HENGE_RING_NEXT]);
         const uint32_t primary =
             set_of_slot(cluster, henge_view_primary(cluster->view, piece->hash, NULL));
         outages.without_quorum += has_current && has_next ? 0 : piece->share;
@@ -74,7 +74,7 @@ struct outages brute_force_outages(const struct pieces *pieces, uint32_t answeri
 
 static bool may_miss_a_write(uint32_t sources, uint32_t owners) {
     for (uint32_t writers = owners; writers != 0; writers = (writers - 1) & owners) {
-        if ((writers & sources) == 0 && is_majority(writers, owners)) {
+        if ((writers & sources) == 0 && has_most_of(writers, owners)) {
             return true;
         }
     }
@@ -127,6 +127,6 @@ bool brute_force_matches_replicas(const struct pieces *pieces, uint32_t index, u
             is_reached = henge_quorum_add(&quorum, quorum.slots[i]);
         }
     }
-    return is_reached == (is_majority(voters, piece->owners[HENGE_RING_CURRENT]) &&
-                          is_majority(voters, piece->owners[HENGE_RING_NEXT]));
+    return is_reached == (has_most_of(voters, piece->owners[HENGE_RING_CURRENT]) &&
+                          has_most_of(voters, piece->owners[HENGE_RING_NEXT]));
 }

@@ -3,7 +3,7 @@
 
 TestSuite(own_side, .fini = stop);
 
-enum { CHECK_MS = 1500 };
+enum { CHECK_MS = 1500, SCREENING_MS = 750 };
 
 /* The effect of a failed probe, without the suspicion. */
 static void fail_probe(void) {
@@ -45,8 +45,9 @@ Test(own_side, an_isolated_node_finds_out_from_a_sample) {
     form(100);
     for_each(1, 99, silence);
     fail_probe();
-    run(CHECK_MS);
-    cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE * QUORUM_CHECK_TRIES);
+    run(SCREENING_MS + CHECK_MS);
+    cr_assert_eq(queries(),
+                 SCREENING_SAMPLE * SCREENING_TRIES + QUORUM_CHECK_SAMPLE * QUORUM_CHECK_TRIES);
     cr_assert_eq(current_side(), SIDE_MINORITY);
     run(10 * SECOND);
     cr_assert_not(membership_has_majority(node));
@@ -62,7 +63,7 @@ Test(own_side, an_isolated_node_finds_out_from_a_sample) {
 Test(own_side, the_sample_is_not_biased_toward_the_start_of_the_table) {
     form(150);
     for_each(1, QUORUM_CHECK_SAMPLE, silence);
-    fail_probe();
+    own_side_prove(&node->own_side, self, 0);
     run(CHECK_MS);
     cr_assert_eq(current_side(), SIDE_MAJORITY);
 }
@@ -73,7 +74,7 @@ Test(own_side, only_live_voters_are_asked_and_only_until_they_answer) {
     suspect(2);
     for_each(3, 11, announce); /* so that the suspect is not the last candidate */
     for_each(4, 8, silence);
-    fail_probe();
+    own_side_prove(&node->own_side, self, 0);
     run(0);
     for_each(5, 7, declare_dead);
     forget(6);
@@ -86,6 +87,36 @@ Test(own_side, only_live_voters_are_asked_and_only_until_they_answer) {
     for (size_t i = 0; i < ROWS(expected); i++) {
         cr_assert_eq(peers[i].queries, expected[i], "member %zu", i);
     }
+}
+
+Test(own_side, a_single_failure_costs_only_a_few_queries) {
+    form(100);
+    silence(1);
+    fail_probe();
+    run(10 * SECOND);
+    cr_assert_eq(queries(), SCREENING_SAMPLE);
+}
+
+Test(own_side, a_node_with_a_backlog_does_not_ask_again) {
+    form(2);
+    silence(1);
+    environment.watermark_lag_ns = NS_PER_S;
+    fail_probe();
+    run(SECOND);
+    cr_assert_eq(queries(), 1);
+}
+
+Test(own_side, only_a_whole_sample_can_end_a_minority) {
+    form(100);
+    for_each(1, 99, silence);
+    own_side_inherit_minority(&node->own_side);
+    self->isolation.failed = 1;
+    run(0);
+    cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
+    run(CHECK_MS);
+    clear_sent();
+    run(SECOND);
+    cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
 }
 
 Test(own_side, a_check_ends_early_once_all_have_answered) {
@@ -127,13 +158,10 @@ Test(own_side, a_silent_suspect_counts_as_reached_when_it_returns) {
 Test(own_side, a_check_times_out_only_when_all_received_packets_have_been_read) {
     form(2);
     silence(1);
-    environment.watermark_lag_ns = NS_PER_S;
     fail_probe();
-    run(0);
-    skip(250);
+    run(CHECK_MS - 1);
     cr_assert_not(own_side_wants_watermark(&node->own_side, self));
-    run(CHECK_MS - 251);
-    cr_assert_not(own_side_wants_watermark(&node->own_side, self));
+    environment.watermark_lag_ns = NS_PER_S;
     run(500);
     cr_assert(own_side_wants_watermark(&node->own_side, self));
     cr_assert_eq(current_side(), SIDE_MAJORITY);
