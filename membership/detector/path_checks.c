@@ -14,7 +14,7 @@ enum {
      * check spaces its pings further apart, so that they do not add to that burst. */
     UNHURRIED_TIMEOUTS = 4,
     CHECKS_MAX = 48,
-    WRONG_HINTS_PER_PERIOD = 8,
+    WRONG_HINTS_PER_PERIOD = 2,
     /* Streams across a broken path hang, and the probes need the others. */
     BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4
 };

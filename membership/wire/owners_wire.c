@@ -6,14 +6,25 @@
 
 enum { IS_SETTLED = 1, IS_MINORITY = 2 };
 enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4 };
-enum { ITEM_HEADER_BYTES = 2 };
+enum { HEADER_BYTES = 12, ITEM_HEADER_BYTES = 2 };
 
-void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *message) {
+static void put_header(struct bytes_writer *writer, const struct wire_owners *message,
+                       size_t items_bytes) {
     bytes_put_u8(writer, message->kind);
     bytes_put_u8(writer, (uint8_t)((message->is_settled ? IS_SETTLED : 0) |
                                    (message->is_minority ? IS_MINORITY : 0)));
     bytes_put_u32(writer, message->cursor);
     bytes_put_u32(writer, message->next_cursor);
+    bytes_put_u16(writer, (uint16_t)items_bytes);
+}
+
+void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *message) {
+    put_header(writer, message, 0);
+}
+
+void wire_owners_finish(struct bytes_writer header, const struct bytes_writer *writer,
+                        const struct wire_owners *message) {
+    put_header(&header, message, bytes_written(writer) - bytes_written(&header) - HEADER_BYTES);
 }
 
 bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out) {
@@ -23,6 +34,12 @@ bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_ou
     message_out->is_minority = (flags & IS_MINORITY) != 0;
     message_out->cursor = bytes_get_u32(reader);
     message_out->next_cursor = bytes_get_u32(reader);
+    const uint16_t items_bytes = bytes_get_u16(reader);
+    const uint8_t *first_item = bytes_get(reader, items_bytes);
+    if (reader->failed) {
+        return false;
+    }
+    *reader = bytes_reader_of(first_item, items_bytes);
     struct bytes_reader items = *reader;
     struct wire_owner item;
     while (wire_owner_get(&items, &item)) {

@@ -7,7 +7,8 @@
  *     u32  cursor: where this page starts; 0 for the first
  *     u32  in a request: members that have been missing for fewer ms may be omitted
  *          in a page: the cursor of the next page, or 0 if there is none
- *     ...  items, up to the end of the message, each:
+ *     u16  bytes of all items
+ *     ...  items, each:
  *          u8   kind
  *          u8   bytes that follow
  *          u64  name hash
@@ -17,7 +18,8 @@
  *          DEAD and LEFT:  u8 bit 0: it has a weight; bit 1: it is confirmed; bit 2: it is replaced
  *                          u64 role hash, 19 address, u8 n and n bytes name, likewise the zone
  *
- * Unknown kinds, and trailing bytes of an item, belong to a later version and are skipped. */
+ * Unknown kinds, and trailing bytes of an item or the message, belong to a later version and are
+ * skipped. */
 #ifndef MEMBERSHIP_WIRE_OWNERS_WIRE_H
 #define MEMBERSHIP_WIRE_OWNERS_WIRE_H
 
@@ -50,11 +52,14 @@ struct wire_owner {
 };
 
 void wire_owners_put(struct bytes_writer *writer, const struct wire_owners *message);
-/* Also validates the items, but leaves the reader before the first. */
+/* Call this after the last item. `header` is a copy of the writer from before wire_owners_put. */
+void wire_owners_finish(struct bytes_writer header, const struct bytes_writer *writer,
+                        const struct wire_owners *message);
+/* Also validates the items, and narrows the reader to them. */
 bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_out);
 /* Returns false, and leaves the writer as it was, if the item does not fit. */
 bool wire_owner_put(struct bytes_writer *writer, const struct wire_owner *item);
-/* Returns false at the end of the message, or if the item is malformed. */
+/* Returns false after the last item, or if the item is malformed. */
 bool wire_owner_get(struct bytes_reader *reader, struct wire_owner *item_out);
 
 #endif

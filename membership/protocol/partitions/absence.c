@@ -62,6 +62,13 @@ static bool mark_advance(struct absence_mark *mark, const struct node_state *sta
     return true;
 }
 
+/* If a router's side had any owners, they report the death too. */
+static bool is_router(const struct node_state *state, uint64_t name_hash) {
+    const uint32_t slot = table_find(&state->table, name_hash);
+    return slot != NO_SLOT && owner_list_electorate(&state->owners) == GROUP_VOTERS &&
+           !owner_list_includes(state, GROUP_OWNERS, slot);
+}
+
 struct absence_result absence_reported(struct absence *absence, const struct node_state *state,
                                        const struct side_history *history,
                                        const struct recent_returns *returns,
@@ -76,7 +83,8 @@ struct absence_result absence_reported(struct absence *absence, const struct nod
         report->had_majority || (was_unnoticed && owner_list_electorate_size(&state->owners) == 2);
     const enum verdict verdict = verdict_of(side_since(history, since_ns), prevails, was_unnoticed);
     struct absence_result result = {0};
-    if (verdict == VERDICT_PRESENT || !node_state_is_active(state)) {
+    if (verdict == VERDICT_PRESENT || is_router(state, report->reporter) ||
+        !node_state_is_active(state)) {
         return result;
     }
     result.is_new_absence = mark_advance(&absence->counted, state, report);

@@ -105,12 +105,15 @@ static void send_replacements(struct node_state *state, const struct incoming_me
     if (writer.start == NULL) {
         return;
     }
-    wire_owners_put(&writer, &(struct wire_owners){.kind = OWNERS_REPLACEMENTS});
+    const struct wire_owners message = {.kind = OWNERS_REPLACEMENTS};
+    const struct bytes_writer header = writer;
+    wire_owners_put(&writer, &message);
     for (uint32_t i = 0; i < count; i++) {
         (void)wire_owner_put(&writer, &(struct wire_owner){.kind = OWNER_REPLACED,
                                                            .name_hash = members[i].name_hash,
                                                            .generation = members[i].generation});
     }
+    wire_owners_finish(header, &writer, &message);
     message_answer(state, incoming, &writer);
 }
 

@@ -288,10 +288,10 @@ void inheritance_answer(const struct inheritance *inheritance, struct node_state
                                              state->suspicions.count == 0 &&
                                              owner_list_newcomers(&state->owners) == 0 &&
                                              !inheritance_is_open(inheritance, state)};
-    struct bytes_writer header = writer; /* rewritten below, once the next cursor is known */
+    const struct bytes_writer header = writer;
     wire_owners_put(&writer, &page);
     page.next_cursor =
         put_items(inheritance, state, side, incoming->header.source_name_hash, request, &writer);
-    wire_owners_put(&header, &page);
+    wire_owners_finish(header, &writer, &page);
     message_answer(state, incoming, &writer);
 }

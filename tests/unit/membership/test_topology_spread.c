@@ -439,6 +439,13 @@ Test(topology_spread, a_census_brings_the_suspicions_that_gossip_has_not) {
     for (uint32_t i = 0; i < FAILED; i++) {
         cluster_kill(cluster, LIVE + i);
         fail_probe(cluster, 1 + i, LIVE + i);
+        /* Each reporter must know of all failures, which gossip makes only likely. */
+        const struct update suspicion =
+            merge_update_of(&cluster->nodes[1 + i].membership->state,
+                            cluster_slot(cluster, 1 + i, LIVE + i), false);
+        for (uint32_t other = 1; other <= FAILED; other++) {
+            (void)membership_merge(cluster->nodes[other].membership, &suspicion, MERGE_GOSSIP);
+        }
     }
     cluster_run(cluster, 1500 * NS_PER_MS);
     cluster->filter = NULL;

@@ -278,3 +278,14 @@ Test(absences, the_restart_of_a_peer_with_a_slow_clock_is_no_absence) {
     announce(1);
     cr_assert_eq(membership_absences(node), 0);
 }
+
+Test(absences, a_router_causes_none_unless_there_are_no_owners) {
+    for (uint16_t weight = 0; weight <= 1; weight++) {
+        form(1);
+        set_weight(0, weight);
+        set_weight(1, 0);
+        own_side_paused(&node->own_side, self);
+        returns_declared_dead(node, &(struct update){.liveness.status = HENGE_DEAD}, hash_of(1));
+        cr_assert_eq(membership_absences(node), weight == 0);
+    }
+}

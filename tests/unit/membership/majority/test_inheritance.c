@@ -50,19 +50,18 @@ Test(inheritance, a_truncated_message_is_rejected_as_a_whole) {
     run(0);
     const struct wire_owner eviction = item_of(2, OWNER_EVICTED), death = item_of(3, OWNER_DEAD);
     struct bytes_writer message = message_from(1, MESSAGE_OWNERS);
+    const struct bytes_writer header = message;
     wire_owners_put(&message, &only_page);
-    const size_t without_items = bytes_written(&message);
     cr_assert(wire_owner_put(&message, &eviction));
-    const size_t with_one_item = bytes_written(&message);
     cr_assert(wire_owner_put(&message, &death));
+    wire_owners_finish(header, &message, &only_page);
     const struct packet_source source = {.address = address_of(1)};
     for (size_t bytes = 0; bytes < bytes_written(&message); bytes++) {
-        if (bytes != without_items && bytes != with_one_item) {
-            membership_receive(node, message.start, bytes, &source, self->now_ns, self->outbox);
-        }
+        membership_receive(node, message.start, bytes, &source, self->now_ns, self->outbox);
     }
-    cr_assert_eq(self->counters.malformed, bytes_written(&message) - 2);
+    cr_assert_eq(self->counters.malformed, bytes_written(&message));
     assert_group(GROUP_VOTERS, 3, 0, 0);
+    bytes_put_u8(&message, 0); /* from a later version */
     deliver(1, &message);
     assert_group(GROUP_VOTERS, 2, 0, 1);
 }
