@@ -24,7 +24,7 @@ static enum side current_side(const struct membership *membership) {
 static bool is_forming(const struct membership *membership) {
     const struct node_state *state = &membership->state;
     const struct inheritance *inheritance = &membership->inheritance;
-    return inheritance->met_ns == TIME_NEVER ||
+    return inheritance->met_ns == TIME_NEVER || inheritance_lacks_voters(inheritance, state) ||
            (state->now_ns - inheritance->met_ns < confirmation_ns(state) &&
             (inheritance->fetched == 0 || current_side(membership) == SIDE_MAJORITY));
 }
@@ -146,10 +146,11 @@ static void receive_page(struct membership *membership, struct incoming_message 
     struct node_state *state = &membership->state;
     struct inheritance *inheritance = &membership->inheritance;
     const bool is_open = inheritance_is_open(inheritance, state); /* this page may close it */
+    const bool is_first = state->owners.is_forming && inheritance_is_uninformed(inheritance, state);
     if (!inheritance_take_page(inheritance, state, incoming->header.source_name_hash, page)) {
         return;
     }
-    if (page->is_minority && state->owners.is_forming) {
+    if (page->is_minority && is_first) {
         own_side_inherit_minority(&membership->own_side);
     }
     struct wire_owner item;

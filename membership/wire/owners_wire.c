@@ -6,13 +6,14 @@
 
 enum { IS_SETTLED = 1, IS_MINORITY = 2 };
 enum { HAS_WEIGHT = 1, IS_CONFIRMED = 2, IS_REPLACED = 4 };
-enum { HEADER_BYTES = 12, ITEM_HEADER_BYTES = 2 };
+enum { HEADER_BYTES = 16, ITEM_HEADER_BYTES = 2 };
 
 static void put_header(struct bytes_writer *writer, const struct wire_owners *message,
                        size_t items_bytes) {
     bytes_put_u8(writer, message->kind);
     bytes_put_u8(writer, (uint8_t)((message->is_settled ? IS_SETTLED : 0) |
                                    (message->is_minority ? IS_MINORITY : 0)));
+    bytes_put_u32(writer, message->voters);
     bytes_put_u32(writer, message->cursor);
     bytes_put_u32(writer, message->next_cursor);
     bytes_put_u16(writer, (uint16_t)items_bytes);
@@ -32,6 +33,7 @@ bool wire_owners_get(struct bytes_reader *reader, struct wire_owners *message_ou
     const uint8_t flags = bytes_get_u8(reader);
     message_out->is_settled = (flags & IS_SETTLED) != 0;
     message_out->is_minority = (flags & IS_MINORITY) != 0;
+    message_out->voters = bytes_get_u32(reader);
     message_out->cursor = bytes_get_u32(reader);
     message_out->next_cursor = bytes_get_u32(reader);
     const uint16_t items_bytes = bytes_get_u16(reader);

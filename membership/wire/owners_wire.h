@@ -4,6 +4,7 @@
  *     u8   kind
  *     u8   only in a page: bit 0: the sender has a majority, and nothing is in doubt;
  *          bit 1: it is in a minority
+ *     u32  only in a page: the number of voters, live or not; 0 until the sender has a list
  *     u32  cursor: where this page starts; 0 for the first
  *     u32  in a request: members that have been missing for fewer ms may be omitted
  *          in a page: the cursor of the next page, or 0 if there is none
@@ -34,6 +35,7 @@ enum owners_kind {
 struct wire_owners {
     uint8_t kind; /* enum owners_kind */
     bool is_settled, is_minority;
+    uint32_t voters;
     uint32_t cursor;
     union {
         uint32_t age_min_ms, next_cursor;

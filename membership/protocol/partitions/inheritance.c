@@ -26,6 +26,7 @@ void inheritance_begin(struct inheritance *inheritance, const struct node_state 
     *inheritance = (struct inheritance){.met_ns = state->now_ns,
                                         .due_ns = state->now_ns + delay_ns,
                                         .heard = inheritance->heard,
+                                        .voters = inheritance->voters,
                                         .has_seen_majority = inheritance->has_seen_majority};
 }
 
@@ -33,6 +34,18 @@ bool inheritance_is_open(const struct inheritance *inheritance, const struct nod
     return inheritance->met_ns == TIME_NEVER ||
            (state->owners.uncorroborated > 0 && !inheritance->has_seen_majority) ||
            state->now_ns - inheritance->met_ns < SETTLING_PERIODS * state->settings.probe_period_ns;
+}
+
+bool inheritance_is_uninformed(const struct inheritance *inheritance,
+                               const struct node_state *state) {
+    return inheritance_is_open(inheritance, state) &&
+           2 * (uint64_t)inheritance->voters < head_count_total(state->owners.groups[GROUP_VOTERS]);
+}
+
+bool inheritance_lacks_voters(const struct inheritance *inheritance,
+                              const struct node_state *state) {
+    return state->owners.is_forming && inheritance_is_open(inheritance, state) &&
+           head_count_total(state->owners.groups[GROUP_VOTERS]) < inheritance->voters;
 }
 
 /* Asking. */
@@ -47,7 +60,8 @@ static bool is_wanted(const struct inheritance *inheritance, const struct node_s
      * minority. */
     const struct head_count owners = state->owners.groups[GROUP_OWNERS];
     return inheritance_is_open(inheritance, state) &&
-           (inheritance->fetched < FETCHES_MIN || owners.suspect + owners.missing > 0);
+           (inheritance->fetched < FETCHES_MIN || inheritance_is_uninformed(inheritance, state) ||
+            owners.suspect + owners.missing > 0);
 }
 
 uint64_t inheritance_deadline(const struct inheritance *inheritance, const struct node_state *state,
@@ -93,7 +107,11 @@ static uint32_t age_min_ms(const struct inheritance *inheritance, const struct n
 
 static void end_fetch(struct inheritance *inheritance, const struct node_state *state) {
     inheritance->source = 0;
-    inheritance->due_ns = state->now_ns + FETCH_PERIODS * state->settings.probe_period_ns;
+    const bool is_urgent =
+        inheritance->fetched > 0 && inheritance_is_uninformed(inheritance, state);
+    inheritance->due_ns =
+        state->now_ns + (is_urgent ? node_state_scaled_ns(state, suspicion_answer_ns(state))
+                                   : FETCH_PERIODS * state->settings.probe_period_ns);
 }
 
 void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side) {
@@ -136,6 +154,7 @@ bool inheritance_take_page(struct inheritance *inheritance, const struct node_st
         return false;
     }
     inheritance->source = sender;
+    inheritance->voters = max_of(inheritance->voters, page->voters);
     if (page->next_cursor > page->cursor && inheritance_is_open(inheritance, state)) {
         inheritance->cursor = page->next_cursor;
         inheritance->tries = 0;
@@ -274,6 +293,14 @@ static uint32_t put_items(const struct inheritance *inheritance, const struct no
     return 0;
 }
 
+static uint32_t stated_voters(const struct inheritance *inheritance,
+                              const struct node_state *state) {
+    const bool is_still_asking = inheritance->fetched == 0 && state->owners.is_forming;
+    return is_still_asking || inheritance_lacks_voters(inheritance, state)
+               ? inheritance->voters
+               : head_count_total(state->owners.groups[GROUP_VOTERS]);
+}
+
 void inheritance_answer(const struct inheritance *inheritance, struct node_state *state,
                         enum side side, const struct incoming_message *incoming,
                         const struct wire_owners *request) {
@@ -283,6 +310,7 @@ void inheritance_answer(const struct inheritance *inheritance, struct node_state
     }
     struct wire_owners page = {.kind = OWNERS_PAGE,
                                .cursor = request->cursor,
+                               .voters = stated_voters(inheritance, state),
                                .is_minority = side == SIDE_MINORITY,
                                .is_settled = side == SIDE_MAJORITY &&
                                              state->suspicions.count == 0 &&

@@ -23,7 +23,8 @@ struct inheritance {
     uint64_t source;        /* the name hash of the peer that is being asked, or 0 */
     uint64_t heard;         /* that of the sender of the last message; set by the caller */
     uint32_t cursor;        /* of the page that it is being asked for */
-    uint8_t tries;          /* for that page */
+    uint32_t voters;        /* the most that a peer has stated */
+    uint8_t tries;          /* for the current page */
     uint8_t fetched;        /* complete lists since met_ns; saturates */
     bool has_seen_majority; /* one of them, ever, was that of a settled majority */
 };
@@ -33,6 +34,12 @@ void inheritance_init(struct inheritance *inheritance);
 void inheritance_begin(struct inheritance *inheritance, const struct node_state *state,
                        uint64_t delay_ns);
 bool inheritance_is_open(const struct inheritance *inheritance, const struct node_state *state);
+/* True until a peer has answered that knew most of the voters that this node knows. */
+bool inheritance_is_uninformed(const struct inheritance *inheritance,
+                               const struct node_state *state);
+/* True while a peer knows of more voters than this node has found. */
+bool inheritance_lacks_voters(const struct inheritance *inheritance,
+                              const struct node_state *state);
 /* True while only some pages of a list have arrived. */
 static inline bool inheritance_is_partial(const struct inheritance *inheritance) {
     return inheritance->source != 0 && inheritance->cursor != 0;

@@ -345,8 +345,8 @@ def store_wiped(cluster):
     yield nodes[-1]
 
 
-@scenario(["epoch_not_synced"], UNREADY, ["HengeCriticalCondition", "HengeOwnerDown"],
-          is_exhaustive=True)
+@scenario(["epoch_not_synced"], UNREADY,
+          ["HengeCriticalCondition", "HengeOwnerDown", "HengeWarningCondition"], is_exhaustive=True)
 def data_dir_lost(cluster):
     nodes = managed(cluster)
     yield

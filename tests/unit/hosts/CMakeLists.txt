@@ -57,7 +57,7 @@ henge_unit_test(test_majority TIER ci
 if(HENGE_SANITIZE STREQUAL "")
     henge_test_program(majority_mutants test_majority.c
         ${PROJECT_SOURCE_DIR}/tests/chaos/mutant.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
-    henge_link_mutants(majority_mutants runtime node)
+    henge_link_mutants(majority_mutants runtime node membership)
     target_compile_definitions(majority_mutants PRIVATE HENGE_MUTANTS=1)
     target_link_libraries(majority_mutants PRIVATE messenger simulation PkgConfig::CRITERION)
     set_target_properties(majority_mutants PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -315,6 +315,9 @@ void deliver_update(uint32_t sender, const struct update *update) {
 void deliver_owners(uint32_t sender, struct wire_owners message, const struct wire_owner *items,
                     size_t count) {
     struct bytes_writer writer = message_from(sender, MESSAGE_OWNERS);
+    if (message.voters == 0) {
+        message.voters = head_count_total(self->owners.groups[GROUP_VOTERS]);
+    }
     const struct bytes_writer header = writer;
     wire_owners_put(&writer, &message);
     for (size_t i = 0; i < count; i++) {

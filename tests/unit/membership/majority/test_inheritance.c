@@ -402,3 +402,49 @@ Test(inheritance, a_saved_router_needs_no_corroboration) {
     cr_assert(membership_restore_missing(node, &router, self->now_ns));
     cr_assert_not(inheritance_is_open(&node->inheritance, self));
 }
+
+Test(inheritance, the_rest_of_an_incomplete_table_are_not_newcomers) {
+    start(2);
+    run(0);
+    const struct wire_owner items[] = {item_of(10, OWNER_DEAD), item_of(11, OWNER_DEAD)};
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 7}, items, ROWS(items));
+    run(10 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    cr_assert_eq(fetch(1, 0).header.voters, 7);
+    for_each(2, 4, announce);
+    cr_assert(membership_has_majority(node));
+    run(0);
+    evict(10);
+    cr_assert_eq(fetch(1, 0).header.voters, 6);
+}
+
+Test(inheritance, voters_that_never_appear_are_not_awaited_forever) {
+    start(2);
+    run(0);
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 7}, NULL, 0);
+    run(21 * SECOND);
+    boot(2);
+    cr_assert_not(is_voter(2));
+}
+
+Test(inheritance, a_node_soon_asks_again_if_its_peer_knew_little) {
+    start(9);
+    run(0);
+    cr_assert_eq(fetch(1, 0).header.voters, 0);
+    for (int i = 0; i < 3; i++) {
+        deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 2}, NULL, 0);
+        clear_sent();
+        run(250);
+        cr_assert_eq(owners->count, 1);
+    }
+    cr_assert_eq(fetch(1, 0).header.voters, 9);
+}
+
+Test(inheritance, a_returning_minority_does_not_mislead_a_node_that_has_the_list) {
+    start(5);
+    run(0);
+    deliver_owners(1, only_page, NULL, 0);
+    run(2 * SECOND);
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
+    cr_assert(membership_has_majority(node));
+}
