@@ -239,6 +239,10 @@ Test(majority, a_restart_replaces_no_owner) {
         restart(remembers_live);
         cr_assert(dead_owners(0) == 1 && dead_owners(1) == 1);
     }
+    cr_assert_eq(henge_node_leave(hosts[1].node, HOSTS_WAIT_MS), HENGE_OK);
+    run(SETTLED_MS);
+    restart(false);
+    cr_assert(dead_owners(0) == 1 && dead_owners(1) == 1);
     add(1, SERVER);
     restart(true);
     cr_assert(dead_owners(0) == 0 && dead_owners(1) == 0);
