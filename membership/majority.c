@@ -79,11 +79,16 @@ static uint64_t review_deadline(const struct membership *membership) {
     return is_pending ? membership->review_ns : TIME_NEVER;
 }
 
+static bool has_met_members(const struct membership *membership) {
+    return membership->state.table.live_count > 0 &&
+           (membership->join.state != JOIN_IN_PROGRESS ||
+            !join_progress_is_incomplete(&membership->join.progress, &membership->state));
+}
+
 void majority_step(struct membership *membership, uint64_t watermark_ns) {
     struct node_state *state = &membership->state;
     struct own_side *side = &membership->own_side;
-    if (membership->inheritance.met_ns == TIME_NEVER && state->table.live_count > 0 &&
-        !membership_join_is_incomplete(membership)) {
+    if (membership->inheritance.met_ns == TIME_NEVER && has_met_members(membership)) {
         inheritance_begin(&membership->inheritance, state, 0);
     }
     if (state->owners.first_proposal_ns != TIME_NEVER && is_confirmation_urgent(membership)) {

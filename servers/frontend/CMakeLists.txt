@@ -50,7 +50,8 @@ add_library(server_frontend OBJECT
     commands/scans.c commands/script_store.c commands/scripts.c commands/session.c
     commands/statistics.c commands/sweeps.c commands/task.c commands/transactions.c
     commands/window.c
-    connections/client.c connections/closing.c connections/listeners.c connections/newcomers.c
+    connections/client.c connections/closing.c connections/half_close.c
+    connections/listeners.c connections/newcomers.c
     connections/watch.c
     process/admin.c process/descriptors.c process/dismissal.c process/drain.c
     process/health.c process/info.c

@@ -509,7 +509,7 @@ void clients_finish(struct clients *clients); /* a last turn, for all clients */
 /* Returns when to call clients_turn again, on CLOCK_MONOTONIC. Ask after polling the engine. */
 uint64_t clients_due_ns(const struct clients *clients);
 
-/* --- closing.c: the end of the process --- */
+/* --- closing.c and half_close.c: the end of the process --- */
 enum { CLOSING_MS = 2000 };
 
 /* Returns whether all commands that have started are complete. */

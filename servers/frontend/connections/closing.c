@@ -6,8 +6,6 @@
  * The clients are not freed, because the process is about to exit. */
 #include "servers/frontend/connections/client.h"
 
-#include "servers/frontend/access/tls.h"
-
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -17,36 +15,6 @@
 #include <unistd.h>
 
 enum { POLL_MS = 2 /* no event reports an acknowledgment */, DISCARD_BYTES = 64 * 1024 };
-
-static bool is_served(const struct session *session) {
-    return !operations_have_job(session) && !command_is_unfinished(session) &&
-           replies_are_complete(&session->replies);
-}
-
-bool clients_are_served(const struct clients *clients) {
-    const struct client *client = LIST_FIRST(&clients->all);
-    while (client != NULL && is_served(&client->session)) {
-        client = LIST_NEXT(client, link);
-    }
-    return client == NULL;
-}
-
-static void shut_down(struct client *client) {
-    if (client->tls != NULL) {
-        tls_close(client->tls);
-        client->tls = NULL;
-    }
-    (void)shutdown(client->fd, SHUT_WR);
-    client->is_shut_down = true;
-}
-
-void client_shut_down_if_answered(struct client *client) {
-    const struct replies *replies = &client->session.replies;
-    if (!client->is_shut_down && replies->count == 0 && buffer_size(&replies->out) == 0 &&
-        is_served(&client->session)) {
-        shut_down(client);
-    }
-}
 
 /* Replaces the engine, which is no longer polled. */
 static enum admission refuse(void *self, struct submission *submission, struct slice key,
@@ -92,7 +60,7 @@ static bool wind_down(struct client *client, size_t *moved) {
         return true;
     }
     if (!client->is_shut_down && deliver(client, moved)) {
-        shut_down(client);
+        client_shut_down(client);
     }
     return client->is_shut_down && is_acknowledged(client->fd) &&
            (got == 0 || !client->has_kept_sending);

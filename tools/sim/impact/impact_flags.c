@@ -77,3 +77,11 @@ void impact_flag(struct impact *impact, uint32_t observer, uint32_t subject, boo
         impact_note(impact, observer, subject, impact->members[subject].tally.was_flagged);
     }
 }
+
+void impact_route(struct impact *impact, uint32_t observer, uint32_t subject,
+                  enum slot_state state) {
+    impact_flag(impact, observer, subject, state == SLOT_DOWN || state == SLOT_ONLY_SUSPECTED);
+    member_set_put(impact_set(impact, observer, SET_FALLBACK), subject,
+                   state != SLOT_DOWN && state != SLOT_SERVING);
+    impact_requests_touch(impact, observer);
+}

@@ -51,14 +51,6 @@ void impact_links(struct impact *impact, const struct reach_truth *truth) {
     }
 }
 
-void impact_route(struct impact *impact, uint32_t observer, uint32_t subject,
-                  enum slot_state state) {
-    impact_flag(impact, observer, subject, state == SLOT_DOWN || state == SLOT_ONLY_SUSPECTED);
-    member_set_put(impact_set(impact, observer, SET_FALLBACK), subject,
-                   state != SLOT_DOWN && state != SLOT_SERVING);
-    impact_requests_touch(impact, observer);
-}
-
 bool impact_is_preferred(const struct impact *impact, uint32_t observer, uint32_t subject) {
     return !member_set_has(impact_set(impact, observer, SET_FLAGGED), subject) &&
            !member_set_has(impact_set(impact, observer, SET_FALLBACK), subject);
