@@ -44,6 +44,6 @@ static inline uint64_t monotonic_ms(void) {
 
 bool client_send(struct client *client, size_t *moved);   /* returns true if more can be sent */
 void client_evict_newcomer(struct client *client);        /* closes it; not during clients_turn */
-void client_shut_down(struct client *client); /* ends the sending side */
+void client_shut_down(struct client *client);             /* ends the sending side */
 void client_shut_down_if_answered(struct client *client); /* while clients are dismissed */
 #endif

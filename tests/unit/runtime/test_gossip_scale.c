@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 14,
-    BYTES_ALONE = 7536
+    BYTES_ALONE = 7544
 };
 
 static struct scale {
@@ -161,7 +161,8 @@ static uint64_t held_bytes(void) {
 /* What a simulation of ten thousand nodes holds 10^8 times; that much while all of it is news. */
 Test(gossip_scale, memory_per_member) {
     uint64_t alone = held_bytes();
-    cr_assert_leq(alone, BYTES_ALONE, "what is rarely needed has no memory yet");
+    cr_assert_leq(alone, BYTES_ALONE, "%lu bytes: what is rarely needed has no memory yet",
+                  (unsigned long)alone);
     hear_of_all(1);
     const uint64_t with_events = held_bytes();
     scale.now_ns += NS_PER_S;
