@@ -44,7 +44,7 @@ void members_unreachable_describe(const struct henge_node *node,
                            record_zone(found.first));
         }
     }
-    CONDITION_CAUSE(out, "%s cannot reach %u %s%s directly%s, although other members can: %s",
+    CONDITION_CAUSE(out, "%s cannot reach %u %s%s directly%s, although other members can: %.170s",
                     node->config.name, found.names.count, found.has_router ? "member" : "owner",
                     is_one ? "" : "s", where, name_list_finish(&found.names));
     CONDITION_REMEDY(out,
