@@ -4,8 +4,9 @@ henge_room(membership
         diagnosis.c majority.c membership.c messages.c own_record.c reactions.c
         reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
-        detector/path_checks.c detector/path_list.c detector/path_retries.c detector/path_sweep.c
-        detector/probers.c detector/slot_flags.c
+        detector/path_checks.c detector/path_connections.c detector/path_list.c
+        detector/path_pacing.c detector/path_retries.c detector/path_sweep.c
+        detector/path_targets.c detector/probers.c detector/slot_flags.c
         detector/notify.c detector/own_liveness.c detector/peer_interning.c detector/peers.c
         detector/probe.c detector/reachability.c detector/receive.c detector/schedule.c
         detector/send.c detector/timeouts.c

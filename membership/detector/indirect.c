@@ -140,9 +140,13 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
         detector->counters.relays_dropped++;
         return;
     }
-    /* Whatever separates the origin from the target may affect this node too. */
+    /* Whatever separates the origin from the target may affect this node too. But overload also
+     * multiplies these requests, so only a node without trouble of its own follows one up, and
+     * only if the target is not being verified as a suspect already. */
     const uint32_t slot = peers_slot(&detector->peers, target);
-    (void)path_checks_begin(detector, slot, CHECK_FOR_PROBE);
+    if (detector->paths.checks.count == 0 && detector->health.score == 0 && held == NULL) {
+        (void)path_checks_begin(detector, slot, CHECK_FOR_PROBE);
+    }
     path_checks_pinged(detector, slot, false);
     if (datagram_path_needs_stream(detector, slot)) {
         (void)send_ping_by_stream(detector, target, sequence, held);

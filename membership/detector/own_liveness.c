@@ -99,7 +99,7 @@ void own_resume(struct detector *detector) {
     detector->is_unscheduled = true;
     count_pause(detector, pause_ns);
     notify_paused(detector, pause_ns);
-    paths_strained(&detector->paths);
+    paths_delayed(detector, TIME_NEVER);
     probing_end_all(detector);
     pending_drop_all(&detector->pending_reports, PENDING_FAILED);
     unanswered_drop_all(&detector->unanswered_peers);
@@ -132,13 +132,11 @@ void detector_suspended(struct detector *detector, uint64_t gap_ns) {
 
 void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t inbox_permille,
                      uint64_t drops) {
-    bool is_strained = lateness_ns >= detector->settings.timeout_min_ns ||
-                       inbox_permille >= STRAIN_INBOX_PERMILLE || drops > 0;
+    const bool is_flooded = inbox_permille >= STRAIN_INBOX_PERMILLE || drops > 0;
+    bool is_strained = lateness_ns >= detector->settings.timeout_min_ns || is_flooded;
     bool is_new = detector->strained_ns == 0 ||
                   detector->now_ns - detector->strained_ns >= detector->settings.period_ns;
-    if (is_strained) {
-        paths_strained(&detector->paths);
-    }
+    paths_strained(&detector->paths, is_flooded ? TIME_NEVER : lateness_ns);
     if (is_strained && detector->recovery.due_ns != TIME_NEVER) {
         detector->recovery.due_ns = detector->now_ns + detector->settings.period_ns;
     }

@@ -1,23 +1,28 @@
 /* membership/detector/path_checks.c - decides that a peer is unreachable. See paths.h.
  *
  * A check is a series of pings, at least a timeout apart. Any ACK from the peer ends it, however
- * late, so it needs no sequence numbers. */
+ * late, so it needs no sequence numbers. In a connection check, each ping also goes over a
+ * stream. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
 
 enum {
-    /* If 10% of all packets are lost, one check in 20,000 fails by chance. */
-    CHECK_PINGS = 6,
     PINGS_BEFORE_STREAM = 2,
     /* One missed ping usually means loss or overload, and its probe is already retrying. Such a
      * check spaces its pings further apart, so that they do not add to that burst. */
     UNHURRIED_TIMEOUTS = 4,
-    CHECKS_MAX = 48,
+    CONNECTION_TIMEOUTS = 8, /* the handshake takes round trips too */
     WRONG_HINTS_PER_PERIOD = 2,
     /* Streams across a broken path hang, and the probes need the others. */
-    BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4
+    BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4,
+    CONNECTION_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 2
 };
+
+static const uint8_t TIMEOUTS_PER_PING[] = {[CHECK_FOR_PROBE] = UNHURRIED_TIMEOUTS,
+                                            [CHECK_FOR_HINT] = 1,
+                                            [CHECK_FOR_SWEEP] = 1,
+                                            [CHECK_FOR_CONNECTION] = CONNECTION_TIMEOUTS};
 
 /* These pings do not mention a suspicion, which is left to the probes. */
 static const struct held NOT_HELD = {0};
@@ -29,12 +34,20 @@ bool path_ping(struct detector *detector, uint32_t slot) {
     return is_sent;
 }
 
-bool path_ping_by_stream(struct detector *detector, uint32_t slot) {
-    const bool is_sent = send_busy_streams(detector) < BUSY_STREAMS_MAX &&
+static bool ping_by_stream(struct detector *detector, uint32_t slot, uint32_t busy_max) {
+    const bool is_sent = send_busy_streams(detector) < busy_max &&
                          send_ping_by_stream(detector, peers_at(&detector->peers, slot),
                                              send_next_sequence(detector), &NOT_HELD);
     detector->counters.path_pings += is_sent;
     return is_sent;
+}
+
+bool path_ping_by_stream(struct detector *detector, uint32_t slot) {
+    return ping_by_stream(detector, slot, BUSY_STREAMS_MAX);
+}
+
+bool path_is_tracked(const struct detector_peer *known) {
+    return known->is_path_tracked && peers_is_probed(known->status);
 }
 
 struct path_check *path_checks_find(const struct path_checks *checks, uint32_t slot) {
@@ -48,11 +61,7 @@ struct path_check *path_checks_find(const struct path_checks *checks, uint32_t s
 
 static bool needs_check(const struct detector *detector, uint32_t slot) {
     const struct peer *peer = peers_at(&detector->peers, slot);
-    if (peer == NULL) {
-        return false;
-    }
-    const struct detector_peer *known = peers_known(&detector->peers, peer);
-    return known->is_path_tracked && peers_is_probed(known->status) &&
+    return peer != NULL && path_is_tracked(peers_known(&detector->peers, peer)) &&
            (slot_flags_get(&detector->paths.unreachable, slot) & PATH_UNREACHABLE) == 0 &&
            path_checks_find(&detector->paths.checks, slot) == NULL;
 }
@@ -68,7 +77,7 @@ bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check
     }
     if (is_throttled || !needs_check(detector, slot) ||
         !memory_grow_array(detector->memory, &checks->active, &checks->capacity, checks->count,
-                           CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
+                           PATH_CHECKS_MAX, sizeof(*checks->active), HENGE_MEMORY_MEMBER)) {
         return false;
     }
     checks->active[checks->count++] = (struct path_check){
@@ -82,7 +91,8 @@ bool path_checks_end(struct detector *detector, uint32_t slot) {
     if (check == NULL) {
         return false;
     }
-    if (check->cause == CHECK_FOR_HINT) {
+    /* If a ping was missed, the hint was right, and the fault has since ended. */
+    if (check->cause == CHECK_FOR_HINT && check->pings <= 1) {
         checks->hints_ns = time_later(checks->hints_ns, detector->now_ns) +
                            detector->settings.period_ns / WRONG_HINTS_PER_PERIOD;
     }
@@ -102,22 +112,23 @@ static uint64_t timeout_of(const struct detector *detector, const struct peer *p
     const struct rtt *rtt = measured.smoothed != 0 ? &measured : &detector->rtt_of_all;
     const uint64_t usual_ns =
         rtt_timeout_ns(rtt, settings->timeout_min_ns, settings->timeout_max_ns);
-    return time_later(usual_ns, rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4) +
-           2 * detector->backlog_ns;
+    return time_later(usual_ns, rtt_smoothed_us(rtt) * NS_PER_US * 5 / 4);
 }
 
 static void await_reply(const struct detector *detector, struct path_check *check) {
     const struct peer *peer = peers_at(&detector->peers, check->slot);
     check->pings++;
-    const uint32_t timeouts = check->cause == CHECK_FOR_PROBE ? UNHURRIED_TIMEOUTS : 1;
-    check->due_ns = detector->now_ns + timeouts * timeout_of(detector, peer);
+    check->has_datagram_ack = false;
+    check->due_ns =
+        path_pacing_after(detector, TIMEOUTS_PER_PING[check->cause] * timeout_of(detector, peer));
 }
 
 void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream) {
     struct path_check *check = path_checks_find(&detector->paths.checks, slot);
     if (check != NULL && is_by_stream) {
         check->has_tried_stream = true;
-    } else if (check != NULL && is_ping_due(detector, check)) {
+    } else if (check != NULL && check->cause != CHECK_FOR_CONNECTION &&
+               is_ping_due(detector, check)) {
         await_reply(detector, check);
     }
 }
@@ -125,14 +136,16 @@ void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_str
 void path_checks_postpone(struct path_checks *checks, uint64_t until_ns) {
     for (uint32_t i = 0; i < checks->count; i++) {
         struct path_check *check = &checks->active[i];
-        *check =
-            (struct path_check){.due_ns = until_ns, .slot = check->slot, .cause = check->cause};
+        check->due_ns = time_later(check->due_ns, until_ns);
     }
 }
 
 /* If only datagrams are blocked, streams complete quickly, so every check gets one. If they hang, a
  * check goes without, unless datagrams to its peer are known to prove nothing. */
 static bool may_continue(struct detector *detector, struct path_check *check) {
+    if (check->cause == CHECK_FOR_CONNECTION) {
+        return ping_by_stream(detector, check->slot, CONNECTION_STREAMS_MAX);
+    }
     if (check->pings < PINGS_BEFORE_STREAM || check->has_tried_stream) {
         return true;
     }

@@ -18,9 +18,12 @@ static unsigned flags_of(const struct detector *detector, uint32_t slot) {
 /* Stores and reports the flags. Without memory, the peer stays in routes until its next check. */
 static void set_flags(struct detector *detector, uint32_t slot, unsigned flags) {
     struct paths *paths = &detector->paths;
+    const unsigned before = flags_of(detector, slot);
     if (!slot_flags_set(&paths->unreachable, detector->memory, slot, flags | PATH_UNREPORTED)) {
         return;
     }
+    paths->connections.filtered_count += (flags & PATH_FILTERED) != 0;
+    paths->connections.filtered_count -= (before & PATH_FILTERED) != 0;
     const struct peer *peer = peers_at(&detector->peers, slot);
     const struct detector_report report = {
         .kind = REPORT_PATH,
@@ -46,13 +49,33 @@ static void retry_reports(struct detector *detector) {
     }
 }
 
-bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
-    if (flags_of(detector, slot) == 0) {
-        return path_checks_end(detector, slot);
+static void check_acked(struct detector *detector, struct path_check *check, bool is_by_stream) {
+    const struct path_check ended = *check;
+    if (check->cause == CHECK_FOR_CONNECTION && !is_by_stream) {
+        check->has_datagram_ack = true;
+        return;
     }
-    set_flags(detector, slot, 0);
-    path_retries_recovered(&detector->paths.retries, is_by_stream);
-    return true;
+    (void)path_checks_end(detector, ended.slot);
+    if (!is_by_stream) {
+        path_connections_follow_up(detector, ended.slot, ended.cause == CHECK_FOR_HINT);
+    }
+}
+
+bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
+    struct path_check *check = path_checks_find(&detector->paths.checks, slot);
+    if (check != NULL) {
+        check_acked(detector, check, is_by_stream);
+        return true;
+    }
+    const unsigned flags = flags_of(detector, slot);
+    if (flags != 0 && (is_by_stream || (flags & PATH_FILTERED) == 0)) {
+        set_flags(detector, slot, 0);
+        path_retries_recovered(&detector->paths.retries, is_by_stream);
+        if (!is_by_stream) {
+            path_connections_follow_up(detector, slot, (flags & PATH_BROKEN) != 0);
+        }
+    }
+    return flags != 0;
 }
 
 void paths_reached_by_others(struct detector *detector, uint32_t slot) {
@@ -68,35 +91,49 @@ void paths_reached_by_others(struct detector *detector, uint32_t slot) {
     }
 }
 
+static bool has_broken_path(const struct paths *paths) {
+    for (uint32_t i = 0; i < paths->unreachable.count; i++) {
+        if ((paths->unreachable.entries[i].flags & PATH_BROKEN) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void forget(struct detector *detector, uint32_t slot) {
     const unsigned flags = flags_of(detector, slot);
     (void)path_checks_end(detector, slot);
     if (flags != 0) {
         set_flags(detector, slot, 0);
     }
-    /* A restart is unlikely to have repaired the network. */
-    if ((flags & PATH_BROKEN) != 0) {
-        (void)path_checks_begin(detector, slot, CHECK_FOR_PROBE);
+    /* A restart is unlikely to have repaired the network, and a new member may be next to the
+     * unreachable ones. */
+    if ((flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0 || has_broken_path(&detector->paths)) {
+        (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
     }
 }
 
 void paths_peer_changed(struct detector *detector, uint32_t slot,
                         const struct detector_peer *before) {
-    const unsigned flags = flags_of(detector, slot);
-    if (flags == 0 && path_checks_find(&detector->paths.checks, slot) == NULL) {
-        return;
-    }
+    struct paths *paths = &detector->paths;
     const struct peer *peer = peers_at(&detector->peers, slot);
     const struct detector_peer *known = peer != NULL ? peers_known(&detector->peers, peer) : NULL;
-    if (known == NULL || !known->is_path_tracked || known->name_hash != before->name_hash ||
-        known->generation != before->generation ||
+    paths->tracked_count += known != NULL && path_is_tracked(known);
+    paths->tracked_count -= path_is_tracked(before);
+    if (paths->unreachable.count == 0 && paths->checks.count == 0) {
+        return;
+    }
+    const unsigned flags = flags_of(detector, slot);
+    if (known == NULL || known->is_path_tracked != before->is_path_tracked ||
+        known->name_hash != before->name_hash || known->generation != before->generation ||
         !peers_is_at(&detector->peers, peer, &before->address)) {
         forget(detector, slot);
     } else if (!peers_is_probed(known->status)) {
         /* It remains unreachable, in case a refutation arrives through other members. */
         (void)path_checks_end(detector, slot);
         if ((flags & PATH_BROKEN) != 0) {
-            set_flags(detector, slot, flags & ~(unsigned)PATH_BROKEN);
+            set_flags(detector, slot,
+                      (flags & ~(unsigned)(PATH_BROKEN | PATH_FILTERED)) | PATH_WAS_BROKEN);
         }
     } else if (!peers_is_probed(before->status)) {
         path_retries_wake(detector);
@@ -106,13 +143,19 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
 }
 
 static void mark_unreachable(struct detector *detector, const struct path_check *check) {
-    const bool is_swept = check->cause == CHECK_FOR_SWEEP;
-    set_flags(detector, check->slot, PATH_UNREACHABLE | (is_swept ? PATH_SWEPT : 0U));
+    /* The first filtered path starts a sweep, which finds the others. */
+    const bool is_filtered = check->has_datagram_ack;
+    const bool is_swept = check->cause == CHECK_FOR_SWEEP ||
+                          (is_filtered && detector->paths.connections.filtered_count > 0);
+    set_flags(detector, check->slot,
+              PATH_UNREACHABLE | (is_swept ? PATH_SWEPT : 0U) | (is_filtered ? PATH_FILTERED : 0U));
     path_retries_wake(detector);
     if (is_swept) {
         path_sweep_extend(&detector->paths.sweep);
+    } else if (local_health_is_poor(&detector->health)) {
+        path_sweep_begin(detector);
     }
-    if (check->is_reached_by_others) {
+    if (check->is_reached_by_others || is_filtered) {
         paths_reached_by_others(detector, check->slot);
     }
 }
@@ -123,12 +166,11 @@ void paths_step(struct detector *detector, uint64_t watermark_ns) {
         retry_reports(detector);
     }
     /* Local health would not do here, because an outage of the network worsens it too. */
-    if (paths->is_strained || detector->backlog_ns >= detector->settings.timeout_min_ns) {
-        paths->is_strained = false;
-        paths->overloaded_until_ns = detector->now_ns + detector->settings.period_ns;
-    }
-    if (detector->now_ns < paths->overloaded_until_ns) {
-        path_checks_postpone(&paths->checks, paths->overloaded_until_ns);
+    paths_delayed(detector, max_of(paths->strain_us * NS_PER_US, detector->backlog_ns));
+    paths->strain_us = 0;
+    const uint64_t resume_ns = path_pacing_overloaded_until(detector);
+    if (detector->now_ns < resume_ns) {
+        path_checks_postpone(&paths->checks, resume_ns);
     }
     struct path_check failed;
     while (path_checks_take_failed(detector, watermark_ns, &failed)) {
@@ -141,7 +183,7 @@ void paths_step(struct detector *detector, uint64_t watermark_ns) {
 
 uint64_t paths_deadline(const struct detector *detector) {
     const struct paths *paths = &detector->paths;
-    uint64_t due_ns = time_earlier(path_checks_deadline(detector), path_sweep_deadline(paths));
+    uint64_t due_ns = time_earlier(path_checks_deadline(detector), path_sweep_deadline(detector));
     if (paths->retries.is_active) {
         due_ns = time_earlier(due_ns, paths->retries.due_ns);
     }

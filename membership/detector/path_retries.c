@@ -63,7 +63,7 @@ static void retry(struct detector *detector, struct flagged_slot entry) {
     const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
     (void)path_ping(detector, entry.slot);
     if (known_at(detector, entry.slot)->status != HENGE_ALIVE ||
-        now_ns < detector->paths.overloaded_until_ns) {
+        now_ns < path_pacing_overloaded_until(detector)) {
         return;
     }
     /* The jitter keeps these from falling on the same peer in every round. */
@@ -100,7 +100,8 @@ void path_retries_step(struct detector *detector) {
     }
     const uint32_t extra = min_of(retries->credit, PATH_BATCH - 1U);
     retries->credit -= extra;
-    retries->due_ns = now_ns + period_ns / (extra > 0 ? PATH_TICKS_PER_PERIOD : RETRIES_PER_PERIOD);
+    retries->due_ns = path_pacing_after(
+        detector, period_ns / (extra > 0 ? PATH_TICKS_PER_PERIOD : RETRIES_PER_PERIOD));
     const struct flagged_slot *entry = next_from(detector, retries->slot);
     for (uint32_t i = 0; i <= extra && entry != NULL; i++) {
         retry(detector, *entry);

@@ -5,9 +5,14 @@
  * costs the same in a cluster of any size.
  *
  * The first path may have failed by chance or from overload, which a burst of replies would worsen.
- * So a sweep starts slowly, and speeds up with each broken path that it finds. */
+ * So a sweep starts slowly, and speeds up with each broken path that it finds.
+ *
+ * Poor local health slows the periodic probes down, for up to a minute after an outage. Between
+ * sweeps, such a node therefore makes *spot checks*, at the rate at which a healthy one probes. So
+ * does a node with a filtered path, since its probes cannot find those. */
 #include "membership/detector/detector_internal.h"
 
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/min_max.h"
 
@@ -47,39 +52,93 @@ void path_sweep_extend(struct path_sweep *sweep) {
     sweep->found++;
 }
 
+static void choose_order(struct detector *detector) {
+    struct path_sweep *sweep = &detector->paths.sweep;
+    sweep->slots = detector->peers.capacity;
+    sweep->stride = stride_for(sweep->slots);
+    sweep->slot = (uint32_t)random_below(&detector->random, sweep->slots);
+}
+
+static uint32_t advance(struct path_sweep *sweep) {
+    sweep->slot = (sweep->slot + sweep->stride) % sweep->slots;
+    return sweep->slot;
+}
+
+static bool is_tracked(const struct detector *detector, uint32_t slot) {
+    const struct peer *peer = peers_at(&detector->peers, slot);
+    return peer != NULL && path_is_tracked(peers_known(&detector->peers, peer));
+}
+
+uint32_t path_sweep_next_tracked(struct detector *detector) {
+    struct path_sweep *sweep = &detector->paths.sweep;
+    if (is_running(sweep) || detector->paths.tracked_count == 0) {
+        return ROTATION_NONE;
+    }
+    if (sweep->slots != detector->peers.capacity) {
+        choose_order(detector);
+    }
+    for (uint32_t tries = 1; !is_tracked(detector, advance(sweep)); tries++) {
+        ASSERT(tries < sweep->slots);
+    }
+    return sweep->slot;
+}
+
 void path_sweep_begin(struct detector *detector) {
     struct path_sweep *sweep = &detector->paths.sweep;
     if (!is_running(sweep)) {
-        sweep->slots = sweep->remaining = detector->peers.capacity;
+        choose_order(detector);
+        sweep->remaining = sweep->slots;
         sweep->found = 0;
-        sweep->stride = stride_for(sweep->slots);
-        sweep->slot = (uint32_t)random_below(&detector->random, sweep->slots);
         sweep->due_ns += SWEEP_GAP_PERIODS * detector->settings.period_ns;
     }
     sweep->credit = SWEEP_CREDIT;
 }
 
-uint64_t path_sweep_deadline(const struct paths *paths) {
-    return is_running(&paths->sweep) ? time_later(paths->sweep.due_ns, paths->overloaded_until_ns)
-                                     : TIME_NEVER;
+static bool needs_spot_checks(const struct detector *detector) {
+    const struct paths *paths = &detector->paths;
+    return paths->tracked_count > 0 &&
+           (local_health_is_poor(&detector->health) || paths->connections.filtered_count > 0);
 }
 
-void path_sweep_step(struct detector *detector) {
+uint64_t path_sweep_deadline(const struct detector *detector) {
+    const struct path_sweep *sweep = &detector->paths.sweep;
+    if (!is_running(sweep) && !needs_spot_checks(detector)) {
+        return TIME_NEVER;
+    }
+    return time_later(is_running(sweep) ? sweep->due_ns : sweep->spot_check_ns,
+                      path_pacing_overloaded_until(detector));
+}
+
+static void spot_check(struct detector *detector) {
+    struct path_sweep *sweep = &detector->paths.sweep;
+    sweep->spot_check_ns = path_pacing_after(detector, detector->settings.period_ns);
+    (void)path_checks_begin(detector, path_sweep_next_tracked(detector), CHECK_FOR_PROBE);
+}
+
+static void begin_batch(struct detector *detector) {
     struct paths *paths = &detector->paths;
     struct path_sweep *sweep = &paths->sweep;
-    if (path_sweep_deadline(paths) > detector->now_ns) {
-        return;
-    }
     const uint32_t batch = min_of(max_of(sweep->found, 1U), (uint32_t)PATH_BATCH);
     const uint32_t ticks = sweep->found > 0 ? 1 : SLOW_START_TICKS;
-    sweep->due_ns = detector->now_ns + ticks * detector->settings.period_ns / PATH_TICKS_PER_PERIOD;
+    sweep->due_ns =
+        path_pacing_after(detector, ticks * detector->settings.period_ns / PATH_TICKS_PER_PERIOD);
     uint32_t started = 0;
     while (is_running(sweep) && started < batch && paths->checks.count < SWEEP_CHECKS_MAX) {
-        sweep->slot = (sweep->slot + sweep->stride) % sweep->slots;
         sweep->remaining--;
-        if (path_checks_begin(detector, sweep->slot, CHECK_FOR_SWEEP)) {
+        if (path_checks_begin(detector, advance(sweep), CHECK_FOR_SWEEP)) {
             sweep->credit--;
             started++;
         }
+    }
+}
+
+void path_sweep_step(struct detector *detector) {
+    if (path_sweep_deadline(detector) > detector->now_ns) {
+        return;
+    }
+    if (is_running(&detector->paths.sweep)) {
+        begin_batch(detector);
+    } else {
+        spot_check(detector);
     }
 }

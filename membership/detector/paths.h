@@ -11,17 +11,23 @@
  *
  * An unreachable peer may simply have crashed. Its path is *broken* once there is evidence that
  * other members reach it. Paths tend to break together, so that starts a *sweep*, which checks
- * other peers without waiting for their periodic probes.
+ * other peers without waiting for their periodic probes. A node in poor local health
+ * cannot expect such evidence, so it sweeps after any failed check.
  *
- *     path_list.c     the entry points, and the list of unreachable peers
- *     path_checks.c   decides that a peer is unreachable
- *     path_sweep.c    looks for more of them
- *     path_retries.c  pings them until they answer
+ *     path_list.c         the entry points, and the list of unreachable peers
+ *     path_targets.c      orders the periodic probes
+ *     path_checks.c       decides that a peer is unreachable
+ *     path_connections.c  decides when an ACK in a datagram is not enough
+ *     path_sweep.c        looks for more unreachable peers
+ *     path_retries.c      pings them until they answer
+ *     path_pacing.c       slows all of this down on a busy node
  *
  * While all pings are answered, this sends nothing and has no timer. Detector thread only. */
 #ifndef MEMBERSHIP_DETECTOR_PATHS_H
 #define MEMBERSHIP_DETECTOR_PATHS_H
 
+#include "base/clock.h"
+#include "base/min_max.h"
 #include "membership/detector/slot_flags.h"
 
 struct detector;
@@ -29,14 +35,19 @@ struct detector_peer;
 
 /* Sweeps and retries each start at most one batch of pings per tick. */
 enum { PATH_TICKS_PER_PERIOD = 20, PATH_BATCH = 10 };
+enum { PATH_CHECKS_MAX = 48 }; /* at a time */
+/* If 10% of all packets are lost, one check in 20,000 fails by chance. */
+enum { CHECK_PINGS = 6 };
 
 /* The detector's private additions to enum path_flags. */
 enum {
-    PATH_SWEPT = 1 << 8,     /* found by a sweep, so it starts no other */
-    PATH_UNREPORTED = 1 << 9 /* the observer has yet to accept the current flags */
+    PATH_SWEPT = 1 << 8,       /* found by a sweep, so it starts no other */
+    PATH_FILTERED = 1 << 9,    /* it passes datagrams, but no connections */
+    PATH_WAS_BROKEN = 1 << 10, /* until the peer died or left */
+    PATH_UNREPORTED = 1 << 11  /* the observer has yet to accept the current flags */
 };
 
-enum path_check_cause { CHECK_FOR_PROBE, CHECK_FOR_HINT, CHECK_FOR_SWEEP };
+enum path_check_cause { CHECK_FOR_PROBE, CHECK_FOR_HINT, CHECK_FOR_SWEEP, CHECK_FOR_CONNECTION };
 
 struct path_check {
     uint64_t due_ns; /* when the last ping times out */
@@ -44,6 +55,7 @@ struct path_check {
     uint8_t cause; /* enum path_check_cause */
     uint8_t pings;
     bool has_tried_stream;
+    bool has_datagram_ack; /* since the last ping of a connection check */
     bool is_reached_by_others;
     bool wants_watermark;
 };
@@ -54,12 +66,23 @@ struct path_checks {
     uint64_t hints_ns; /* runs ahead of the clock as wrong hints use up their rate limit */
 };
 
+struct path_connections {
+    uint32_t filtered_count;
+    uint64_t due_ns; /* the earliest next check, while no path is filtered */
+};
+
+/* What the last periodic probes were aimed at. */
+struct path_targets {
+    uint32_t zones[2]; /* of tracked peers; they differ, and the latest comes first */
+    bool was_untracked;
+};
+
 struct path_sweep {
     uint32_t slots, stride, slot; /* visits (slot + i * stride) % slots */
     uint32_t remaining;           /* slots to visit */
     uint32_t credit;              /* checks to start, unless another one fails */
     uint32_t found;               /* of its checks, those that have failed */
-    uint64_t due_ns;
+    uint64_t due_ns, spot_check_ns;
 };
 
 struct path_retries {
@@ -73,16 +96,21 @@ struct path_retries {
 struct paths {
     struct slot_flags unreachable;
     struct path_checks checks;
+    struct path_connections connections;
     struct path_sweep sweep;
     struct path_retries retries;
-    uint64_t overloaded_until_ns;
-    bool is_strained; /* since the last step */
+    uint64_t lag_faded_ns;
+    uint32_t strain_us;     /* the longest delay that was reported since the last step */
+    uint32_t tracked_count; /* of the peers that are probed */
+    struct path_targets targets;
     bool has_unreported;
 };
 
-/* This node is overloaded or was paused, so missing replies say nothing about its peers. */
-static inline void paths_strained(struct paths *paths) {
-    paths->is_strained = true;
+/* Like paths_delayed, but between steps, when the detector's clock is stale. TIME_NEVER means that
+ * replies may have been lost. */
+static inline void paths_strained(struct paths *paths, uint64_t delay_ns) {
+    const uint32_t delay_us = (uint32_t)min_of(delay_ns / NS_PER_US, (uint64_t)UINT32_MAX);
+    paths->strain_us = max_of(paths->strain_us, delay_us);
 }
 
 /* path_list.c */
@@ -98,6 +126,8 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
                         const struct detector_peer *before);
 
 /* path_checks.c */
+/* Returns whether the peer is probed, and its path is tracked. */
+bool path_is_tracked(const struct detector_peer *known);
 /* Returns false if the peer needs no check, or a limit is reached. */
 bool path_checks_begin(struct detector *detector, uint32_t slot, enum path_check_cause cause);
 struct path_check *path_checks_find(const struct path_checks *checks, uint32_t slot);
@@ -105,7 +135,7 @@ struct path_check *path_checks_find(const struct path_checks *checks, uint32_t s
 void path_checks_pinged(struct detector *detector, uint32_t slot, bool is_by_stream);
 /* Ends the peer's check without a failure. Returns false if it has none. */
 bool path_checks_end(struct detector *detector, uint32_t slot);
-/* Discards the missed pings, and sends no more before this time. */
+/* No check sends a ping or fails before this time. */
 void path_checks_postpone(struct path_checks *checks, uint64_t until_ns);
 void path_checks_step(struct detector *detector);
 /* Removes and returns a check that has failed, or returns false. */
@@ -117,17 +147,36 @@ bool path_checks_want_watermark(const struct path_checks *checks);
 bool path_ping(struct detector *detector, uint32_t slot);
 bool path_ping_by_stream(struct detector *detector, uint32_t slot);
 
+/* path_connections.c */
+/* A datagram has just ended a check or restored a peer. It is suspicious if it contradicts a hint
+ * or a broken path. */
+void path_connections_follow_up(struct detector *detector, uint32_t slot, bool is_suspicious);
+
+/* path_targets.c */
+/* Returns the target of the next periodic probe. There must be a peer to probe. */
+uint32_t path_targets_next(struct detector *detector);
+
 /* path_sweep.c */
+/* Visits the tracked peers in turn. Returns ROTATION_NONE if there is none, or during a sweep. */
+uint32_t path_sweep_next_tracked(struct detector *detector);
 void path_sweep_begin(struct detector *detector);
 /* One of the sweep's checks has failed, so it is worth continuing. */
 void path_sweep_extend(struct path_sweep *sweep);
 void path_sweep_step(struct detector *detector);
-uint64_t path_sweep_deadline(const struct paths *paths);
+uint64_t path_sweep_deadline(const struct detector *detector);
 
 /* path_retries.c */
 /* There may be a live, unreachable peer. */
 void path_retries_wake(struct detector *detector);
 void path_retries_recovered(struct path_retries *retries, bool is_by_stream);
 void path_retries_step(struct detector *detector);
+
+/* path_pacing.c */
+/* A packet or a timer has had to wait this long. */
+void paths_delayed(struct detector *detector, uint64_t delay_ns);
+/* Returns the end of an interval that starts now, stretched by the node's lag. */
+uint64_t path_pacing_after(const struct detector *detector, uint64_t interval_ns);
+/* Until this time, missing replies say nothing about the peers. */
+uint64_t path_pacing_overloaded_until(const struct detector *detector);
 
 #endif

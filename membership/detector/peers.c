@@ -78,6 +78,14 @@ uint32_t rotation_next(struct rotation *rotation, struct random *random) {
     return rotation->slots[rotation->cursor++];
 }
 
+uint32_t rotation_trade(struct rotation *rotation, uint32_t position) {
+    ASSERT(0 < rotation->cursor && rotation->cursor <= position && position < rotation->count);
+    const uint16_t slot = rotation->slots[position];
+    rotation->slots[position] = rotation->slots[rotation->cursor - 1];
+    rotation->slots[rotation->cursor - 1] = slot;
+    return slot;
+}
+
 void peers_init(struct peers *peers, struct peer_interning *peer_interning, struct memory *memory,
                 uint32_t peers_max) {
     *peers =

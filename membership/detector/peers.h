@@ -44,6 +44,9 @@ void rotation_insert(struct rotation *rotation, struct random *random, uint32_t 
 void rotation_remove(struct rotation *rotation, uint32_t slot);
 /* The next slot to visit, or ROTATION_NONE if the rotation is empty. */
 uint32_t rotation_next(struct rotation *rotation, struct random *random);
+/* Visits the slot at this later position instead of the one that rotation_next has just returned,
+ * which takes its place. */
+uint32_t rotation_trade(struct rotation *rotation, uint32_t position);
 
 /* Slots are 16 bits wide, and the highest value means "none". henge/config.h allows 65534
  * members. */

@@ -250,6 +250,10 @@ static void adjust_health(struct detector *detector, const struct probe *probe) 
 
 /* Each NACK shows both that this node's network works, and that another member cannot reach the
  * target either. */
+static bool is_confirmed_by_probers(const struct probe *probe) {
+    return 2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->probers_asked;
+}
+
 static void conclude_silence_check(struct detector *detector, struct probe *probe) {
     const struct detector_report report = {.kind = REPORT_PEER_SILENT,
                                            .slot = probe->target.slot,
@@ -257,7 +261,7 @@ static void conclude_silence_check(struct detector *detector, struct probe *prob
                                            .generation = probe->target.generation,
                                            .time_ns = probe->direct_sent_ns + probe->timeout_ns};
     probe->stage = PROBE_IDLE;
-    if (2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->probers_asked) {
+    if (is_confirmed_by_probers(probe)) {
         (void)notify(detector, &report);
     }
 }
@@ -271,7 +275,8 @@ static void conclude(struct detector *detector, struct probe *probe) {
         return;
     }
     /* An unhealthy node's traffic stalls with every peer, so its hints need corroboration. */
-    if (probe->is_hinted && !probe->reports_failure && !probe->is_refused) {
+    if (probe->is_hinted && !probe->reports_failure && !probe->is_refused &&
+        !is_confirmed_by_probers(probe)) {
         abandon(detector, probe);
         return;
     }

@@ -136,6 +136,10 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
     }
     const uint64_t round_trip_ns = incoming->received_ns - sent_ns;
     struct rtt rtt = peers_rtt(&detector->peers, incoming->peer);
+    const uint64_t usual_ns = rtt_smoothed_us(&rtt) * NS_PER_US;
+    if (usual_ns != 0 && round_trip_ns > usual_ns) {
+        paths_delayed(detector, round_trip_ns - usual_ns);
+    }
     rtt_measured(&rtt, round_trip_ns);
     peers_rtt_set(&detector->peers, incoming->peer, rtt);
     rtt_measured(&detector->rtt_of_all, round_trip_ns);
@@ -268,6 +272,7 @@ static struct incoming incoming_of(const struct detector *detector,
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source) {
     struct incoming incoming = incoming_of(detector, message, source);
+    paths_delayed(detector, detector->now_ns - incoming.received_ns);
     if (message->header.source_name_hash == detector->settings.name_hash) {
         detector->counters.misdirected++; /* gossip resolves name conflicts */
         return;

@@ -10,8 +10,6 @@
 #include "henge/members.h"
 
 enum {
-    /* Above this local health score, the node is too unreliable to confirm a suspicion. */
-    VERIFY_HEALTH_MAX = 1,
     /* The maximum direct timeout, in periods, for a peer that is more distant than the settings
      * allow for. */
     FAR_PERIODS = 2,
@@ -174,7 +172,7 @@ static void begin_period(struct detector *detector) {
         return;
     }
     own_announce(detector, false);
-    const uint32_t slot = rotation_next(&peers->probed, &detector->random);
+    const uint32_t slot = path_targets_next(detector);
     const struct peer *peer = peers_at(peers, slot);
     const struct probe_target target = target_of(detector, peer);
     const uint64_t length_ns = probe_length(detector, peer);
@@ -313,7 +311,7 @@ void schedule_silence_check(struct detector *detector, const struct peer *peer) 
         }
     }
     /* A peer that has never been measured may be more distant than the timeout allows for. */
-    if (checks >= SILENCE_CHECKS_MAX || detector->health.score > VERIFY_HEALTH_MAX ||
+    if (checks >= SILENCE_CHECKS_MAX || local_health_is_poor(&detector->health) ||
         !peers_is_probed(peers_known(&detector->peers, peer)->status) ||
         peers_rtt(&detector->peers, peer).smoothed == 0) {
         return;
@@ -325,13 +323,22 @@ void schedule_silence_check(struct detector *detector, const struct peer *peer) 
     }
 }
 
+/* In poor local health, a hinted probe relies on its indirect probers, which need no extra time. */
+static uint64_t verification_length(const struct detector *detector, const struct peer *peer) {
+    const uint64_t length_ns = probe_length(detector, peer);
+    if (!local_health_is_poor(&detector->health)) {
+        return length_ns;
+    }
+    return schedule_direct_timeout(detector, peer) + length_ns / (1 + detector->health.score);
+}
+
 static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
-    const bool is_healthy = detector->health.score <= VERIFY_HEALTH_MAX;
+    const bool is_healthy = !local_health_is_poor(&detector->health);
     if (((is_healthy && probe->reports_failure) || probe->is_hinted) && !is_refuted) {
         probe->reports_failure = is_healthy;
-        probing_begin(detector, probe, probe->target, probe_length(detector, peer));
+        probing_begin(detector, probe, probe->target, verification_length(detector, peer));
         return;
     }
     detector->counters.verifications_dropped += probe->reports_failure;

@@ -3,6 +3,7 @@
 #ifndef MEMBERSHIP_DETECTOR_TIMEOUTS_H
 #define MEMBERSHIP_DETECTOR_TIMEOUTS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Smoothed mean and deviation as in RFC 6298, section 2 (alpha 1/8, beta 1/4, timeout = mean + 4 *
@@ -34,6 +35,11 @@ struct local_health {
     uint32_t score;
     uint32_t max; /* LOCAL_HEALTH_MAX; 0 in a profile without local health */
 };
+
+/* A single failure may be chance. Beyond that, this node or its own link is probably at fault. */
+static inline bool local_health_is_poor(const struct local_health *health) {
+    return health->score > 1;
+}
 
 void local_health_worsen(struct local_health *health, uint32_t by);
 void local_health_improve(struct local_health *health);

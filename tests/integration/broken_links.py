@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT), str(ROOT / "bindings/python")]
 from harness import TOOLS, daemons  # noqa: E402
-from harness.namespaces import drop, enter_bridged_network, heal, pin_neighbors  # noqa: E402
+from harness.namespaces import drop, enter_bridged_network, heal, pin_neighbors, shell  # noqa: E402
 from harness.waiting import wait_for  # noqa: E402
 
 os.environ.setdefault("HENGE_LIBRARY", str(Path(TOOLS).parent / "libhenge.so.0"))
@@ -89,6 +89,15 @@ def check_setting(node, usual):
     wait_for(lambda: node.routes() == usual and not node.warns(), "the setting to take effect")
 
 
+def check_filtered_connections(a, b):
+    """As a stateful firewall does once the other side has sent a ping, passes only datagrams."""
+    since = time.monotonic()
+    shell("nft insert rule bridge split forward ip protocol udp accept")
+    assert not b[0].connects_to(a[0])  # meanwhile, the retries are answered
+    timed(since, "without TCP alone, zone b still avoids zone a", lambda: all(
+        node.follower.is_unreachable(peer.name) for node in b for peer in a))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -120,6 +129,8 @@ def main():
     check_reports(b[0], a)
     check_setting(a[0], usual())
     assert not any(CONDITION in node.log() for node in c + routers)
+
+    check_filtered_connections(a, b)
 
     expected = usual()
     heal()

@@ -79,6 +79,23 @@ Test(bypassing, a_complete_partition_is_not_reported_as_a_broken_link) {
     cr_assert_eq(stage_end(&stage), 0);
 }
 
+/* The members can read only 50 packets per second, which the protocol alone nearly uses up. */
+Test(bypassing, checks_do_not_overload_slow_members) {
+    enum { RESTARTS = 10, GAP_S = 12 };
+    stage_init(&stage, HOSTS, 5);
+    form();
+    stage_act(&stage, SIM_LOSS, 0, 1, 0, SIM_MILLION / 5);
+    stage_act(&stage, SIM_SLOW, 0, HOSTS, 0, (int64_t)(20 * STAGE_MS));
+    for (uint32_t host = 0; host < RESTARTS; host++) {
+        stage_restart(&stage, host, host * STAGE_SECOND, host + 1, 0);
+        stage_run(&stage, GAP_S * STAGE_SECOND);
+    }
+    cr_assert_lt(totals().pings, UINT64_C(1) * HOSTS * RESTARTS * GAP_S * 2 / 3, "%lu",
+                 totals().pings);
+    stage_heal(&stage);
+    cr_assert_eq(stage_end(&stage), 0);
+}
+
 Test(bypassing, distance_and_packet_loss_skip_hardly_any_member) {
     enum { SAMPLES = 600 };
     stage_init(&stage, HOSTS, 4);

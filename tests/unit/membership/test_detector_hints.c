@@ -102,9 +102,23 @@ Test(hints, unknown_and_dead_peers_are_not_probed, .fini = world_destroy) {
     cr_expect(world_counters(0).hinted_sent == 0);
 }
 
-Test(hints, an_unhealthy_node_reports_only_a_closed_port, .fini = world_destroy) {
+static bool drops_nacks(const struct world_sent *sent) {
+    return sent->message.header.type == MESSAGE_NACK;
+}
+
+Test(hints, an_unhealthy_node_soon_reports_what_its_probers_confirm, .fini = world_destroy) {
     settle(6);
     make_unhealthy();
+    world.nodes[4].is_crashed = true;
+    hint(4);
+    world_run(10 * TIMEOUT);
+    cr_expect(world.nodes[0].failed[5] == 1);
+}
+
+Test(hints, an_unhealthy_node_otherwise_reports_only_a_closed_port, .fini = world_destroy) {
+    settle(6);
+    make_unhealthy();
+    world.drops = drops_nacks;
     world.nodes[4].is_crashed = world.nodes[5].is_crashed = true;
     hint(3);
     hint(4);

@@ -105,15 +105,64 @@ Test(paths, are_not_checked_by_an_overloaded_node) {
         world_run(PERIOD / 10);
     }
     cr_assert_eq(flags_of(1) + world_counters(0).path_pings, 0);
-    world_run(3 * PERIOD);
+    world_run(5 * PERIOD);
     cr_assert_neq(flags_of(1), 0, "although local health is still poor");
 }
 
-Test(paths, are_checked_afresh_after_a_pause) {
+Test(paths, are_checked_more_slowly_by_a_node_that_is_always_a_little_late) {
+    cut_and_hint();
+    for (uint32_t i = 0; i < 40; i++) {
+        cr_assert(i > 15 || flags_of(1) == 0);
+        detector_strain(self->detector, PERIOD / 10, 0, 0);
+        world_run(PERIOD / 10);
+    }
+    cr_assert_neq(flags_of(1), 0);
+}
+
+Test(paths, are_checked_between_recurring_stalls) {
+    cut_and_hint();
+    for (uint32_t i = 0; i < 10; i++) {
+        detector_strain(self->detector, PERIOD * 3 / 10, 0, 0);
+        world_run(PERIOD);
+    }
+    cr_assert_neq(flags_of(1), 0);
+}
+
+Test(paths, to_the_only_owner_are_probed_every_other_period) {
+    world_tracks_paths = false;
+    for (uint32_t router = 2; router < NODES; router++) {
+        world_know(0, router, world.nodes[router].generation, 0, HENGE_ALIVE);
+    }
+    world.drops = world_drops_all_between_0_and_1;
+    world_run(4 * PERIOD);
+    cr_assert_eq(flags_of(1), BROKEN);
+}
+
+static bool drops_all_to_0(const struct world_sent *sent) {
+    return sent->to == 0;
+}
+
+Test(paths, are_swept_by_an_isolated_node) {
+    world.drops = drops_all_to_0;
+    world_run(10 * PERIOD);
+    cr_assert_eq(unreachable_count(), NODES - 1);
+}
+
+Test(paths, are_found_at_the_usual_rate_while_local_health_is_poor) {
+    world.drops = world_drops_all_between_0_and_1;
+    for (uint32_t i = 0; i < NODES + 10; i++) {
+        detector_strain(self->detector, PERIOD / 20, 0, 0);
+        world_run(PERIOD);
+    }
+    cr_assert_geq(world_counters(0).path_pings, NODES);
+    cr_assert_neq(flags_of(1), 0);
+}
+
+Test(paths, wait_for_replies_after_a_pause) {
     cut_and_hint();
     world_run(280 * NS_PER_MS); /* the last ping is in flight */
     detector_suspended(self->detector, 5 * PERIOD);
-    world_run(PERIOD);
+    world_run(PERIOD * 9 / 10);
     cr_assert_eq(flags_of(1), 0);
 }
 
@@ -142,9 +191,10 @@ Test(paths, are_reported_when_the_queue_has_space) {
     cr_assert_eq(flags_of(1), 0);
 }
 
-Test(paths, are_checked_again_when_the_peer_restarts) {
+static void restart_behind_the_cut(uint8_t status) {
     cut_and_hint();
     world_run(5 * PERIOD);
+    world_know(0, 1, world.nodes[1].generation, 0, status);
     world_restart(1, 2 * FIRST_GENERATION);
     for (uint32_t node = 0; node < NODES; node++) {
         world_know(node, 1, 2 * FIRST_GENERATION, 0, HENGE_ALIVE);
@@ -152,6 +202,14 @@ Test(paths, are_checked_again_when_the_peer_restarts) {
     cr_assert_eq(flags_of(1), 0);
     world_run(4 * PERIOD);
     cr_assert_eq(flags_of(1), BROKEN);
+}
+
+Test(paths, are_checked_again_when_the_peer_restarts) {
+    restart_behind_the_cut(HENGE_ALIVE);
+}
+
+Test(paths, are_checked_again_when_the_peer_leaves_and_returns) {
+    restart_behind_the_cut(HENGE_LEFT);
 }
 
 Test(paths, are_forgotten_when_no_longer_tracked) {

@@ -49,6 +49,17 @@ Test(impact_runs, requests_need_a_direct_link) {
     cr_expect_lt(impact->requests.failed_partitioned, 0.01);
 }
 
+Test(impact_runs, a_crash_after_an_outage_soon_leaves_the_routes) {
+    run("nodes 60\nhints on\nduration 20\nat 10 cut all to all for 2\nat 13 crash 7\nat 14.5 mark\n");
+    cr_expect_float_eq(impact->requests.failed.mean, 0, 1e-9);
+}
+
+Test(impact_runs, every_router_soon_notices_the_loss_of_a_zone) {
+    run("nodes 36\nzones 3\nrouters last 12\nduration 30\n"
+        "at 10 cut last 12 from zone 1 except last 12\nat 20 mark\n");
+    cr_expect_float_eq(impact->requests.failed.mean, 0, 1e-9);
+}
+
 Test(impact_runs, mistakes_are_explained) {
     static const char *const cases[][2] = {
         {"at 1 crash zone 0", "there are no zones"},

@@ -3,9 +3,10 @@
  *
  * Packets per host and second: gossip waves have a token bucket, and the answers of the gossip
  * channel another. The detector sends its own probe and asks its helpers; beyond that it sends at
- * most one packet for each that came in, plus what it relays. Memory of all hosts together: a fixed
+ * most one packet for each that came in, plus what it relays, and its path checks. Memory of all hosts together: a fixed
  * amount per node, and one per member that a node knows. Queues: the limits that their headers
  * name. */
+#include "core/node/detector_node.h"
 #include "membership/detector/detector_internal.h"
 #include "membership/rules/limits.h"
 #include "membership/wire/message.h"
@@ -29,6 +30,7 @@ enum {
 struct window {
     uint64_t begun_ns;
     uint32_t waves, others, detector, received;
+    uint32_t paths; /* the highest path_budget */
     bool is_reported;
 };
 
@@ -95,6 +97,15 @@ static bool is_census_query(const struct packet_sight *packet) {
            (body.flags & (TOPOLOGY_CENSUS | TOPOLOGY_ANSWER)) == TOPOLOGY_CENSUS;
 }
 
+/* Once a peer is unreachable, each path check may send one ping per timeout. */
+static uint32_t path_budget(const struct watch *watch, uint32_t host) {
+    const struct detector_node *node = watch->sim != NULL ? sim_detector(watch->sim, host) : NULL;
+    if (node == NULL || node->detector->paths.unreachable.count == 0) {
+        return 0;
+    }
+    return (uint32_t)(PATH_CHECKS_MAX * WINDOW_NS / node->detector->settings.timeout_min_ns);
+}
+
 static void on_send(struct watch *watch, void *state, const struct packet_sight *packet) {
     struct bounds *own = state;
     struct window *window = window_of(watch, own, packet->from);
@@ -106,6 +117,8 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
         if (watch_in_fault_set(watch, packet->from)) {
             limit += INBOX_ALLOWED; /* what had waited while it stood still */
         }
+        window->paths = max_of(window->paths, path_budget(watch, packet->from));
+        limit += window->paths;
         if (++window->detector > limit && !window->is_reported) {
             watch_report(watch, 10, packet->from, SIM_NOBODY,
                          "%u probe packets within a second, limit %u", window->detector, limit);

@@ -2,10 +2,7 @@
  *
  * Once the nodes that a cut separates from an owner have had time to notice it (routes.h), under 1%
  * of their requests fail. That is a mean until the next change of the links or the members, and
- * over at least SAMPLES_MIN periods, so that one late probe in a small cluster does not decide.
- *
- * Two kinds of nodes are exempt, because to them a cut looks like a mass crash, which they detect
- * more slowly: the minority of a complete cut, and a node without hints that reaches no member. */
+ * over at least SAMPLES_MIN periods, so that one late probe in a small cluster does not decide. */
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/checkers/routes.h"
 
@@ -16,17 +13,6 @@ struct failures {
     double shares; /* summed over the samples */
     uint32_t last_host;
 };
-
-static bool is_exempt(const struct watch *watch, uint32_t host) {
-    const struct true_sides *sides = &watch->incidents.sides;
-    bool is_isolated = true;
-    for (uint32_t other = 0; other < sides->count && is_isolated; other++) {
-        is_isolated = other == host || !incident_is_member(watch, other) ||
-                      !cuts_are_linked(&sides->cuts, host, other);
-    }
-    return sides->hosts[host].place == PLACE_MINORITY ||
-           (is_isolated && sim_settings(watch->sim)->hint_interval_ns == 0);
-}
 
 static void conclude(struct watch *watch, void *state) {
     struct failures *own = state;
@@ -48,8 +34,7 @@ static void on_sample(struct watch *watch, void *state) {
     double failed = 0;
     for (uint32_t host = routes_first_host(watch); host < watch->hosts_count;
          host += routes_stride(watch)) {
-        if (!incident_is_member(watch, host) || routes_owners_lost(watch, host) == 0 ||
-            is_exempt(watch, host)) {
+        if (!incident_is_member(watch, host) || routes_owners_lost(watch, host) == 0) {
             continue;
         }
         affected++;

@@ -24,11 +24,19 @@ uint32_t routes_owners_lost(const struct watch *watch, uint32_t host) {
     return lost;
 }
 
+static uint32_t owners_count(const struct watch *watch) {
+    uint32_t count = 0;
+    for (uint32_t host = 0; host < watch->incidents.sides.count; host++) {
+        count += watch->incidents.sides.hosts[host].is_owner;
+    }
+    return count;
+}
+
 uint64_t routes_notice_periods(const struct watch *watch, uint32_t host) {
     const uint64_t hosts = watch->hosts_count;
     const uint64_t sweeps = hosts <= SMALL_CLUSTER ? 1 : 2 + (hosts - 1) / HOSTS_PER_SWEEP;
     const bool is_obvious = sim_settings(watch->sim)->hint_interval_ns > 0 ||
-                            routes_owners_lost(watch, host) >= hosts / 3;
+                            routes_owners_lost(watch, host) >= owners_count(watch) / 3;
     /* Otherwise only the regular probes find them. */
     return time_later(sweeps * ROUTES_ADAPT_PERIODS, is_obvious ? 0 : 2 * hosts + 1);
 }
