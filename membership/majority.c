@@ -146,24 +146,36 @@ static void inherit(struct membership *membership, const struct wire_owner *item
     }
 }
 
+/* True if a majority has confirmed the newcomers without this node. Newcomers that have met each
+ * other first are settled too, but do not know all owners. */
+static bool shows_confirmation(const struct node_state *state, const struct wire_owners *page,
+                               uint64_t sender) {
+    const uint32_t slot = table_find(&state->table, sender);
+    return page->is_settled &&
+           ((slot != NO_SLOT && owner_list_includes(state, GROUP_VOTERS, slot)) ||
+            page->voters >= head_count_total(state->owners.groups[GROUP_OWNERS]));
+}
+
 static void receive_page(struct membership *membership, struct incoming_message *incoming,
                          const struct wire_owners *page) {
     struct node_state *state = &membership->state;
     struct inheritance *inheritance = &membership->inheritance;
     const bool is_open = inheritance_is_open(inheritance, state); /* this page may close it */
-    const bool is_first = state->owners.is_forming && inheritance_is_uninformed(inheritance, state);
+    /* The first peer may not have known its side yet, so a node in doubt accepts a later one's. */
+    const bool needs_side =
+        state->owners.is_forming && (inheritance_is_uninformed(inheritance, state) ||
+                                     membership->own_side.cluster.quorum_check.open != NULL);
     if (!inheritance_take_page(inheritance, state, incoming->header.source_name_hash, page)) {
         return;
     }
-    if (page->is_minority && is_first) {
+    if (page->is_minority && needs_side) {
         own_side_inherit_minority(&membership->own_side);
     }
     struct wire_owner item;
     while (is_open && wire_owner_get(&incoming->reader, &item)) {
         inherit(membership, &item, incoming);
     }
-    /* A majority has confirmed the newcomers without this node. */
-    if (page->is_settled) {
+    if (shows_confirmation(state, page, incoming->header.source_name_hash)) {
         confirm(membership, state->now_ns - min_of(state->now_ns, confirmation_ns(state)));
     }
 }

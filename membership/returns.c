@@ -155,13 +155,8 @@ static bool is_from_majority(const struct membership *membership, const struct n
     if (!notice->states_majority) {
         return older_peer_had_majority(state, &membership->own_side.history, notice, sender);
     }
-    /* A side that has lost the list of owners takes itself for the whole cluster. So a claim that
-     * rests on a shorter list needs other support. */
-    const uint64_t since_ns = absence_relevant_since(state, TIME_NEVER, state->now_ns);
-    return notice->had_majority &&
-           (is_majority(notice->voters, owner_list_electorate_size(&state->owners)) ||
-            member_is_witness(state, sender) ||
-            side_since(&membership->own_side.history, since_ns) != SIDE_MAJORITY);
+    /* Even a claim that rests on a shorter list may be right, since owners may have left. */
+    return notice->had_majority;
 }
 
 static void receive_return_notice(struct membership *membership, const struct update *update,

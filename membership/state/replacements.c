@@ -142,7 +142,7 @@ bool replacements_are_complete(const struct node_state *state) {
         survivors++;
         dead_survivors += is_vacancy(entry);
     }
-    return survivors > 0 && owner_list_newcomers(list) >= dead_survivors &&
+    return survivors > 0 && owner_list_newcomers(list) >= survivors &&
            !is_majority(dead_survivors, list->groups[GROUP_VOTERS].missing);
 }
 

@@ -71,12 +71,28 @@ static bool is_credible(const struct node_state *state, uint64_t name_hash) {
            (slot == NO_SLOT || member_at(state, slot)->status != HENGE_SUSPECT);
 }
 
+/* During a partition and just after it, an unknown member may have joined the other side. */
+static bool may_be_on_other_side(const struct recent_returns *returns,
+                                 const struct node_state *state, uint64_t name_hash) {
+    return table_find(&state->table, name_hash) == NO_SLOT &&
+           (state->owners.kinds[MISSING_DEAD] > 0 ||
+            state->now_ns < recent_returns_settle_ns(returns, state));
+}
+
+static bool is_healthy(const struct node_state *state, uint32_t slot) {
+    return member_at(state, slot)->status == HENGE_ALIVE && !has_returned(state, slot);
+}
+
 bool report_may_be_stale(const struct recent_returns *returns, const struct node_state *state,
                          uint32_t slot, const struct update *update, uint64_t sender) {
     if (is_silent(state, slot)) {
         return is_away(state, sender);
     }
     if (!is_credible(state, sender)) {
+        return true;
+    }
+    if (state->settings.profile->is_suspicion_verified && is_healthy(state, slot) &&
+        may_be_on_other_side(returns, state, sender)) {
         return true;
     }
     /* A DEAD names no reporters. During another fault or just after it, it may have been started by

@@ -71,12 +71,12 @@ Test(absences, the_verdict_after_a_partition) {
     }
 }
 
-Test(absences, a_majority_of_a_shorter_list_needs_other_support) {
+Test(absences, a_majority_of_a_shorter_list_counts_too) {
     static const struct {
         uint32_t lost, sender;
         enum verdict verdict;
     } rows[] = {
-        {3, 1, VERDICT_PRESENT},
+        {3, 1, VERDICT_ABSENT},
         {3, 8, VERDICT_ABSENT},    /* the sender stayed in contact */
         {15, 1, VERDICT_OUTVOTED}, /* the node had no majority itself */
     };

@@ -247,9 +247,24 @@ Test(inheritance, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_majo
     deliver_owners(3, only_page, NULL, 0);
     run(2 * SECOND);
     cr_assert_not(membership_has_majority(node));
-    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true}, NULL, 0);
+    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true, .voters = 6},
+                   NULL, 0);
     assert_group(GROUP_VOTERS, 4, 1, 0);
     cr_assert(membership_has_majority(node));
+}
+
+Test(inheritance, a_shorter_list_confirms_newcomers_only_if_a_voter_sends_it) {
+    const struct wire_owners page = {.kind = OWNERS_PAGE, .is_settled = true, .voters = 4};
+    static const uint32_t senders[] = {5, 20, 1}; /* a newcomer, an unknown member and a voter */
+    form(5);
+    for_each(2, 4, declare_dead);
+    for_each(5, 6, boot);
+    run(6 * SECOND);
+    for (size_t i = 0; i < ROWS(senders); i++) {
+        run(2 * SECOND);
+        deliver_owners(senders[i], page, NULL, 0);
+        cr_assert_eq(membership_has_majority(node), senders[i] == 1);
+    }
 }
 
 Test(inheritance, a_node_with_a_majority_chooses_its_own_replacements) {
@@ -447,4 +462,14 @@ Test(inheritance, a_returning_minority_does_not_mislead_a_node_that_has_the_list
     run(2 * SECOND);
     deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
     cr_assert(membership_has_majority(node));
+}
+
+Test(inheritance, a_starting_node_in_doubt_accepts_a_later_peers_side) {
+    start(5);
+    run(0);
+    deliver_owners(1, only_page, NULL, 0);
+    run(2 * SECOND);
+    own_side_prove(&node->own_side, self, self->now_ns);
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
+    cr_assert_not(membership_has_majority(node));
 }

@@ -172,10 +172,13 @@ Test(replacements, each_dead_survivor_needs_a_newcomer) {
     cr_assert(membership_has_majority(node));
 }
 
-Test(replacements, a_survivor_that_left_needs_none) {
+Test(replacements, a_survivor_that_left_needs_one_too) {
     join_survivors(3);
     for_each(1, 2, leave);
     run(62 * SECOND);
+    cr_assert_not(membership_has_majority(node));
+    boot(3);
+    run(2 * SECOND);
     cr_assert(membership_has_majority(node));
 }
 

@@ -47,6 +47,24 @@ Test(stale_reports, a_forwarded_suspicion_is_as_credible_as_its_first_reporter) 
     cr_assert_not(is_stale(HENGE_SUSPECT, SENDER));
 }
 
+Test(stale_reports, an_unknown_sender_is_doubted_during_a_partition_and_just_after_it) {
+    form(9);
+    declare_dead(OTHER);
+    cr_assert(is_stale(HENGE_SUSPECT, UNKNOWN));
+    announce(OTHER);
+    cr_assert(is_stale(HENGE_SUSPECT, UNKNOWN));
+    skip(30 * SECOND);
+    cr_assert_not(is_stale(HENGE_SUSPECT, UNKNOWN));
+}
+
+Test(stale_reports, an_unknown_sender_is_not_doubted_about_a_member_that_was_away) {
+    form(9);
+    declare_dead(SUBJECT);
+    cr_assert_not(is_stale(HENGE_SUSPECT, UNKNOWN));
+    announce(SUBJECT);
+    cr_assert_not(is_stale(HENGE_SUSPECT, UNKNOWN));
+}
+
 Test(stale_reports, a_death_is_doubted_during_another_fault_and_just_after_it) {
     form(9);
     cr_assert_not(is_stale(HENGE_DEAD, SENDER));
