@@ -1,8 +1,11 @@
 /* tools/sim/checkers/routes.c - see routes.h. */
 #include "tools/sim/checkers/routes.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 
 enum { PAIRS_PER_SAMPLE = 8192, SMALL_CLUSTER = 200, HOSTS_PER_SWEEP = 1000 };
+
+enum { EXPECTED_FAILURES = 16 }; /* the chance of none is then 1 in 9 million */
 
 bool routes_are_due(const struct watch *watch, uint64_t periods) {
     const struct incidents *incidents = &watch->incidents;
@@ -35,10 +38,17 @@ static uint32_t owners_count(const struct watch *watch) {
 uint64_t routes_notice_periods(const struct watch *watch, uint32_t host) {
     const uint64_t hosts = watch->hosts_count;
     const uint64_t sweeps = hosts <= SMALL_CLUSTER ? 1 : 2 + (hosts - 1) / HOSTS_PER_SWEEP;
-    const bool is_obvious = sim_settings(watch->sim)->hint_interval_ns > 0 ||
-                            routes_owners_lost(watch, host) >= owners_count(watch) / 3;
-    /* Otherwise only the regular probes find them. */
-    return time_later(sweeps * ROUTES_ADAPT_PERIODS, is_obvious ? 0 : 2 * hosts + 1);
+    const uint64_t lost = max_of(routes_owners_lost(watch, host), 1U);
+    const uint64_t interval_ns = sim_settings(watch->sim)->hint_interval_ns;
+    uint64_t first = 2 * hosts + 1; /* by then, a regular probe has come across one */
+    if (lost >= owners_count(watch) / 3) {
+        first = 0;
+    } else if (interval_ns > 0) {
+        /* A hint needs a failed request, and in a large cluster few go to any one owner. */
+        first = EXPECTED_FAILURES * hosts * interval_ns /
+                (lost * SIM_REQUESTS_PER_INTERVAL * watch->period_ns);
+    }
+    return max_of(sweeps * ROUTES_ADAPT_PERIODS, first);
 }
 
 static enum answer answer_of(const struct watch *watch, uint32_t host, uint32_t owner) {
