@@ -1,7 +1,8 @@
-/* base/memory.c - see memory.h. */
+/* base/memory.c - see memory.h and memory_huge.h. */
 #include "base/memory.h"
 #include "base/assert.h"
 #include "base/caller_struct.h"
+#include "base/memory_huge.h"
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -214,4 +215,49 @@ void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t b
     if (memory->allocator.alloc == malloc_alloc) {
         advise(block, bytes, HUGE_PAGE_BYTES, MADV_HUGEPAGE);
     }
+}
+
+static bool is_mapped(const struct memory *memory, size_t bytes) {
+    return memory->allocator.alloc == malloc_alloc &&
+           bytes >= HUGE_PAGE_BYTES - HUGE_PAGE_BYTES / 8;
+}
+
+static size_t mapped_bytes(size_t bytes) {
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    return bytes < HUGE_PAGE_BYTES ? HUGE_PAGE_BYTES : (bytes + page - 1) / page * page;
+}
+
+/* It maps the block, because malloc would fragment its heap with so large an alignment. */
+void *memory_alloc_huge(struct memory *memory, size_t bytes, size_t alignment,
+                        enum henge_memory_tag tag) {
+    if (!is_mapped(memory, bytes)) {
+        return memory_alloc_aligned(memory, bytes, alignment, tag);
+    }
+    if (must_fail(memory)) {
+        return NULL;
+    }
+    const size_t size = mapped_bytes(bytes);
+    char *start = mmap(NULL, size + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (start == MAP_FAILED) {
+        return NULL;
+    }
+    const size_t before = (0 - (uintptr_t)start) % HUGE_PAGE_BYTES;
+    if (before > 0) {
+        (void)munmap(start, before);
+    }
+    (void)munmap(start + before + size, HUGE_PAGE_BYTES - before);
+    memory_prefer_huge_pages(memory, start + before, size);
+    count_held(memory, tag, size, 0);
+    return start + before;
+}
+
+void memory_release_huge(struct memory *memory, void *block, size_t bytes,
+                         enum henge_memory_tag tag) {
+    if (block == NULL || !is_mapped(memory, bytes)) {
+        memory_release(memory, block, bytes, tag);
+        return;
+    }
+    count_held(memory, tag, 0, mapped_bytes(bytes));
+    (void)munmap(block, mapped_bytes(bytes));
 }

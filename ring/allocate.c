@@ -1,5 +1,6 @@
 /* ring/allocate.c - sizes a ring, and lays it out in one block of memory. */
 #include "ring/ring_internal.h"
+#include "base/memory_huge.h"
 #include <string.h>
 
 /* Spare capacity, so that change.c can add members in place. */
@@ -64,13 +65,12 @@ struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_co
     const size_t points_capacity = points_capacity_for(points_count, cells_count, is_compact);
     const size_t slots_capacity = slots_count + slots_count / SPARE_PART + SPARE_SLOTS;
     const struct layout at = layout_of(cells_count, points_capacity, slots_capacity, name_bytes);
-    char *block =
-        memory_alloc_aligned(memory, at.end + extra_bytes, RING_ALIGNMENT, HENGE_MEMORY_RING);
+    /* Without huge pages, nearly every lookup in a large ring would miss the TLB. */
+    const size_t block_bytes = at.end + extra_bytes;
+    char *block = memory_alloc_huge(memory, block_bytes, RING_ALIGNMENT, HENGE_MEMORY_RING);
     if (block == NULL) {
         return NULL;
     }
-    /* Otherwise nearly every lookup in a large ring would miss the TLB. */
-    memory_prefer_huge_pages(memory, block, at.points + points_count * sizeof(uint64_t));
     struct henge_ring *ring = (struct henge_ring *)(void *)block;
     const bool is_narrow = is_narrow_for(slots_count, points_count);
     *ring = (struct henge_ring){.kernel = is_narrow ? &kernel_narrow : ring_kernel_best(),
@@ -81,7 +81,7 @@ struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_co
                                 .points = (void *)(block + at.points),
                                 .starts = (void *)(block + at.starts),
                                 .zone_of_slot = (void *)(block + at.zones),
-                                .block_bytes = at.end + extra_bytes,
+                                .block_bytes = block_bytes,
                                 .names = block + at.names,
                                 .hashes = (void *)(block + at.hashes),
                                 .slots_count = (uint32_t)slots_count,

@@ -3,6 +3,7 @@
  * A build validates and allocates everything first. It then fills the per-slot tables (owners.c),
  * the sorted points (tokens.c, points.c) and the cells (cells.c). */
 #include "ring/ring_internal.h"
+#include "base/memory_huge.h"
 #include <string.h>
 
 enum { NAME_STEP_BYTES = 16 };
@@ -146,7 +147,7 @@ enum henge_status ring_build(struct memory *memory, const struct ring_parameters
 struct henge_ring *ring_share(struct memory *memory, const struct henge_ring *ring,
                               const struct ring_parameters *parameters) {
     struct henge_ring *other =
-        memory_alloc_aligned(memory, sizeof(*other), RING_ALIGNMENT, HENGE_MEMORY_RING);
+        memory_alloc_huge(memory, sizeof(*other), RING_ALIGNMENT, HENGE_MEMORY_RING);
     if (other != NULL) {
         *other = *ring;
         other->block_bytes = sizeof(*other);
@@ -158,6 +159,6 @@ struct henge_ring *ring_share(struct memory *memory, const struct henge_ring *ri
 
 void ring_destroy(struct memory *memory, struct henge_ring *ring) {
     if (ring != NULL) {
-        memory_release(memory, ring, ring->block_bytes, HENGE_MEMORY_RING);
+        memory_release_huge(memory, ring, ring->block_bytes, HENGE_MEMORY_RING);
     }
 }

@@ -1,6 +1,7 @@
 /* tests/unit/base/test_memory.c - counts of memory, failures for tests, and the program's own
  * allocator. */
 #include "base/memory.h"
+#include "base/memory_huge.h"
 #include <criterion/criterion.h>
 #include <sys/mman.h>
 #include <string.h>
@@ -170,4 +171,22 @@ Test(memory, asks_for_huge_pages_only_in_large_blocks_of_malloc) {
     (void)madvise(block, BYTES, MADV_HUGEPAGE); /* a kernel may have none */
     cr_assert_eq(huge_mappings(), after);
     memory_release(&memory, block, BYTES, HENGE_MEMORY_RING);
+}
+
+Test(memory, starts_a_large_table_at_a_huge_page) {
+    enum { HUGE_PAGE = 2 << 20 };
+    const size_t sizes[] = {100, HUGE_PAGE - 1000, HUGE_PAGE, 2 * HUGE_PAGE + 1};
+    const size_t before = huge_mappings();
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+        struct memory memory;
+        memory_init(&memory, NULL);
+        char *block = memory_alloc_huge(&memory, sizes[i], 64, HENGE_MEMORY_RING);
+        cr_assert(block != NULL && (uintptr_t)block % (i == 0 ? 64 : HUGE_PAGE) == 0);
+        block[0] = block[sizes[i] - 1] = 1;
+        cr_assert(memory.held_bytes[HENGE_MEMORY_RING] >= sizes[i]);
+        memory_release_huge(&memory, block, sizes[i], HENGE_MEMORY_RING);
+        cr_assert(memory.held_bytes[HENGE_MEMORY_RING] == 0 && huge_mappings() == before);
+        memory_fail_after(&memory, 0);
+        cr_assert_null(memory_alloc_huge(&memory, sizes[i], 64, HENGE_MEMORY_RING));
+    }
 }
