@@ -100,7 +100,7 @@ static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
         const struct record *record = member->record;
         if (record != NULL && member->status < HENGE_DEAD) {
             zone_balance_add(&balance, record_zone(record),
-                             (uint64_t)record->vnodes * record->weight);
+                             (uint64_t)record->vnodes * record->weight, record->choices_bytes > 0);
         }
     }
     inputs->zone_load_percent = zone_balance_load_percent(&balance);

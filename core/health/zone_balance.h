@@ -1,9 +1,9 @@
 /* core/health/zone_balance.h - detects zones so uneven that replicas pile up in the small ones.
  *
- * Each replica of a key goes to a different zone while unused zones remain. Whatever the tokens,
- * the k largest zones therefore leave min(replicas, zones) - k replicas of every key to the others.
- * That gives a lower bound on the load of the smaller zones from the weights alone, without walking
- * the ring. Pure functions. */
+ * Each replica of a key goes to a different zone while unused zones remain. A small zone
+ * therefore gets more replicas than its weight asks for, and random tokens spread them unevenly
+ * over its members. This estimates both effects from the weights alone, because a node without
+ * readers has no ring, and walking one would stall the thread. Pure functions. */
 #ifndef CORE_HEALTH_ZONE_BALANCE_H
 #define CORE_HEALTH_ZONE_BALANCE_H
 
@@ -21,13 +21,16 @@ struct zone_balance {
     uint32_t members, zones_count;
     struct zone_total {
         uint64_t name_hash, points;
+        uint32_t members;
+        uint32_t random_members; /* those that have not chosen their tokens */
     } zones[ZONE_BALANCE_ZONES_MAX];
 };
 
-void zone_balance_add(struct zone_balance *balance, const char *zone, uint64_t points);
+void zone_balance_add(struct zone_balance *balance, const char *zone, uint64_t points,
+                      bool has_choices);
 
-/* Returns the ratio of replicas to fair share, in percent, that some member is forced to reach.
- * 100 if the zones force no imbalance. */
+/* Returns the ratio of replicas to fair share, in percent, to be expected of the busiest member
+ * of an overloaded zone. 100 if the zones cause no imbalance. */
 uint32_t zone_balance_load_percent(const struct zone_balance *balance);
 
 /* Writes the cause and the remedy of ring_unbalanced. */

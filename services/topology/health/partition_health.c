@@ -2,6 +2,7 @@
  * setting that disagrees with the record, members that cannot follow it, and layouts that no
  * assignment can balance. None of that changes what the member does. */
 #include "base/hash.h"
+#include "core/health/zone_balance.h"
 #include "core/record/change_phase.h"
 #include "ring/partitions.h"
 #include "ring/zone_risk.h"
@@ -89,6 +90,21 @@ static void limits_log(struct henge_topology *topology, const struct partition_l
     }
 }
 
+/* Returns 0 for a number of replicas that the estimate does not cover. */
+static uint32_t token_load_percent(const struct topology_record *record) {
+    struct zone_balance balance = {0};
+    if (record->replicas != ZONE_BALANCE_REPLICAS) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        zone_balance_add(&balance, member->zone,
+                         (uint64_t)member->vnodes * topology_member_weight(member, HENGE_RING_NEXT),
+                         member->choices_bytes > 0);
+    }
+    return zone_balance_load_percent(&balance);
+}
+
 static void layout_check(struct henge_topology *topology) {
     struct placement *placement = &topology->placement;
     struct partition_limits limits = {0};
@@ -102,7 +118,9 @@ static void layout_check(struct henge_topology *topology) {
     }
     placement->layout_epoch = topology->record->rings_epoch;
     placement->layout_digest = digest;
-    topology->health.zone_load_percent = limits.zones_permille / 10;
+    topology->health.zone_load_percent = topology->record->is_partitioned
+                                             ? limits.zones_permille / 10
+                                             : token_load_percent(topology->record);
 }
 
 /* A change of partitions passes through uneven tables, and evens them out by itself. */

@@ -80,3 +80,18 @@ Test(zones, an_existing_ring_is_reported_and_converted) {
     cr_expect_eq(fleet_take_counts(fleet).keys_copied, 0);
     fleet_destroy(fleet);
 }
+
+Test(zones, a_token_ring_with_uneven_zones_is_reported) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->options.init_members = FLEET_MEMBERS;
+    for (uint32_t i = 0; i < FLEET_MEMBERS; i++) {
+        const char zone[] = {"aaabbc"[i], '\0'};
+        memcpy(fleet->config.zone, zone, sizeof(zone));
+        fleet->config.weight = zone[0] == 'c' ? 1 : 2;
+        fleet_start(fleet, i);
+    }
+    fleet_settle(fleet, FLEET_MEMBERS);
+    cr_assert_eq(fleet_status(fleet, 0).partitions, 0);
+    FLEET_AWAIT(fleet, is_reported(fleet));
+    fleet_destroy(fleet);
+}
