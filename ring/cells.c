@@ -45,8 +45,8 @@ static uint32_t pick(uint32_t mask, uint32_t one, uint32_t other) {
     return (one & mask) | (other & ~mask);
 }
 
-/* Derives the owners at a point of `own` from those at the next point. Not for rings with two
- * zones. Branchless, because the order of zones is random and unpredictable. */
+/* Derives the owners at a point of `own` from those at the next point. With two zones, the third
+ * is wrong. Branchless, because the order of zones is random and unpredictable. */
 static inline struct zoned_owners prepend(struct zoned_owners next, uint32_t own) {
     const uint32_t has_first = have_same_zone(next.first, own);
     const uint32_t has_either = has_first | have_same_zone(next.second, own);
@@ -237,6 +237,17 @@ static inline struct first_owners first_entry(const struct henge_ring *ring, siz
     }
     return (struct first_owners){{ring->cells[cell].owners[0], ring->replicas[cell].seconds[0],
                                   ring->replicas[cell].thirds[0]}};
+}
+
+struct first_owners cell_owners_at(const struct henge_ring *ring, size_t index) {
+    const size_t next = (ring->points[index] >> ring->shift) + 1;
+    const struct first_owners after = first_entry(ring, next < ring_cells_count(ring) ? next : 0);
+    struct zoned_owners at = {with_zone(ring, after.slots[0]), with_zone(ring, after.slots[1]),
+                              with_zone(ring, after.slots[2])};
+    for (size_t i = ring->starts[next]; i-- > index;) {
+        at = prepend(at, with_zone(ring, point_slot(ring->points[i])));
+    }
+    return (struct first_owners){{(uint16_t)at.first, (uint16_t)at.second, (uint16_t)at.third}};
 }
 
 /* True if the cells before a point need no update: the owners at the point are the same members in

@@ -10,8 +10,18 @@
  *
  * The owners are maintained incrementally rather than recomputed at each point: they stay valid
  * until the walk passes the first of them. The search for the next member of a rare zone therefore
- * runs once per point of that zone, not once per point of the ring. */
+ * runs once per point of that zone, not once per point of the ring.
+ *
+ * After a small change, the rings have long runs of points in common, which the walk skips. Only
+ * the last few ranges of such a run can move, because their owners lie beyond its end:
+ *
+ *     old   --A--B--C--A--D--B--C-----A--
+ *     new   --A--B--C--A--D--B--C--E--A--      with three owners, E affects the ranges of B and C
+ *           |<- skipped ->| */
 #include "ring/ring_internal.h"
+#include "base/min_max.h"
+#include "ring/partitioned.h"
+#include "ring/zone_skip.h"
 #include <string.h>
 
 enum { OLD, NEW, SIDES };
@@ -22,22 +32,9 @@ static uint64_t token_at(const struct henge_ring *ring, uint32_t index) {
     return point_token(ring->points[index]);
 }
 
-static uint32_t next_index(const struct henge_ring *ring, uint32_t index) {
-    return index + 1 == ring->points_count ? 0 : index + 1;
-}
-
-/* Returns the first point from `index` on whose zone differs from those of these owners. One must
- * exist. */
-static uint32_t find_other_zone(const struct henge_ring *ring, uint32_t index,
-                                const uint16_t *slots, uint32_t count) {
-    uint16_t zones[HENGE_ROUTE_OWNERS_MAX];
-    for (uint32_t i = 0; i < count; i++) {
-        zones[i] = ring->zone_of_slot[slots[i]];
-    }
-    while (contains(zones, count, ring->zone_of_slot[point_slot(ring->points[index])])) {
-        index = next_index(ring, index);
-    }
-    return index;
+/* Clockwise. From a token to itself is the whole circle. */
+static uint64_t tokens_between(uint64_t from, uint64_t to) {
+    return ((to - from - 1) & (CIRCLE - 1)) + 1;
 }
 
 /* Sets owner number `at` to the member of a point. */
@@ -48,7 +45,7 @@ static void owner_set(struct henge_ring_diff_side *side, uint32_t at, uint32_t p
 
 /* Adds the owners that repeat a zone: the first members from `point` on that are not owners yet. */
 static void repeats_find(struct henge_ring_diff_side *side, uint32_t found, uint32_t point) {
-    for (; found < side->count; point = next_index(side->ring, point)) {
+    for (; found < side->count; point = ring_next_point(side->ring, point)) {
         if (!contains(side->slots, found, (uint16_t)point_slot(side->ring->points[point]))) {
             owner_set(side, found++, point);
         }
@@ -56,11 +53,11 @@ static void repeats_find(struct henge_ring_diff_side *side, uint32_t found, uint
 }
 
 static void even_owners_begin(struct henge_ring_diff_side *side) {
-    even_zones_walk(side->ring, side->index, side->count, side->slots);
+    even_zones_walk(side->ring, side->index, side->count, 0, side->slots);
     for (uint32_t i = 0; i < side->count; i++) {
         uint32_t point = side->index;
         while (point_slot(side->ring->points[point]) != side->slots[i]) {
-            point = next_index(side->ring, point);
+            point = ring_next_point(side->ring, point);
         }
         side->places[i] = point;
     }
@@ -81,7 +78,7 @@ static void owners_begin(struct henge_ring_diff_side *side, uint32_t count) {
     side->zones_count = side->count < ring->zones_count ? side->count : ring->zones_count;
     uint32_t point = side->index;
     for (uint32_t i = 0; i < side->zones_count; i++) {
-        point = find_other_zone(ring, point, side->slots, i);
+        point = ring_skip_zones(ring, point, side->slots, i);
         owner_set(side, i, point);
     }
     repeats_find(side, side->zones_count, side->index);
@@ -116,7 +113,7 @@ static void repeats_next(struct henge_ring_diff_side *side, uint16_t removed, ui
     const uint32_t last = found > first ? side->places[found - 1] : side->index;
     uint32_t point = side->index;
     while (point != last && added != removed && point_slot(side->ring->points[point]) != removed) {
-        point = next_index(side->ring, point);
+        point = ring_next_point(side->ring, point);
     }
     if (point != last && added != removed) {
         found -= found == side->count;
@@ -147,11 +144,11 @@ static void even_owners_next(struct henge_ring_diff_side *side) {
     const uint16_t *staying = side->slots + 1;
     const uint32_t count = side->count - 1;
     const uint32_t in_vacated = ring_count_in_zone(ring, staying, count, side->slots[0]);
-    side->index = next_index(ring, side->index);
+    side->index = ring_next_point(ring, side->index);
     owner_set(side, 0, side->index);
     while (contains(staying, count, side->slots[0]) ||
            ring_count_in_zone(ring, staying, count, side->slots[0]) != in_vacated) {
-        owner_set(side, 0, next_index(ring, side->places[0]));
+        owner_set(side, 0, ring_next_point(ring, side->places[0]));
     }
     even_owners_sort(side);
 }
@@ -161,7 +158,7 @@ static void even_owners_next(struct henge_ring_diff_side *side) {
  * may be the zone that has just been vacated. */
 static void owners_next(struct henge_ring_diff_side *side) {
     if (side->ring->partitions != 0) {
-        side->index = next_index(side->ring, side->index);
+        side->index = ring_next_point(side->ring, side->index);
         owners_begin(side, side->count);
         return;
     }
@@ -173,8 +170,8 @@ static void owners_next(struct henge_ring_diff_side *side) {
     const uint16_t removed = side->slots[0];
     memmove(side->slots, side->slots + 1, staying * sizeof(*side->slots));
     memmove(side->places, side->places + 1, staying * sizeof(*side->places));
-    side->index = next_index(side->ring, side->index);
-    const uint32_t point = find_other_zone(side->ring, side->index, side->slots, staying);
+    side->index = ring_next_point(side->ring, side->index);
+    const uint32_t point = ring_skip_zones(side->ring, side->index, side->slots, staying);
     owner_insert(side, 0, staying, point);
     if (side->zones_count < side->count) {
         repeats_next(side, removed, (uint16_t)point_slot(side->ring->points[point]));
@@ -187,8 +184,7 @@ static uint64_t distance(const struct henge_ring_diff_cursor *cursor, int side) 
     if (ring->points_count == 0) {
         return CIRCLE;
     }
-    const uint64_t steps = (token_at(ring, cursor->sides[side].index) - cursor->at) & (CIRCLE - 1);
-    return steps == 0 ? CIRCLE : steps;
+    return tokens_between(cursor->at, token_at(ring, cursor->sides[side].index));
 }
 
 /* Advances a side to its first point after the current token. */
@@ -311,6 +307,122 @@ void ring_diff_skip(struct henge_ring_diff_cursor *cursor, uint64_t tokens) {
     move_to(cursor, cursor->at + tokens);
 }
 
+/* --- Skipping what the rings have in common --- */
+
+/* Walking fewer points is as fast as finding out how many can be skipped. */
+enum { SKIP_POINTS_MIN = 8 };
+
+/* True if both sides have the same owners in the same zones, and meet them in the same order. */
+static bool sides_agree(const struct henge_ring_diff_side sides[SIDES]) {
+    const struct henge_ring_diff_side *old = &sides[OLD], *new = &sides[NEW];
+    for (uint32_t i = 0; i < old->count; i++) {
+        if (old->ring->hashes[old->slots[i]] != new->ring->hashes[new->slots[i]]) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < old->count; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            if ((distance_to(old, old->places[k]) < distance_to(old, old->places[i])) !=
+                (distance_to(new, new->places[k]) < distance_to(new, new->places[i]))) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool sides_agree_ahead(const struct henge_ring_diff_cursor *cursor, uint32_t offset) {
+    struct henge_ring_diff_side sides[SIDES] = {cursor->sides[OLD], cursor->sides[NEW]};
+    for (int side = OLD; side < SIDES; side++) {
+        sides[side].index += offset;
+        owners_begin(&sides[side], cursor->count);
+    }
+    return sides_agree(sides);
+}
+
+/* Counts the next points that have the same token and member in both rings, up to `limit`. */
+static uint32_t common_points(const struct henge_ring_diff_side sides[SIDES], uint32_t limit) {
+    const uint64_t *old = &sides[OLD].ring->points[sides[OLD].index];
+    const uint64_t *new = &sides[NEW].ring->points[sides[NEW].index];
+    const uint64_t *old_hashes = sides[OLD].ring->hashes, *new_hashes = sides[NEW].ring->hashes;
+    uint32_t count = 0;
+    while (count < limit && point_token(old[count] ^ new[count]) == 0 &&
+           old_hashes[point_slot(old[count])] == new_hashes[point_slot(new[count])]) {
+        count++;
+    }
+    return count;
+}
+
+/* The owners at a point are chosen from its own member and the owners at the next point, by their
+ * zones and their order in the walk. So if the sides agree at one of a run of common points, they
+ * agree at all earlier ones. This searches for the last such point, from the end of the run. */
+static uint32_t unchanged_token_ranges(const struct henge_ring_diff_cursor *cursor,
+                                       uint32_t limit) {
+    const uint32_t common = common_points(cursor->sides, min_of(limit, (uint32_t)SKIP_POINTS_MIN));
+    if (common < SKIP_POINTS_MIN || !sides_agree(cursor->sides)) {
+        return 0;
+    }
+    uint32_t agreeing = 0, end = common_points(cursor->sides, limit);
+    for (uint32_t stride = cursor->count; agreeing + 1 < end; stride *= 2) {
+        stride = min_of(stride, (end - agreeing) / 2);
+        if (sides_agree_ahead(cursor, end - stride)) {
+            agreeing = end - stride;
+        } else {
+            end -= stride;
+        }
+    }
+    return end;
+}
+
+static uint32_t unchanged_partition_ranges(const struct henge_ring_diff_side sides[SIDES],
+                                           uint32_t limit) {
+    const struct henge_ring *old = sides[OLD].ring, *new = sides[NEW].ring;
+    for (uint32_t count = 0; count < limit; count++) {
+        const uint64_t point = old->points[sides[OLD].index + count];
+        bool is_same = point_token(point) == token_at(new, sides[NEW].index + count);
+        for (uint32_t rank = 0; rank < sides[OLD].count; rank++) {
+            is_same &= old->hashes[owner_at(old, point >> old->partition_shift, rank)] ==
+                       new->hashes[owner_at(new, point >> new->partition_shift, rank)];
+        }
+        if (!is_same) {
+            return count;
+        }
+    }
+    return limit;
+}
+
+/* Returns a number of ranges, from the cursor on and without wrapping around, that have the same
+ * ends and the same owners in both rings. */
+static uint32_t unchanged_ranges(const struct henge_ring_diff_cursor *cursor) {
+    const struct henge_ring_diff_side *old = &cursor->sides[OLD], *new = &cursor->sides[NEW];
+    const uint32_t limit =
+        min_of(old->ring->points_count - old->index, new->ring->points_count - new->index);
+    if (limit == 0 || old->count != new->count ||
+        old->ring->has_even_zones != new->ring->has_even_zones) {
+        return 0;
+    }
+    if (old->ring->partitions == 0 && new->ring->partitions == 0) {
+        return unchanged_token_ranges(cursor, limit);
+    }
+    const bool are_listed =
+        old->count <= old->ring->partition_width && new->count <= new->ring->partition_width;
+    return are_listed ? unchanged_partition_ranges(cursor->sides, limit) : 0;
+}
+
+/* A skip can end within a group only if that group is unchanged, so it never splits a move. */
+bool ring_diff_next_candidate(struct henge_ring_diff_cursor *cursor,
+                              struct henge_ring_move *group_out) {
+    const uint32_t ranges = cursor->left > 0 ? unchanged_ranges(cursor) : 0;
+    if (ranges > 0) {
+        const struct henge_ring_diff_side *side = &cursor->sides[OLD];
+        const uint64_t end = token_at(side->ring, side->index + ranges - 1);
+        ring_diff_skip(cursor, min_of(tokens_between(cursor->at, end), cursor->left));
+    }
+    return ring_diff_next_group(cursor, group_out);
+}
+
+/* --- Moves --- */
+
 static bool has_same_name(const struct henge_ring_diff_cursor *cursor, uint16_t old_slot,
                           uint16_t new_slot) {
     return strcmp(ring_name(cursor->sides[OLD].ring, old_slot),
@@ -346,9 +458,8 @@ static void mark_changes(const struct henge_ring_diff_cursor *cursor,
 
 enum henge_status henge_ring_diff_next(struct henge_ring_diff_cursor *cursor,
                                        struct henge_ring_move *move_out) {
-    while (cursor->left > 0) {
-        struct henge_ring_move move;
-        take_group(cursor, &move);
+    struct henge_ring_move move;
+    while (ring_diff_next_candidate(cursor, &move)) {
         if (is_move(cursor, &move)) {
             mark_changes(cursor, &move);
             if (cursor->sides[OLD].ring->points_count == 0) {
@@ -365,8 +476,7 @@ enum henge_status henge_ring_diff_next(struct henge_ring_diff_cursor *cursor,
 }
 
 static uint64_t tokens_of(const struct henge_ring_move *move) {
-    const uint64_t tokens = (point_token(move->until) - point_token(move->after)) & (CIRCLE - 1);
-    return tokens == 0 ? CIRCLE : tokens;
+    return tokens_between(point_token(move->after), point_token(move->until));
 }
 
 enum henge_status henge_ring_diff(const struct henge_ring *old_ring,

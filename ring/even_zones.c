@@ -9,6 +9,7 @@
  * two orders agree on the first round and on the owner after it, and with a single zone on all
  * owners. They therefore always share the first three, which is what the cells store. */
 #include "ring/ring_internal.h"
+#include "ring/zone_skip.h"
 
 /* Zones are counted in batches, so that updating a ring needs no allocation that could fail. */
 enum { ZONES_PER_BATCH = 2048 };
@@ -57,7 +58,7 @@ static bool take(const struct henge_ring *ring, struct round rounds[ZONE_ROUNDS]
     return false;
 }
 
-void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count,
+void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count, uint32_t known,
                      uint16_t *slots_out) {
     struct round rounds[ZONE_ROUNDS];
     for (uint32_t i = 0, first = 0; i < ZONE_ROUNDS; i++) {
@@ -66,7 +67,11 @@ void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count
         rounds[i].slots = slots_out + first;
         first += rounds[i].wanted;
     }
-    for (uint32_t left = ring->points_count, found = 0; left > 0 && found < count; left--) {
+    rounds[0].count = known;
+    for (uint32_t left = ring->points_count, found = known; left > 0 && found < count; left--) {
+        if (count - found == rounds[0].wanted - rounds[0].count) { /* only new zones are missing */
+            index = ring_skip_zones(ring, (uint32_t)index, slots_out, rounds[0].count);
+        }
         found += take(ring, rounds, (uint16_t)point_slot(ring->points[index]));
         index = index + 1 < ring->points_count ? index + 1 : 0;
     }

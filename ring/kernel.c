@@ -28,7 +28,8 @@ enum { KERNELS_COUNT = sizeof(kernels) / sizeof(kernels[0]) };
 
 static bool is_supported(const struct ring_kernel *kernel) {
 #ifdef __x86_64__
-    return kernel != &kernel_avx2 || __builtin_cpu_supports("avx2");
+    return kernel != &kernel_avx2 ||
+           (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2"));
 #else
     return kernel != NULL;
 #endif

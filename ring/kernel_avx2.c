@@ -1,16 +1,16 @@
 /* ring/kernel_avx2.c - the AVX2 lookup kernel, which compares all sixteen thresholds in one
  * instruction.
  *
- * The compiler may use AVX2 anywhere in this file, so nothing in it may run until kernel.c has
- * checked that the processor supports it. */
+ * The compiler may use AVX2 and BMI2 anywhere in this file, so nothing in it may run until kernel.c
+ * has checked that the processor supports them. */
 #include "ring/ring_internal.h"
 
 #ifdef __x86_64__
 #ifdef __clang__
-#pragma clang attribute push(__attribute__((target("avx2,popcnt"))), apply_to = function)
+#pragma clang attribute push(__attribute__((target("avx2,bmi2,popcnt"))), apply_to = function)
 #else
 #pragma GCC push_options
-#pragma GCC target("avx2,popcnt")
+#pragma GCC target("avx2,bmi2,popcnt")
 #endif
 #include <immintrin.h>
 

@@ -41,7 +41,7 @@ static inline bool is_decided(const struct ring_cell *cell, size_t entry, int16_
            at_entry(cell->owners, entry) != SLOT_SEARCH_POINTS;
 }
 
-static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
+static inline uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     const struct ring_cell *cell = cell_of(ring, hash);
     const int16_t key = ring_key(ring, hash);
     const size_t entry = cell_entry(cell, key);
@@ -98,6 +98,29 @@ static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash
     return at_entry(ring->replicas[hash >> ring->shift].seconds, entry);
 }
 
+static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
+                               struct three_owners *owners_out) {
+    const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
+    const struct ring_cell *cell = cell_of(ring, hash);
+    const int16_t key = ring_key(ring, hash);
+    const size_t entry = cell_entry(cell, key);
+    *owners_out =
+        (struct three_owners){at_entry(cell->owners, entry), at_entry(line->seconds, entry),
+                              at_entry(line->thirds, entry)};
+    return is_decided(cell, entry, key);
+}
+
+__attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
+                                                                 uint64_t hash) {
+    __builtin_prefetch(&ring->cells[hash >> ring->shift]);
+}
+
+__attribute__((always_inline)) static inline void prefetch_replicas(const struct henge_ring *ring,
+                                                                    uint64_t hash) {
+    __builtin_prefetch(&ring->replicas[hash >> ring->shift]);
+}
+
+#include "ring/kernel_locate.h"
 #include "ring/kernel_primary.h"
 
 const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
@@ -105,7 +128,10 @@ const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
                                    .route = route,
                                    .route_three = route_three,
                                    .owner_many = owner_many,
+                                   .find_owners = find_owners,
                                    .primary = primary,
-                                   .admit = admit};
+                                   .admit = admit,
+                                   .first = {locate_first, locate_first_group},
+                                   .nearby = {locate_nearby, locate_nearby_group}};
 
 #endif

@@ -6,7 +6,7 @@
  * because a point in the last part triggers a search. */
 #include "ring/ring_internal.h"
 
-static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
+static inline uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     uint32_t slot;
     return henge_inline_find(&ring->header, hash, &slot) ? slot : ring_exact_owner(ring, hash);
 }
@@ -73,6 +73,28 @@ static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash
     return ring->part_replicas[index + (ring->parts[index].threshold < key)].second;
 }
 
+static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
+                               struct three_owners *owners_out) {
+    const size_t index = ring_part_index(ring, hash);
+    const uint8_t key = (uint8_t)(hash >> ring->header.shift);
+    const uint8_t threshold = ring->parts[index].threshold;
+    const size_t part = index + (threshold < key);
+    *owners_out = (struct three_owners){ring->parts[part].owner, ring->part_replicas[part].second,
+                                        ring->part_replicas[part].third};
+    return threshold != key && threshold != PART_SEARCH_POINTS;
+}
+
+__attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
+                                                                 uint64_t hash) {
+    __builtin_prefetch(&ring->cells[hash >> ring->shift]);
+}
+
+__attribute__((always_inline)) static inline void prefetch_replicas(const struct henge_ring *ring,
+                                                                    uint64_t hash) {
+    __builtin_prefetch(&ring->replicas[hash >> ring->shift]);
+}
+
+#include "ring/kernel_locate.h"
 #include "ring/kernel_primary.h"
 
 const struct ring_kernel kernel_narrow = {.name = "narrow",
@@ -80,5 +102,8 @@ const struct ring_kernel kernel_narrow = {.name = "narrow",
                                           .route = route,
                                           .route_three = route_three,
                                           .owner_many = owner_many,
+                                          .find_owners = find_owners,
                                           .primary = primary,
-                                          .admit = admit};
+                                          .admit = admit,
+                                          .first = {locate_first, locate_first_group},
+                                          .nearby = {locate_nearby, locate_nearby_group}};

@@ -49,6 +49,28 @@ static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash
     return owner_at(ring, hash >> ring->partition_shift, 1);
 }
 
+static inline bool find_owners(const struct henge_ring *ring, uint64_t hash,
+                               struct three_owners *owners_out) {
+    const size_t partition = hash >> ring->partition_shift;
+    *owners_out = (struct three_owners){owner_at(ring, partition, 0), owner_at(ring, partition, 1),
+                                        owner_at(ring, partition, 2)};
+    return true;
+}
+
+__attribute__((always_inline)) static inline void prefetch_owner(const struct henge_ring *ring,
+                                                                 uint64_t hash) {
+    __builtin_prefetch(&ring->partition_owners[hash >> ring->partition_shift]);
+}
+
+__attribute__((always_inline)) static inline void prefetch_replicas(const struct henge_ring *ring,
+                                                                    uint64_t hash) {
+    for (size_t rank = 1; rank < ring->partition_width && rank < TABLE_OWNERS; rank++) {
+        __builtin_prefetch(
+            &ring->partition_owners[rank * ring->partitions + (hash >> ring->partition_shift)]);
+    }
+}
+
+#include "ring/kernel_locate.h"
 #include "ring/kernel_primary.h"
 
 const struct ring_kernel kernel_partitioned = {.name = "partitioned",
@@ -57,4 +79,6 @@ const struct ring_kernel kernel_partitioned = {.name = "partitioned",
                                                .route_three = route_three,
                                                .owner_many = owner_many,
                                                .primary = primary,
-                                               .admit = admit};
+                                               .admit = admit,
+                                               .first = {locate_first, locate_first_group},
+                                               .nearby = {locate_nearby, locate_nearby_group}};

@@ -3,11 +3,11 @@
  * A lookup hashes the key and calls the ring's kernel, which reads one cell (ring_internal.h). If
  * the cell is not conclusive, the kernel falls back to the exact search in this file. */
 #include "ring/ring_internal.h"
-#include "base/hash.h"
+#include "base/hash_inline.h"
 #include <string.h>
 
-uint64_t henge_ring_hash(const void *key, size_t key_bytes) {
-    return hash64(key, key_bytes);
+__attribute__((flatten)) uint64_t henge_ring_hash(const void *key, size_t key_bytes) {
+    return hash64_inline(key, key_bytes);
 }
 
 uint32_t henge_ring_owner_hash(const struct henge_ring *ring, uint64_t hash) {

@@ -43,6 +43,7 @@
 
 #include "henge/config.h"
 #include "henge/inline.h"
+#include "ring/endpoint_lookup.h"
 #include "ring/ring.h"
 #include "ring/zone_rounds.h"
 
@@ -105,6 +106,11 @@ struct first_owners {
     uint16_t slots[TABLE_OWNERS];
 };
 
+/* The same without padding, in a form that stays in registers. */
+struct three_owners {
+    uint32_t first, second, third;
+};
+
 struct primary_lookup;
 
 /* The lookup functions for one instruction set, or for narrow rings. All kernels give the same
@@ -121,11 +127,16 @@ struct ring_kernel {
                                      struct henge_route *route_out);
     void (*owner_many)(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
                        uint16_t *slots_out);
+    /* Reads the tables, and returns false if the hash needs a search. NULL with partitions. */
+    bool (*find_owners)(const struct henge_ring *ring, uint64_t hash,
+                        struct three_owners *owners_out);
     /* See kernel_primary.h. The ring is not empty. */
     uint32_t (*primary)(const struct primary_lookup *lookup, uint64_t hash,
                         uint64_t *since_epoch_out);
     enum henge_status (*admit)(const struct primary_lookup *lookup, uint64_t hash, uint32_t sender,
                                uint64_t epoch);
+    /* See kernel_locate.h. The ring is not empty, and `nearby` requires has_three_owners. */
+    struct locator first, nearby;
 };
 
 struct henge_ring {
@@ -284,6 +295,9 @@ void starts_fill(struct henge_ring *ring);
 void cells_fill(struct henge_ring *ring);
 /* Refills the marked cells, and any before them whose owners are affected. */
 void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *change_of_slot);
+/* The owners at the point `index`, derived from the next cell. With fewer than three zones, only
+ * the first owner in each is valid. */
+struct first_owners cell_owners_at(const struct henge_ring *ring, size_t index);
 /* The slow paths for a hash whose key selects this entry of a wide cell, but equals the threshold
  * or falls in the gap. `count` is as for a kernel's `route`. */
 uint32_t cell_search_owner(const struct henge_ring *ring, uint64_t hash, size_t entry);
@@ -299,6 +313,14 @@ uint32_t ring_exact_owner(const struct henge_ring *ring, uint64_t hash);
 struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t index);
 enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                    struct henge_route *route_out);
+/* Writes up to `count` owners at the point `index`, and returns their number. The caller has
+ * already written the first `known`, which are in distinct zones. */
+uint32_t ring_walk_from(const struct henge_ring *ring, size_t index, uint32_t count, uint32_t known,
+                        uint16_t *slots_out);
+/* Fills in the route with the owners that a walk has found. */
+enum henge_status ring_route_of_slots(const struct henge_ring *ring, uint64_t hash,
+                                      const uint16_t *slots, uint32_t found,
+                                      struct henge_route *route_out);
 
 /* --- even_zones.c: token rings that spread owners evenly over the zones --- */
 
@@ -306,8 +328,8 @@ enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash,
 struct zone_rounds ring_zone_rounds(const struct henge_ring *ring);
 /* Selects the order of owners. Call it last whenever a ring is built or changed. */
 void even_zones_set(struct henge_ring *ring, bool has_even_zones);
-/* Writes the first `count` owners at the point `index`. The ring has that many members. */
-void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count,
+/* As ring_walk_from. The ring has at least `count` members. */
+void even_zones_walk(const struct henge_ring *ring, size_t index, uint32_t count, uint32_t known,
                      uint16_t *slots_out);
 
 /* --- partitioned.c, partitioned_build.c: rings with a table of partitions --- */
@@ -454,7 +476,8 @@ static inline uint64_t member_hash(const struct ring_member *member) {
     return member->hash != 0 ? member->hash : ring_member_hash(member);
 }
 
-/* The hash that a ring stores for each owner, to detect later changes to the member. */
+/* The hash that a ring stores for each owner, to detect later changes to the member. Diffs rely on
+ * equal hashes meaning the same name and zone, also in loaded rings (save.c). */
 static inline uint64_t owner_hash(const struct ring_member *member) {
     return member_hash(member) | OWNER_HASH_BIT;
 }
@@ -477,6 +500,9 @@ static inline const struct ring_member *owner_of_slot(const struct ring_members 
 /* diff.c: like henge_ring_diff_next, but also returns ranges whose owners stay the same, and does
  * not set `gained` and `lost`. Returns false after the last one. */
 bool ring_diff_next_group(struct henge_ring_diff_cursor *cursor, struct henge_ring_move *group_out);
+/* Like ring_diff_next_group, but may skip ranges whose owners and their zones stay the same. */
+bool ring_diff_next_candidate(struct henge_ring_diff_cursor *cursor,
+                              struct henge_ring_move *group_out);
 /* Advances by at most cursor->left tokens, to a token of either ring. */
 void ring_diff_skip(struct henge_ring_diff_cursor *cursor, uint64_t tokens);
 

@@ -256,6 +256,9 @@ static bool read_members(const struct header *header, struct bytes_reader *reade
         if (strcmp(previous, name) >= 0 || ring->zone_of_slot[zone_slot] != zone_slot) {
             return false;
         }
+        /* Zones are saved without names, so the name of the first member stands in. */
+        ring->hashes[slot] =
+            hash64_seeded(name, length, hash64_text(ring_name(ring, zone_slot))) | OWNER_HASH_BIT;
         previous = name;
         ring->zones_count += zone == rank;
         ring->members_count++;

@@ -16,25 +16,48 @@ static bool survives_any_zone(const struct henge_ring *ring, const uint16_t *slo
     return true;
 }
 
-double ring_zone_risk(const struct henge_ring *ring, uint32_t replicas) {
+/* False if the ring's order spreads the owners evenly anyway, or if even that would not help. */
+static bool may_be_at_risk(const struct henge_ring *ring, uint32_t replicas) {
     const uint32_t owners = replicas < ring->members_count ? replicas : ring->members_count;
     /* Either order of tokens is even up to the first owner that repeats a zone. */
     if (ring->has_even_zones || (ring->partitions == 0 && owners <= ring->zones_count + 1)) {
-        return 0;
+        return false;
     }
-    static const struct henge_ring empty;
     const struct zone_rounds rounds = ring_zone_rounds(ring);
+    return keeps_majority(owners, zone_quota_of(&rounds, owners).depth);
+}
+
+/* Shares are multiples of 2^-48, so their sums are exact and repeated updates do not drift. */
+static double risk_difference(const struct henge_ring *old, const struct henge_ring *ring,
+                              uint32_t replicas) {
     struct henge_ring_diff_cursor cursor;
-    if (!keeps_majority(owners, zone_quota_of(&rounds, owners).depth) ||
-        henge_ring_diff_begin(&empty, ring, owners, &cursor) != HENGE_OK) {
+    if (henge_ring_diff_begin(old, ring, replicas, &cursor) != HENGE_OK) {
         return 0;
     }
-    double share = 0;
+    double difference = 0;
     struct henge_ring_move range;
-    while (ring_diff_next_group(&cursor, &range)) {
-        if (!survives_any_zone(ring, range.new_slots, range.new_count)) {
-            share += range.after == range.until ? 1 : (double)(range.until - range.after) / 0x1p64;
-        }
+    while (ring_diff_next_candidate(&cursor, &range)) {
+        const double share =
+            range.after == range.until ? 1 : (double)(range.until - range.after) / 0x1p64;
+        difference -= survives_any_zone(old, range.old_slots, range.old_count) ? 0 : share;
+        difference += survives_any_zone(ring, range.new_slots, range.new_count) ? 0 : share;
     }
-    return share;
+    return difference;
+}
+
+double ring_zone_risk(const struct henge_ring *ring, uint32_t replicas) {
+    static const struct henge_ring empty;
+    return may_be_at_risk(ring, replicas) ? risk_difference(&empty, ring, replicas) : 0;
+}
+
+double ring_zone_risk_update(const struct henge_ring *old, double old_risk,
+                             const struct henge_ring *ring, uint32_t replicas) {
+    /* After a large change, little can be skipped, and walking one ring is faster than two. */
+    const uint32_t slack = ring->members_count / 32 + 1;
+    const bool is_small = old != NULL && old->members_count <= ring->members_count + slack &&
+                          ring->members_count <= old->members_count + slack;
+    if (is_small && may_be_at_risk(old, replicas) && may_be_at_risk(ring, replicas)) {
+        return old_risk + risk_difference(old, ring, replicas);
+    }
+    return ring_zone_risk(ring, replicas);
 }

@@ -8,5 +8,9 @@
  * zone. Returns 0 if the zones are too few or too small for any placement to do better.
  * O(points). */
 double ring_zone_risk(const struct henge_ring *ring, uint32_t replicas);
+/* Returns the same, at the cost of a diff, given the result for an earlier ring. `old` may be
+ * NULL. */
+double ring_zone_risk_update(const struct henge_ring *old, double old_risk,
+                             const struct henge_ring *ring, uint32_t replicas);
 
 #endif

@@ -29,7 +29,7 @@ enum {
     SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* one message per member */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
     POINT_SCRATCH_BYTES = 32, /* to sort, change, or choose tokens */
-    SLOT_BYTES = 96,          /* name, hash and zone in a ring */
+    SLOT_BYTES = 96,          /* name, hash and zone in a ring, and half of a view's endpoint */
     SLOT_SCRATCH_BYTES = 256, /* to gather members and assign their slots */
     RECORD_GROWTH = 8,    /* per byte of a topology record: two copies, its lists and their index */
     LISTED_BYTES_MIN = 11 /* per member of an installed ring */

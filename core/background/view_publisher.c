@@ -108,9 +108,8 @@ enum henge_status view_publisher_start(struct henge_node *node, char *reason, si
             now_ns + node->config.probe_period_ms * NS_PER_MS + TAKEOVER_WAIT_NS;
     }
     view_disk_resolve(node->config.view_file, publisher->path);
-    view_writer_init(
-        &publisher->writer, &runtime->maintainer.memory, publisher->path,
-        hash64_seeded(&node->address, sizeof(node->address), hash64_text(node->config.name)));
+    view_writer_init(&publisher->writer, &runtime->maintainer.memory, publisher->path,
+                     view_file_publisher(hash64_text(node->config.name), &node->address));
     publisher->is_running =
         offload_thread_create(runtime, &publisher->thread, publisher_main, node);
     if (!publisher->is_running) {

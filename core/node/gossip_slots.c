@@ -7,8 +7,6 @@
 #include "membership/state/record_marks.h"
 #include "membership/state/table.h"
 
-enum { RECORDS_AHEAD = 16 };
-
 enum slot_state gossip_node_slot_state(const struct gossip_node *node, uint32_t slot) {
     const struct member *member = membership_member(node->membership, slot);
     if (member->record == NULL || member->status > HENGE_SUSPECT) {
@@ -110,13 +108,12 @@ void gossip_slots_mark_up(struct gossip_node *node, const struct henge_view *vie
         return;
     }
     for (uint32_t index = 0; index < view->count; index++) {
-        if (index + RECORDS_AHEAD <
-            view->count) { /* the state depends on the marks in this field */
-            __builtin_prefetch(
-                &view_member_at(view, index + RECORDS_AHEAD)->record->payload_version);
+        const uint32_t shown_slot = view->view_slots->shown_slots[index];
+        /* A member that waits for a view is down. The others' states are already current. */
+        if (ring_slot_state(node->live_status->up, shown_slot) == SLOT_DOWN) {
+            live_status_up_set(node->live_status, shown_slot,
+                               gossip_node_slot_state(node, view_member_at(view, index)->slot));
         }
-        live_status_up_set(node->live_status, view->view_slots->shown_slots[index],
-                           gossip_node_slot_state(node, view_member_at(view, index)->slot));
     }
     node->has_unshown = false;
 }

@@ -100,6 +100,10 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
     }
     if (link->rings_count == 0 || link->rings[link->rings_count - 1].ring[0] != rings[0] ||
         link->rings[link->rings_count - 1].ring[1] != rings[1]) {
+        struct shared_ring *old =
+            link->rings_count > 0
+                ? shared_ring_retain(link->rings[link->rings_count - 1].ring[HENGE_RING_CURRENT])
+                : NULL;
         /* STORE_TAKE never lends the last entry of a full queue, so it can be replaced. */
         const bool is_full = link->rings_count == STORE_RINGS_MAX;
         release_rings(link, link->rings_count - is_full, is_full);
@@ -110,7 +114,9 @@ static void record_rings(struct henge_node *node, struct store_link *link) {
         link->rings[link->rings_count++].follows_gap = is_full;
         tally_rings(node, link);
         wake(link);
-        link->zone_risk = ring_zone_risk(rings[HENGE_RING_CURRENT]->ring, link->replicas);
+        link->zone_risk = ring_zone_risk_update(old != NULL ? old->ring : NULL, link->zone_risk,
+                                                rings[HENGE_RING_CURRENT]->ring, link->replicas);
+        shared_ring_release(old);
         report_zone_risk(node);
     }
     /* Release: pairs with progress_is_up_to_date (services/transfers), which then sees

@@ -5,6 +5,10 @@
 
 enum { FORMAT = 1, CHECKED_BYTES = VIEW_FILE_HEADER_BYTES - VIEW_FILE_CHECKSUM_BYTES };
 
+uint64_t view_file_publisher(uint64_t name_hash, const struct henge_address *address) {
+    return hash64_seeded(address, sizeof(*address), name_hash);
+}
+
 void view_file_header_encode(struct view_file_header *header,
                              uint8_t bytes_out[VIEW_FILE_HEADER_BYTES]) {
     struct bytes_writer writer = bytes_writer_of(bytes_out, VIEW_FILE_HEADER_BYTES);

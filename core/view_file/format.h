@@ -49,7 +49,7 @@ struct section_id {
 };
 
 struct view_file_header {
-    uint64_t publisher; /* a hash of its name and address */
+    uint64_t publisher; /* see view_file_publisher */
     uint64_t installed_version;
     uint32_t members_count;
     struct section_id sections[VIEW_FILE_SECTIONS];
@@ -60,6 +60,9 @@ struct view_heartbeat {
     uint64_t wall_ms;
     bool is_stopped;
 };
+
+/* Identifies a publisher, by the hash of its name and its advertised address. */
+uint64_t view_file_publisher(uint64_t name_hash, const struct henge_address *address);
 
 /* Also sets header->checksum. */
 void view_file_header_encode(struct view_file_header *header,

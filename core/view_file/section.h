@@ -16,6 +16,7 @@ struct view_section {
     struct view_member *members;
     uint32_t members_count;
     struct view_slots *slots;
+    struct endpoint_table *endpoints; /* the list of tables that views of these members hold */
 
     /* SECTION_TOPOLOGY. */
     struct view_topology *topology;

@@ -1,5 +1,6 @@
 /* core/view_file/snapshot.c - see snapshot.h. */
 #include "core/view_file/snapshot.h"
+#include "core/node/views/view_endpoints.h"
 #include "ring/ring_internal.h"
 
 /* A ring may be at another index by now, because the next ring becomes the current one. */
@@ -113,6 +114,32 @@ static bool add_rings(struct memory *memory, struct view_snapshot *snapshot,
     return true;
 }
 
+static const struct record *find_publisher(const struct view_snapshot *snapshot,
+                                           const struct view_snapshot *before) {
+    const struct view_section *section = snapshot->sections[SECTION_MEMBERS];
+    const uint64_t publisher = snapshot->header.publisher;
+    if (before != NULL && before->sections[SECTION_MEMBERS] == section &&
+        before->header.publisher == publisher) {
+        return before->publisher;
+    }
+    for (uint32_t i = 0; i < section->members_count; i++) {
+        const struct record *record = section->members[i].record;
+        if (view_file_publisher(record->name_hash, &record->address) == publisher) {
+            return record;
+        }
+    }
+    return NULL;
+}
+
+/* All tables in a section's list have the same endpoints, so the view needs no digest of them.
+ * Returns false if out of memory. */
+static bool add_endpoints(struct memory *memory, struct view_snapshot *snapshot,
+                          const struct view_snapshot *before) {
+    snapshot->publisher = find_publisher(snapshot, before);
+    return view_endpoints_attach(memory, &snapshot->sections[SECTION_MEMBERS]->endpoints,
+                                 snapshot->view, NULL, snapshot->publisher);
+}
+
 /* Returns false if the state is malformed. */
 static bool add_state(struct view_snapshot *snapshot, const uint8_t *state) {
     static const enum slot_state routing[] = {[VIEW_FILE_DOWN] = SLOT_DOWN,
@@ -174,7 +201,7 @@ enum henge_status view_snapshot_finish(struct memory *memory, struct view_snapsh
         return HENGE_NO_MEMORY;
     }
     snapshot->view->number = before->view->number + 1;
-    if (!add_rings(memory, snapshot, before)) {
+    if (!add_rings(memory, snapshot, before) || !add_endpoints(memory, snapshot, before)) {
         return HENGE_NO_MEMORY;
     }
     const bool is_verified =
@@ -195,7 +222,8 @@ struct view_snapshot *view_snapshot_create_empty(struct record_store *store) {
         snapshot->sections[SECTION_MEMBERS] = snapshot->sections[SECTION_RINGS] = empty;
     }
     if (empty == NULL || !add_members(store->memory, snapshot) ||
-        !add_rings(store->memory, snapshot, NULL)) {
+        !add_rings(store->memory, snapshot, NULL) ||
+        !add_endpoints(store->memory, snapshot, NULL)) {
         view_snapshot_destroy(store, snapshot);
         return NULL;
     }
@@ -204,6 +232,10 @@ struct view_snapshot *view_snapshot_create_empty(struct record_store *store) {
 
 void view_snapshot_destroy(struct record_store *store, struct view_snapshot *snapshot) {
     struct memory *memory = store->memory;
+    if (snapshot->view != NULL) {
+        view_endpoints_detach(memory, &snapshot->sections[SECTION_MEMBERS]->endpoints,
+                              snapshot->view);
+    }
     for (size_t i = 0; i < VIEW_FILE_RINGS; i++) {
         ring_destroy(memory, snapshot->rings[i].ring);
     }

@@ -16,7 +16,8 @@ struct view_snapshot {
     struct view_section *sections[VIEW_FILE_SECTIONS]; /* one reference each, or NULL */
     struct shared_ring rings[VIEW_FILE_RINGS];
     struct live_status live_status;
-    struct view_snapshot *older; /* the follower's list of pinned views */
+    const struct record *publisher; /* among the members, or NULL */
+    struct view_snapshot *older;    /* the follower's list of pinned views */
 };
 
 /* Starts a snapshot with those of the header's sections that `before` has. The caller adds the

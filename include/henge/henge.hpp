@@ -289,7 +289,7 @@ class section {
                                                                    : std::nullopt;
     }
     /* Returns the first of the key's `replicas` owners that is up, or nothing if there is none or
-     * `replicas` is out of range. */
+     * `replicas` is out of range. `replicas | HENGE_LOCATE_NEARBY` prefers this node's zone. */
     std::optional<henge_endpoint> locate(std::string_view key,
                                          std::size_t replicas) const noexcept {
         henge_endpoint found;

@@ -104,8 +104,8 @@ HENGE_PUBLIC void henge_ring_owner_many(const struct henge_ring *ring, const uin
  *   HENGE_EMPTY    The ring is empty.
  *
  * Up to three owners are read from a precomputed table. Finding more walks the ring, which takes
- * about ten steps if the zones are of similar size, but about a thousand to reach a zone that holds
- * one member in a thousand. [wait-free] */
+ * about ten steps if the zones are of similar size, but about a thousand to reach a fourth zone
+ * that holds one member in a thousand. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_ring_owners(const struct henge_ring *ring,
                                                                   uint64_t hash, size_t count,
                                                                   struct henge_route *route_out);
@@ -323,7 +323,9 @@ struct henge_ring_diff_sum {
  *   HENGE_FULL     moves_out is not NULL, and there are more than `room` moves.
  *   HENGE_INVALID  `count` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
  *
- * O(points of both rings). For rings of a view, call it inside a section. [wait-free] */
+ * It compares the points of both rings, but derives owners only near those that differ, so a small
+ * change is fast. That does not apply if just one ring is from henge_ring_load or from a follower.
+ * For rings of a view, call it inside a section. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_ring_diff(const struct henge_ring *old_ring, const struct henge_ring *new_ring, size_t count,
                 struct henge_ring_move *moves_out, size_t room,

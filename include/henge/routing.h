@@ -42,6 +42,15 @@ henge_view_endpoint(const struct henge_view *view, uint32_t slot,
  * more recent than the view. [wait-free] */
 HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint32_t slot);
 
+/* A flag for the `replicas` argument of henge_view_locate, henge_view_locate_many and the lookups
+ * of henge/ffi.h, as in `3 | HENGE_LOCATE_NEARBY`. The lookup then chooses the first owner that is
+ * up, serving and reachable, and advertises the same region and zone as this node. A follower is in
+ * its publisher's zone. The flag has no effect if there is no such owner, or this node has no zone.
+ *
+ * Callers in different zones choose different owners, so use it only for requests that any owner
+ * can serve. Libraries before 0.6.0 reject it with HENGE_INVALID. */
+enum { HENGE_LOCATE_NEARBY = 1 << 30 };
+
 /* Returns the endpoint of the first owner that is up, among the `replicas` owners that
  * henge_view_route lists for the hash. Pending owners are not considered. An owner that is not
  * serving (henge/health.h) is chosen only if no live owner is.
@@ -49,7 +58,8 @@ HENGE_PUBLIC bool henge_view_is_unreachable(const struct henge_view *view, uint3
  * An owner that this node cannot reach is skipped in favor of a later one, which may be SUSPECT if
  * there is no other. If all are unreachable, the first is chosen.
  *
- *   HENGE_INVALID  `replicas` is 0 or exceeds HENGE_ROUTE_OWNERS_MAX.
+ *   HENGE_INVALID  `replicas`, without HENGE_LOCATE_NEARBY, is 0 or exceeds
+ *                  HENGE_ROUTE_OWNERS_MAX.
  *   HENGE_EMPTY    The ring is empty.
  *   HENGE_GONE     None of the owners is up.
  *

@@ -145,9 +145,10 @@ HENGE_PUBLIC int henge_transfers_fd(const struct henge_transfers *transfers);
  * to them. Afterwards, take the events with henge_transfers_next. An early call does no harm. Other
  * members wait for this one's answers, so keep polling even when nothing is being fetched.
  *
- * now_ns is the application's monotonic clock. After a ring change, a call takes several
- * milliseconds for 1000 members and syncs one file in data_dir. HENGE_STOPPED: the node has been
- * destroyed, or this is a forked child. HENGE_NO_MEMORY: the next call tries again.
+ * now_ns is the application's monotonic clock. After a ring change, a call syncs one file in
+ * data_dir, and takes time in proportion to the change: with 1000 members, a few milliseconds for
+ * one join, but tens or more for the first ring or the loss of a zone. HENGE_STOPPED: the node has
+ * been destroyed, or this is a forked child. HENGE_NO_MEMORY: the next call tries again.
  * [may block, for disk writes] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_transfers_poll(struct henge_transfers *transfers, uint64_t now_ns, uint64_t *next_ns_out);

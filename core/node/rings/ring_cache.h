@@ -50,6 +50,7 @@ enum { RING_CACHE_NODES_PER_VOTE = 100 };
 struct ring_cache {
     struct memory *memory;
     struct names slots;
+    struct endpoint_table *endpoints; /* held by a view, newest first */
     struct view_topology *topologies; /* held by a node or a view, newest first */
     struct ring_table *tables;        /* held by a node */
     struct ring_table *unused;        /* free list, most recently released first */

@@ -11,6 +11,7 @@
 #include "core/node/rings/view_topology.h"
 #include "henge/reader.h"
 #include "membership/membership.h"
+#include "ring/endpoint_lookup.h"
 
 struct view_set;
 
@@ -48,6 +49,9 @@ struct henge_view {
     struct shared_ring *ring_next;
     struct view_topology *topology; /* one reference; NULL in gossip mode */
     struct primary_lookup primaries;
+    struct endpoint_lookup endpoints;
+    struct endpoint_table *endpoint_table; /* one reference, or NULL: see view_endpoints.h */
+    uint64_t endpoints_digest;             /* the sum of the members' endpoint_digest_term */
     struct role_rings role_rings[HENGE_RING_ROLES_MAX];
     struct view_set *set; /* which has published it, and will free it */
     bool is_ring_pending; /* the members imply a newer ring, which has not been built yet */

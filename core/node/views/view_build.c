@@ -2,6 +2,7 @@
 #include "core/node/views/view_build.h"
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "core/node/views/view_endpoints.h"
 #include "membership/rules/limits.h"
 #include "membership/state/table.h"
 #include <string.h>
@@ -111,15 +112,18 @@ static bool part_copy(const struct view_source *source, struct henge_view *view,
 
 static bool member_renew(const struct view_source *source, struct henge_view *view,
                          const struct henge_view *before, uint32_t slot) {
-    const uint32_t index = view->index_by_slot[slot_map_shown(source->slots, slot)] - 1U;
+    const uint32_t shown_slot = slot_map_shown(source->slots, slot);
+    const uint32_t index = view->index_by_slot[shown_slot] - 1U;
     const uint32_t part = index / VIEW_PART_MEMBERS;
     if (has_part(before, view, part) && !part_copy(source, view, part)) {
         return false;
     }
     struct view_member *member = &view->parts[part][index % VIEW_PART_MEMBERS];
     ASSERT(member->slot == slot);
+    view->endpoints_digest -= endpoint_digest_term(member->record, shown_slot);
     record_release(source->pools->store, member->record);
     *member = shown(source, slot);
+    view->endpoints_digest += endpoint_digest_term(member->record, shown_slot);
     return true;
 }
 
@@ -156,6 +160,7 @@ static struct henge_view *view_renewed(const struct view_source *source,
         return NULL;
     }
     view->count = before->count;
+    view->endpoints_digest = before->endpoints_digest;
     view->view_slots = before->view_slots;
     view->view_slots->references++;
     view->slots = before->slots;
@@ -218,7 +223,9 @@ static struct henge_view *view_allocate(const struct view_source *source) {
 static void member_put(const struct view_source *source, struct henge_view *view, uint32_t index,
                        uint32_t slot) {
     const uint16_t shown_slot = (uint16_t)slot_map_shown(source->slots, slot);
-    view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS] = shown(source, slot);
+    const struct view_member member = shown(source, slot);
+    view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS] = member;
+    view->endpoints_digest += endpoint_digest_term(member.record, shown_slot);
     view->view_slots->shown_slots[index] = shown_slot;
     view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
 }
@@ -293,12 +300,19 @@ struct henge_view *view_build(const struct view_source *source, const struct hen
     view->self_slot = slot_map_shown(source->slots, 0);
     view->is_ring_pending = source->is_ring_pending;
     rings_retain(view, source);
+    if (!view_endpoints_attach(source->pools->ring_cache->memory,
+                               &source->pools->ring_cache->endpoints, view, before,
+                               membership_member(source->membership, 0)->record)) {
+        view_destroy(source->pools, view, &(struct view_siblings){.current = before});
+        return NULL;
+    }
     *changes = (struct view_changes){0};
     return view;
 }
 
 void view_destroy(const struct view_pools *pools, struct henge_view *view,
                   const struct view_siblings *siblings) {
+    view_endpoints_detach(pools->ring_cache->memory, &pools->ring_cache->endpoints, view);
     shared_ring_release(view->ring);
     shared_ring_release(view->ring_next);
     view_topology_release(pools->ring_cache, view->topology);

@@ -20,6 +20,17 @@ static void check_route(const struct henge_ring *ring, uint64_t hash) {
     }
 }
 
+static void check_walk(const struct henge_ring *ring, const struct world *world, uint64_t hash,
+                       size_t count) {
+    const struct world_owners expected = world_owners(world, hash, count);
+    uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
+    bool is_right = henge_ring_walk(ring, hash, count, slots) == expected.count;
+    for (size_t i = 0; is_right && i < expected.count; i++) {
+        is_right = slots[i] == expected.members[i]->slot;
+    }
+    cr_assert(is_right, "%s: walk from %016lx", ring->kernel->name, (unsigned long)hash);
+}
+
 static void check_owners(const struct henge_ring *ring, const struct world *world,
                          const uint64_t *hashes) {
     uint16_t slots[HASHES];
@@ -30,6 +41,9 @@ static void check_owners(const struct henge_ring *ring, const struct world *worl
         cr_assert_eq(slots[i], expected);
         cr_assert_eq(henge_ring_owner_hash(ring, hashes[i]), expected);
         check_route(ring, hashes[i]);
+        if (i % 7 == 0) {
+            check_walk(ring, world, hashes[i], 1 + i % HENGE_ROUTE_OWNERS_MAX);
+        }
     }
 }
 

@@ -44,7 +44,7 @@ henge_unit_test(test_runtime TIER quick
 
 henge_unit_test(test_primary TIER quick
     SOURCES gossip_world.c test_gossip_topology.c test_node_topology.c test_primary.c test_routing.c
-        followed_view.c topology_world.c
+        test_locate.c followed_view.c topology_world.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
     LINK runtime)
 

@@ -1,6 +1,7 @@
 /* henge/routing.h must agree with henge_view_route and henge_members_by_slot in every kind of view,
  * and an endpoint's ID must change exactly when a connection to it becomes invalid. */
 #include "henge/routing.h"
+#include "core/node/views/view_locate.h"
 #include "ring/member_list.h"
 #include "tests/support/tier.h"
 #include "tests/unit/runtime/followed_view.h"
@@ -77,6 +78,32 @@ static uint64_t draw_hash(const struct henge_ring *ring) {
                                                                 : random_u64(&draws);
 }
 
+/* This node has no zone, so the view is moved to that of a random member for the check. */
+static void check_nearby(struct henge_view *of, const uint64_t *hashes, size_t count,
+                         size_t replicas) {
+    static struct henge_endpoint batch[BATCH_MAX];
+    const uint32_t zone = view_member_at(of, below(of->count))->record->zone_number;
+    view_locate_init(of, of->endpoints.entries, zone);
+    REQUIRE(henge_view_locate_many(of, hashes, count, replicas | HENGE_LOCATE_NEARBY, batch) ==
+            HENGE_OK);
+    for (size_t i = 0; i < count; i++) {
+        struct henge_route route;
+        struct henge_endpoint one;
+        REQUIRE(henge_view_route(of, hashes[i], replicas, &route) == HENGE_OK);
+        uint32_t expected = first_live_owner(of, &route);
+        for (uint32_t k = route.owners_count; k-- > 0;) {
+            const uint32_t slot = route.owners[k].slot;
+            if (view_slot_state(of, slot) == SLOT_SERVING &&
+                view_slot_record(of, slot)->zone_number == zone) {
+                expected = slot;
+            }
+        }
+        endpoint_clear_if_failed(
+            henge_view_locate(of, hashes[i], replicas | HENGE_LOCATE_NEARBY, &one), &one);
+        REQUIRE(one.slot == expected && memcmp(&one, &batch[i], sizeof(one)) == 0);
+    }
+}
+
 static void check_batch(const struct henge_view *of, size_t replicas) {
     static uint64_t hashes[BATCH_MAX];
     static struct henge_route routes[BATCH_MAX];
@@ -92,6 +119,7 @@ static void check_batch(const struct henge_view *of, size_t replicas) {
     for (size_t i = 0; i < count; i++) {
         check_hash(of, hashes[i], replicas, &routes[i], &endpoints[i]);
     }
+    check_nearby((struct henge_view *)of, hashes, count / 2, replicas);
 }
 
 static void check_view(const struct henge_view *of) {
@@ -298,9 +326,10 @@ Test(routing, reports_an_empty_ring) {
 }
 
 Test(endpoint, invalid_arguments_are_rejected) {
-    const size_t invalid[] = {0, HENGE_ROUTE_OWNERS_MAX + 1, SIZE_MAX};
+    const size_t invalid[] = {0, HENGE_ROUTE_OWNERS_MAX + 1, SIZE_MAX, HENGE_LOCATE_NEARBY,
+                              (HENGE_ROUTE_OWNERS_MAX + 1) | HENGE_LOCATE_NEARBY};
     struct henge_endpoint endpoint;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
         cr_expect_eq(henge_view_locate(view(), 1, invalid[i], &endpoint), HENGE_INVALID);
         cr_expect_eq(henge_view_locate_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);
         cr_expect_eq(henge_view_route_many(view(), NULL, 0, invalid[i], NULL), HENGE_INVALID);

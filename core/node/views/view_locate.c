@@ -1,0 +1,91 @@
+/* core/node/views/view_locate.c - see view_locate.h. */
+#include "core/node/views/view_locate.h"
+#include "ring/owner_choice.h"
+#include "ring/ring_internal.h"
+
+static const struct henge_view *view_of(const struct endpoint_lookup *lookup) {
+    return (const void *)((const char *)lookup - offsetof(struct henge_view, endpoints));
+}
+
+static uint32_t zone_of(const struct henge_view *view, uint32_t slot) {
+    return view->endpoints.entries != NULL ? view->endpoints.entries[slot].zone
+                                           : view_slot_record(view, slot)->zone_number;
+}
+
+/* Not inlined, to keep the route out of its caller's stack frame. */
+__attribute__((noinline)) static enum henge_status
+search_owners(const struct henge_view *view, uint64_t hash, size_t replicas,
+              struct henge_endpoint *endpoint_out, uint32_t zone) {
+    struct henge_route route;
+    const enum henge_status status =
+        henge_ring_owners(view->endpoints.ring, hash, replicas, &route);
+    if (status != HENGE_OK) {
+        return status;
+    }
+    /* HENGE_OWNER_UP does not decide, because this view may not list the only serving owner. */
+    enum slot_state states[HENGE_ROUTE_OWNERS_MAX];
+    for (uint32_t i = 0; i < route.owners_count; i++) {
+        const uint32_t slot = route.owners[i].slot;
+        states[i] = view_slot_state(view, slot);
+        /* The zone decides only among the owners that are serving and reachable. */
+        if (states[i] == SLOT_SERVING &&
+            (zone == ENDPOINT_NO_ZONE || zone_of(view, slot) == zone)) {
+            return view_put_endpoint(view, slot, endpoint_out);
+        }
+    }
+    const uint32_t chosen = owner_choose(states, route.owners_count);
+    return chosen < route.owners_count
+               ? view_put_endpoint(view, route.owners[chosen].slot, endpoint_out)
+               : HENGE_GONE;
+}
+
+/* The first owner is cheaper to find than all of them, especially in a compact ring. */
+static enum henge_status search(const struct endpoint_lookup *lookup, uint64_t hash,
+                                size_t replicas, struct henge_endpoint *endpoint_out,
+                                uint32_t zone) {
+    const struct henge_view *view = view_of(lookup);
+    if (zone == ENDPOINT_NO_ZONE) {
+        const uint32_t slot = lookup->ring->kernel->owner(lookup->ring, hash);
+        if (view_slot_state(view, slot) == SLOT_SERVING) {
+            return view_put_endpoint(view, slot, endpoint_out);
+        }
+    }
+    return search_owners(view, hash, replicas, endpoint_out, zone);
+}
+
+/* The locators of a view that allows no fast path. */
+
+static enum henge_status search_first(const struct endpoint_lookup *lookup, uint64_t hash,
+                                      size_t replicas, struct henge_endpoint *endpoint_out) {
+    return search(lookup, hash, replicas, endpoint_out, ENDPOINT_NO_ZONE);
+}
+
+static enum henge_status search_nearby(const struct endpoint_lookup *lookup, uint64_t hash,
+                                       size_t replicas, struct henge_endpoint *endpoint_out) {
+    return search(lookup, hash, replicas, endpoint_out, lookup->zone);
+}
+
+void view_locate_init(struct henge_view *view, const struct endpoint_entry *entries,
+                      uint32_t zone) {
+    const struct henge_ring *ring = view->ring->ring;
+    const uint32_t owners = ring->partitions != 0 ? ring->partition_width : ring->members_count;
+    const bool has_fast_path = entries != NULL && ring->points_count > 0;
+    struct endpoint_lookup *lookup = &view->endpoints;
+    lookup->ring = ring;
+    lookup->entries = entries;
+    lookup->up_by_slot = view->live_status->up;
+    lookup->zone = zone;
+    lookup->has_three_owners = owners >= TABLE_OWNERS;
+    lookup->search = search;
+    lookup->first = has_fast_path ? ring->kernel->first : (struct locator){.one = search_first};
+    if (ring->is_compact && ring->partitions == 0) {
+        lookup->first.one = search_first; /* its cells decide hardly any lookup */
+    }
+    if (zone == ENDPOINT_NO_ZONE) {
+        lookup->nearby = lookup->first;
+    } else if (has_fast_path && lookup->has_three_owners) {
+        lookup->nearby = ring->kernel->nearby;
+    } else {
+        lookup->nearby = (struct locator){.one = search_nearby};
+    }
+}
