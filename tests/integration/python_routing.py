@@ -56,6 +56,18 @@ class Cluster(unittest.TestCase):
             self.assertEqual([source.locate(key, 2) for key in KEYS], expected)
             self.assertEqual([source.locate_hash(h, 2) for h in hashes], expected)
 
+    def check_nearby(self, source):
+        """The source is in the zone of b."""
+        until(lambda: "a" in servers(source))
+        expected = source.locate_many(KEYS, 2, nearby=True)
+        self.assertEqual({found.name for found in expected}, {"b"})
+        self.assertEqual([source.locate(key, 2, nearby=True) for key in KEYS], expected)
+        self.assertEqual([source.locate_hash(henge.key_hash(key), 2, nearby=True) for key in KEYS],
+                         expected)
+        self.assertEqual(source.locate_many(KEYS, 1, nearby=True), source.locate_many(KEYS, 1))
+        self.b.set_serving(False)
+        until(lambda: source.locate("k", 2, nearby=True).name == "a")
+
     def check_close_within_a_lookup(self, source):
         """As a signal handler would do it."""
         def interrupt(member):
@@ -73,6 +85,10 @@ class Members(Cluster):
         self.assertEqual(henge.key_hash(""), 0x2D06800538D394C2)
         self.check_lookups(self.a)
         self.check_close_within_a_lookup(self.a)
+
+    def test_nearby(self):
+        self.assertEqual(self.a.locate_many(KEYS, 2, nearby=True), self.a.locate_many(KEYS, 2))
+        self.check_nearby(self.b)
 
     def test_a_restart_replaces_the_cached_endpoint(self):
         key = KEYS[servers(self.a).index("b")]
@@ -158,7 +174,7 @@ class Followers(Cluster):
         self.publisher = self.publish()
 
     def publish(self):
-        return self.open("router", self.a, weight=0, view_file=self.path)
+        return self.open("router", self.a, weight=0, zone="z", view_file=self.path)
 
     def follow(self, **options):
         follower = henge.Follower(self.path, timeout=PATIENCE_S, **options)
@@ -169,6 +185,9 @@ class Followers(Cluster):
     def test_lookups(self):
         self.check_lookups(self.follow(interval=math.inf))
         self.check_close_within_a_lookup(self.follow(interval=0))
+
+    def test_nearby(self):
+        self.check_nearby(self.follow())
 
     def test_workers_that_are_forked_during_a_lookup_follow_changes(self):
         def work():

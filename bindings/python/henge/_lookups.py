@@ -21,6 +21,7 @@ Key = Union[str, bytes]
 T = TypeVar("T")
 
 HASH_MAX = (1 << 64) - 1
+LOCATE_NEARBY = 1 << 30
 HAS_GIL = not sysconfig.get_config_var("Py_GIL_DISABLED")
 
 
@@ -97,41 +98,46 @@ class Lookups:
             self._endpoints[raw.id] = endpoint
         return endpoint
 
-    def locate(self, key: Key, replicas: int) -> Optional[Endpoint]:
+    def locate(self, key: Key, replicas: int, nearby: bool = False) -> Optional[Endpoint]:
         """The first of a key's `replicas` owners that is up and serving, or None.
 
-        Owners that this node can reach are preferred.
+        Owners that this node can reach are preferred. With `nearby`, so are those among them that
+        are in its zone.
         """
         if type(key) is str:
             key = key.encode()
         if (type(key) is bytes and type(replicas) is int and 0 < replicas <= OWNERS_MAX
                 and (not self._due or monotonic() < self._due)):
-            found = self._endpoints.get(self._locate_key(self._shortcut, key, len(key), replicas))
+            found = self._endpoints.get(self._locate_key(
+                self._shortcut, key, len(key), replicas | LOCATE_NEARBY if nearby else replicas))
             if found is not None:
                 return found
-        return self.locate_many([key], replicas)[0]
+        return self.locate_many([key], replicas, nearby)[0]
 
-    def locate_hash(self, hashed: int, replicas: int) -> Optional[Endpoint]:
+    def locate_hash(self, hashed: int, replicas: int, nearby: bool = False) -> Optional[Endpoint]:
         """Like locate(), for a 64-bit hash."""
         if (0 <= hashed <= HASH_MAX and type(replicas) is int and 0 < replicas <= OWNERS_MAX
                 and (not self._due or monotonic() < self._due)):
-            found = self._endpoints.get(
-                self._locate_hash(self._shortcut, c_uint64(hashed), replicas))
+            found = self._endpoints.get(self._locate_hash(
+                self._shortcut, c_uint64(hashed), replicas | LOCATE_NEARBY if nearby else replicas))
             if found is not None:
                 return found
-        return self.locate_hashes([hashed], replicas)[0]
+        return self.locate_hashes([hashed], replicas, nearby)[0]
 
-    def locate_many(self, keys: Iterable[Key], replicas: int) -> list[Optional[Endpoint]]:
+    def locate_many(self, keys: Iterable[Key], replicas: int,
+                    nearby: bool = False) -> list[Optional[Endpoint]]:
         """Like locate() for each key, but all from the same view."""
-        return self.locate_hashes(_hashes_of(keys), replicas)
+        return self.locate_hashes(_hashes_of(keys), replicas, nearby)
 
-    def locate_hashes(self, hashes: Iterable[int], replicas: int) -> list[Optional[Endpoint]]:
+    def locate_hashes(self, hashes: Iterable[int], replicas: int,
+                      nearby: bool = False) -> list[Optional[Endpoint]]:
         """Like locate_many(), for 64-bit hashes."""
         batch = _batch(hashes, replicas)
         found = (_Endpoint * len(batch))()
+        flagged = replicas | LOCATE_NEARBY if nearby else replicas
 
         def look_up(view: c_void_p) -> list[Optional[Endpoint]]:
-            _require(_henge.henge_view_locate_many(view, batch, len(batch), replicas, found))
+            _require(_henge.henge_view_locate_many(view, batch, len(batch), flagged, found))
             cached = self._endpoints.get
             return [cached(raw.id) or self._endpoint(view, raw) for raw in found]
         return self._with_view(look_up)

@@ -7,6 +7,10 @@ use std::net::SocketAddr;
 /// The number of keys that are passed to the library in one call.
 const BATCH_KEYS: usize = 32;
 
+/// A flag for the `replicas` of [`Section::locate`] and its variants, as in `3 | NEARBY`. It prefers an owner in this
+/// node's zone that is up, serving and reachable. A follower is in its publisher's zone.
+pub const NEARBY: usize = HENGE_LOCATE_NEARBY as usize;
+
 /// One generation of a member at one address. It may be kept after the section.
 #[derive(Clone, Copy, Debug)]
 pub struct Endpoint(henge_endpoint);
@@ -106,14 +110,14 @@ impl Section<'_> {
     }
 
     /// The first of a key's `replicas` owners that is up and serving, preferring those that this node can reach.
-    /// Panics if `replicas` is 0 or exceeds [`OWNERS_MAX`].
+    /// Panics if `replicas`, without [`NEARBY`], is 0 or exceeds [`OWNERS_MAX`].
     pub fn locate(&self, key: &[u8], replicas: usize) -> Option<Endpoint> {
         self.locate_hash(key_hash(key), replicas)
     }
 
     /// Like [`Section::locate`], for a hash.
     pub fn locate_hash(&self, hash: u64, replicas: usize) -> Option<Endpoint> {
-        check_replicas(replicas);
+        check_replicas(replicas & !NEARBY);
         let mut found = henge_endpoint::default();
         // SAFETY: the section is open.
         (unsafe { henge_view_locate(self.view, hash, replicas, &mut found) } == OK)
@@ -126,6 +130,7 @@ impl Section<'_> {
         keys: &'a [K],
         replicas: usize,
     ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
+        check_replicas(replicas & !NEARBY);
         self.in_batches(keys, |key| key_hash(key.as_ref()), replicas, henge_view_locate_many)
             .map(Endpoint::if_found)
     }
@@ -136,16 +141,19 @@ impl Section<'_> {
         hashes: &'a [u64],
         replicas: usize,
     ) -> impl Iterator<Item = Option<Endpoint>> + 'a {
+        check_replicas(replicas & !NEARBY);
         self.in_batches(hashes, |hash| *hash, replicas, henge_view_locate_many)
             .map(Endpoint::if_found)
     }
 
-    /// The route of each key, which has no owners if the ring is empty. Panics as [`Section::locate`] does.
+    /// The route of each key, which has no owners if the ring is empty. Panics if `replicas` is 0 or exceeds
+    /// [`OWNERS_MAX`].
     pub fn route_many<'a, K: AsRef<[u8]>>(
         &'a self,
         keys: &'a [K],
         replicas: usize,
     ) -> impl Iterator<Item = Route> + 'a {
+        check_replicas(replicas);
         self.in_batches(keys, |key| key_hash(key.as_ref()), replicas, henge_view_route_many)
             .map(Route)
     }
@@ -156,6 +164,7 @@ impl Section<'_> {
         hashes: &'a [u64],
         replicas: usize,
     ) -> impl Iterator<Item = Route> + 'a {
+        check_replicas(replicas);
         self.in_batches(hashes, |hash| *hash, replicas, henge_view_route_many).map(Route)
     }
 
@@ -166,7 +175,6 @@ impl Section<'_> {
         replicas: usize,
         look_up: BatchLookup<T>,
     ) -> impl Iterator<Item = T> + 'a {
-        check_replicas(replicas);
         let view = self.view;
         keys.chunks(BATCH_KEYS).flat_map(move |batch| {
             let mut hashes = [0; BATCH_KEYS];

@@ -74,6 +74,26 @@ fn batches_agree_with_single_lookups() -> Result<(), Error> {
 }
 
 #[test]
+fn nearby_lookups_stay_in_the_zone() -> Result<(), Error> {
+    let a = open_with(Config::new(Preset::Local).set("zone", "east")?, "a", None)?;
+    let b = open_with(Config::new(Preset::Local).set("zone", "west")?, "b", Some(&a))?;
+    let keys: Vec<_> = (0..100).map(|key| [key]).collect();
+    let mut reader = b.reader()?;
+    let start = Instant::now();
+    while reader.section().owners(b"key", 2).count() < 2 {
+        assert!(start.elapsed() < PATIENCE);
+        thread::sleep(Duration::from_millis(10));
+    }
+    let view = reader.section();
+    let is_b =
+        |found: Option<henge::Endpoint>| view.member(found.unwrap().slot()).unwrap().name() == "b";
+    assert!(view.locate_many(&keys, 2 | henge::NEARBY).all(is_b));
+    assert!(keys.iter().all(|key| is_b(view.locate(key, 2 | henge::NEARBY))));
+    assert!(!view.locate_many(&keys, 1 | henge::NEARBY).all(is_b));
+    Ok(())
+}
+
+#[test]
 fn changes_reach_another_member() -> Result<(), Error> {
     let a = open("a", None)?;
     let mut events = a.events(1024)?;
