@@ -33,7 +33,8 @@ target_sources(bench_lookup PRIVATE ring/ketama.c ring/lookup_cold.c ring/lookup
 henge_bench(ring/follower LINK runtime)
 target_sources(bench_follower PRIVATE ring/follower_delay.c ring/route_node.c)
 henge_bench(ring/route LINK runtime)
-target_sources(bench_route PRIVATE ring/ketama.c ring/lookup_peers.c ring/route_methods.c ring/route_node.c)
+target_sources(bench_route PRIVATE ring/ketama.c ring/lookup_peers.c ring/route_methods.c ring/route_node.c
+    ring/route_placement.c)
 pkg_check_modules(MEMCACHED IMPORTED_TARGET libmemcached)
 if(MEMCACHED_FOUND) # tools/setup --bench
     foreach(target bench_lookup bench_route)

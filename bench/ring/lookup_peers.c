@@ -46,6 +46,11 @@ static bool maglev_fill(struct peers *peers) {
     return true;
 }
 
+bool maglev_build(struct peers *peers) {
+    peers->maglev = calloc(peers->maglev_size, sizeof(*peers->maglev));
+    return peers->maglev != NULL && maglev_fill(peers);
+}
+
 bool peers_prepare(struct peers *peers, const struct henge_ring *ring) {
     const size_t points = henge_ring_points_count(ring);
     const size_t bytes = (points + 1 + LINE_POINTS) / LINE_POINTS * LINE_BYTES;
@@ -54,12 +59,11 @@ bool peers_prepare(struct peers *peers, const struct henge_ring *ring) {
     /* Primes; the paper wants a hundred entries for each member, and begins with 65 537. */
     peers->maglev_size = peers->members <= 655 ? 65537 : peers->members <= 1000 ? 100003 : 1000003;
     peers->tree = aligned_alloc(LINE_BYTES, bytes);
-    peers->maglev = calloc(peers->maglev_size, sizeof(*peers->maglev));
-    if (peers->tree == NULL || peers->maglev == NULL) {
+    if (peers->tree == NULL) {
         return false;
     }
     (void)tree_fill(peers, ring, 1, 0);
-    return maglev_fill(peers);
+    return maglev_build(peers);
 }
 
 void peers_release(struct peers *peers) {
@@ -82,9 +86,8 @@ uint32_t eytzinger_owner(const struct peers *peers, uint64_t hash) {
     return (uint32_t)(peers->tree[node] & 0xffff);
 }
 
-/* By a multiplication instead of the paper's remainder, which takes longer than the load. */
 uint32_t maglev_owner(const struct peers *peers, uint64_t hash) {
-    return peers->maglev[(hash >> 32) * peers->maglev_size >> 32];
+    return peers->maglev[maglev_entry(peers, hash)];
 }
 
 uint32_t jump_owner(const struct peers *peers, uint64_t hash) {

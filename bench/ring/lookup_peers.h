@@ -24,6 +24,13 @@ struct peers {
 /* False: no memory. Release them in any case. */
 bool peers_prepare(struct peers *peers, const struct henge_ring *ring);
 void peers_release(struct peers *peers);
+/* Builds only Maglev's table, from `members` and `maglev_size`. False if out of memory. */
+bool maglev_build(struct peers *peers);
+
+/* By a multiplication instead of the paper's remainder, which takes longer than the load. */
+static inline size_t maglev_entry(const struct peers *peers, uint64_t hash) {
+    return (size_t)((hash >> 32) * peers->maglev_size >> 32);
+}
 
 uint32_t eytzinger_owner(const struct peers *peers, uint64_t hash);
 uint32_t maglev_owner(const struct peers *peers, uint64_t hash);

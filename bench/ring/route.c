@@ -9,6 +9,7 @@
 #include "bench/common/report.h"
 #include "bench/ring/route_methods.h"
 #include "bench/ring/route_node.h"
+#include "bench/ring/route_placement.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +33,8 @@ struct options {
 static const char help[] =
     "usage: henge bench route [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
-    "compared with the single owner of ketama, Maglev and jump hash.\n\n"
+    "compared with Maglev at equal work, and with the single owner of ketama, Maglev and jump\n"
+    "hash. It also compares how the ring and Maglev place replicas.\n\n"
     "  --json       print one JSON object instead of the table and its legend\n"
     "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
     "  --down N     how many of them are suspected (none)\n"
@@ -46,11 +48,15 @@ static const char legend[] =
     "and end a read-side critical section for each key or batch.\n\n"
     "  route, endpoint, locate  the henge_view functions of these names\n"
     "  member        henge_members_by_slot\n"
+    "  nearby        locate with HENGE_LOCATE_NEARBY\n"
+    "  live maglev   the work of locate: a section, the first live owner of three, an endpoint\n"
     "  maglev, jump  with henge's key hash and a flat array of addresses\n"
     "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
     "  warm          independent calls, which the processor overlaps\n"
     "  dependent     each call waits for the result of the previous one\n"
-    "  cold          between calls, 16 random cache lines of 32 MiB are read for each key\n";
+    "  cold          between calls, 16 random cache lines of 32 MiB are read for each key\n"
+    "  peak load     the replicas of the busiest member, relative to the mean\n"
+    "  moved         the copies that move, relative to those that the new member receives\n";
 
 static struct route_key keys[KEYS];
 static struct henge_address addresses[ROUTE_BATCH_MAX];
@@ -142,20 +148,25 @@ static double time_round(const struct route_tables *tables, size_t method, size_
     return row.value;
 }
 
-/* Compares single lookups with the full member lookup, and batches with unbatched Maglev. */
+/* Each pair has the same batch size. */
 static void add_references(struct report_row *rows) {
-    for (size_t method = METHOD_ENDPOINT; method <= METHOD_LOCATE_MANY; method++) {
-        const size_t reference = route_methods[method].is_batched ? METHOD_MAGLEV : METHOD_MEMBER;
+    static const size_t pairs[][2] = {
+        {METHOD_ENDPOINT, METHOD_MEMBER},        {METHOD_LOCATE, METHOD_LIVE_MAGLEV},
+        {METHOD_ROUTE_MANY, METHOD_LOCATE_MANY}, {METHOD_LOCATE_MANY, METHOD_LIVE_MAGLEV_MANY},
+        {METHOD_NEARBY, METHOD_LOCATE},          {METHOD_NEARBY_MANY, METHOD_LOCATE_MANY}};
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(*pairs); i++) {
+        const size_t method = pairs[i][0], reference = pairs[i][1];
         rows[method].reference = rows[reference].name;
         rows[method].reference_value = rows[reference].value;
         rows[method].ratio = REPORT_TIMES_AS_LONG;
     }
 }
 
-static void measure(const struct route_tables *tables, const struct options *options) {
+static void measure(const struct route_tables *tables, const struct options *options,
+                    const struct report_row placement[ROUTE_PLACEMENT_ROWS]) {
     static double results[METHODS_COUNT][ROUNDS_MAX];
     static char names[MODES_COUNT * METHODS_COUNT][64];
-    static struct report_row rows[MODES_COUNT * METHODS_COUNT];
+    static struct report_row rows[MODES_COUNT * METHODS_COUNT + ROUTE_PLACEMENT_ROWS];
     const size_t methods = tables->ketama != NULL ? METHODS_COUNT : METHOD_KETAMA;
     size_t count = 0;
     for (size_t mode = 0; mode < MODES_COUNT; mode++) {
@@ -176,7 +187,8 @@ static void measure(const struct route_tables *tables, const struct options *opt
         }
         add_references(&rows[count - methods]);
     }
-    report_print("route", "members", rows, count, options->json);
+    memcpy(&rows[count], placement, ROUTE_PLACEMENT_ROWS * sizeof(*rows));
+    report_print("route", "members", rows, count + ROUTE_PLACEMENT_ROWS, options->json);
     if (!options->json) {
         fputs(legend, stdout);
     }
@@ -198,7 +210,7 @@ static bool method_agrees(const struct route_tables *tables, const struct route_
     return true;
 }
 
-static bool prepare(struct route_tables *tables, size_t members) {
+static bool prepare(struct route_tables *tables, size_t members, size_t down) {
     struct random random = random_of_seed(1);
     for (size_t i = 0; i < KEYS; i++) {
         keys[i] = (struct route_key){{i, random_u64(&random)}};
@@ -208,11 +220,16 @@ static bool prepare(struct route_tables *tables, size_t members) {
     }
     tables->ketama = ketama_create(members < KETAMA_MEMBERS_MAX ? members : KETAMA_MEMBERS_MAX);
     tables->addresses = calloc(members, sizeof(*tables->addresses));
-    if (tables->addresses == NULL) {
+    tables->endpoints =
+        aligned_alloc(sizeof(*tables->endpoints), members * sizeof(*tables->endpoints));
+    tables->is_up = calloc(members, sizeof(*tables->is_up));
+    if (tables->addresses == NULL || tables->endpoints == NULL || tables->is_up == NULL) {
         return false;
     }
     for (size_t i = 0; i < members; i++) {
         tables->addresses[i] = route_member_address(i);
+        tables->endpoints[i] = (struct henge_endpoint){i + 1, tables->addresses[i], (uint32_t)i};
+        tables->is_up[i] = i >= down;
     }
     const struct henge_view *view;
     henge_reader_begin(tables->reader, &view);
@@ -226,8 +243,8 @@ static bool prepare(struct route_tables *tables, size_t members) {
 
 int main(int argc, char **argv) {
     struct options options = {.members = 1000, .batch = 32, .rounds = 15};
-    const struct report_number numbers[] = {{"members", &options.members, 10000},
-                                            {"down", &options.down, 10000},
+    const struct report_number numbers[] = {{"members", &options.members, ROUTE_MEMBERS_MAX},
+                                            {"down", &options.down, ROUTE_MEMBERS_MAX},
                                             {"batch", &options.batch, ROUTE_BATCH_MAX},
                                             {"rounds", &options.rounds, ROUNDS_MAX},
                                             {0}};
@@ -242,16 +259,20 @@ int main(int argc, char **argv) {
     struct route_node router;
     const bool is_open = route_node_open(&router, options.members, options.down);
     struct route_tables tables = {.reader = router.reader, .batch = options.batch};
-    const bool is_ready = is_open && prepare(&tables, options.members);
+    struct report_row placement[ROUTE_PLACEMENT_ROWS];
+    const bool is_ready = is_open && prepare(&tables, options.members, options.down) &&
+                          route_placement_measure(&tables.peers, placement);
     if (is_ready) {
         report_pin();
-        measure(&tables, &options);
+        measure(&tables, &options, placement);
     } else {
         fprintf(stderr, "henge bench route: cannot prepare %zu members\n", options.members);
     }
     peers_release(&tables.peers);
     ketama_destroy(tables.ketama);
     free(tables.addresses);
+    free(tables.endpoints);
+    free((void *)tables.is_up);
     route_node_close(&router);
     return is_ready ? 0 : 1;
 }

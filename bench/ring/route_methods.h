@@ -16,8 +16,10 @@ struct route_tables {
     struct henge_reader *reader;
     size_t batch; /* keys per call of a batched method */
     struct peers peers;
-    struct ketama *ketama;           /* NULL without libmemcached */
-    struct henge_address *addresses; /* by member, for the other algorithms */
+    struct ketama *ketama;            /* NULL without libmemcached */
+    struct henge_address *addresses;  /* by member, for the other algorithms */
+    struct henge_endpoint *endpoints; /* likewise */
+    _Atomic bool *is_up;              /* likewise */
 };
 
 struct route_method {
@@ -28,13 +30,17 @@ struct route_method {
     bool is_batched;
 };
 
-/* henge's methods come first, and all give the same answers. */
+/* henge's methods come first, and all but the nearby ones give the same answers. */
 enum route_method_id {
     METHOD_MEMBER,
     METHOD_ENDPOINT,
     METHOD_LOCATE,
     METHOD_ROUTE_MANY,
     METHOD_LOCATE_MANY,
+    METHOD_NEARBY,
+    METHOD_NEARBY_MANY,
+    METHOD_LIVE_MAGLEV,
+    METHOD_LIVE_MAGLEV_MANY,
     METHOD_MAGLEV,
     METHOD_MAGLEV_MANY,
     METHOD_JUMP,

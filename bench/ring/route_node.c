@@ -6,7 +6,7 @@
 #include "membership/wire/wire.h"
 #include <stdio.h>
 
-enum { VNODES = 100, ZONES = 3, MESSAGE_BYTES = 1400 };
+enum { MESSAGE_BYTES = 1400 };
 
 struct henge_address route_member_address(size_t index) {
     return (struct henge_address){
@@ -26,13 +26,13 @@ static void announce(struct gossip_node *gossip, size_t index, enum henge_member
         .name = name,
         .name_bytes = (uint8_t)snprintf(name, sizeof(name), "node-%zu", index),
         .zone = zone,
-        .zone_bytes = (uint8_t)snprintf(zone, sizeof(zone), "zone-%zu", index % ZONES),
+        .zone_bytes = (uint8_t)snprintf(zone, sizeof(zone), "zone-%zu", index % ROUTE_ZONES),
         .role = "",
         .region = "",
         .generation = 1,
         .address = route_member_address(index),
         .weight = 1,
-        .vnodes = VNODES,
+        .vnodes = ROUTE_VNODES,
         .ring_state = HENGE_RING_ACTIVE};
     uint8_t record[RECORD_ENCODED_BYTES_MAX], message[MESSAGE_BYTES];
     struct bytes_writer writer = bytes_writer_of(record, sizeof(record));
@@ -68,8 +68,8 @@ static bool has_members(struct henge_reader *reader, size_t members, size_t down
 
 bool route_node_open(struct route_node *router, size_t members, size_t down) {
     static const char *const settings[][2] = {
-        {"name", "router"}, {"bind", "127.0.0.1:0"}, {"transport", "memory"}, {"threads", "0"},
-        {"weight", "0"},    {"insecure", "yes"},     {"members_max", "16384"}};
+        {"name", "router"}, {"bind", "127.0.0.1:0"}, {"transport", "memory"},  {"threads", "0"},
+        {"weight", "0"},    {"insecure", "yes"},     {"members_max", "16384"}, {"zone", "zone-0"}};
     struct henge_config config;
     char reason[HENGE_REASON_BYTES] = "cannot start the node";
     enum henge_status status = HENGE_OK;

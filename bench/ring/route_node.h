@@ -7,6 +7,8 @@
 
 #include "henge/henge.h"
 
+enum { ROUTE_VNODES = 100, ROUTE_ZONES = 3, ROUTE_MEMBERS_MAX = 10000 };
+
 struct route_node {
     struct henge_runtime *runtime;
     struct henge_node *node;
@@ -15,8 +17,8 @@ struct route_node {
 
 struct henge_address route_member_address(size_t index);
 
-/* The members have 100 virtual nodes each and are in three zones. The first `down` are suspected.
- * Returns false on failure. Close the node in either case. */
+/* The members have 100 virtual nodes each and are in three zones. The node is in the zone of member
+ * 0. The first `down` are suspected. Returns false on failure. Close the node in either case. */
 bool route_node_open(struct route_node *router, size_t members, size_t down);
 void route_node_close(struct route_node *router);
 
