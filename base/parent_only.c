@@ -49,9 +49,7 @@ static void after_fork_in_child(void) {
     after_fork();
 }
 
-/* At load time, because the handlers that are installed first run closest to the fork. The lock is
- * then taken after those of the application, whose threads may call henge while they hold them. */
-__attribute__((constructor)) static void install_fork_handlers(void) {
+__attribute__((constructor(FORK_HANDLERS_PRIORITY))) static void install_fork_handlers(void) {
     (void)pthread_atfork(parent_only_lock, after_fork, after_fork_in_child);
 }
 

@@ -19,6 +19,11 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 
+/* Fork handlers are installed at load time, and even in a static link before the application's
+ * constructors run. The first ones installed run closest to the fork, so henge's locks are taken
+ * after those of the application, whose threads may call henge while they hold them. */
+#define FORK_HANDLERS_PRIORITY 101
+
 /* Like the system calls, and always close-on-exec. The listener must be nonblocking. */
 int parent_only_socket(int family, int type, int protocol);
 int parent_only_accept(int listener, struct sockaddr *name_out, socklen_t *name_bytes, int flags);

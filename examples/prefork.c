@@ -19,13 +19,14 @@ enum { WORKERS = 4, REPLICAS = 3, REFRESH_MS = 5, LINE_BYTES = 256 };
 
 /* An outdated view is usually still correct, so a problem is only logged. */
 static const struct henge_view *latest_view(struct henge_follower *follower) {
-    static enum henge_status logged = HENGE_OK;
-    char reason[HENGE_REASON_BYTES];
-    const enum henge_status status =
-        henge_follower_refresh(follower, REFRESH_MS, reason, sizeof(reason));
-    if (status != logged) {
-        fprintf(stderr, "%s\n", status == HENGE_OK ? "the view is up to date" : reason);
-        logged = status;
+    static char logged[HENGE_REASON_BYTES];
+    char problem[HENGE_REASON_BYTES] = "";
+    const bool is_healthy =
+        henge_follower_refresh(follower, REFRESH_MS, problem, sizeof(problem)) == HENGE_OK &&
+        henge_follower_is_healthy(follower, problem, sizeof(problem));
+    if (strcmp(problem, logged) != 0) {
+        fprintf(stderr, "%s\n", is_healthy ? "the view is up to date" : problem);
+        memcpy(logged, problem, sizeof(logged));
     }
     return henge_follower_view(follower);
 }

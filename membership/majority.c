@@ -142,7 +142,8 @@ static void inherit(struct membership *membership, const struct wire_owner *item
     /* The partition must heal even if all nodes that have seen the member have restarted. */
     if (item->kind == OWNER_DEAD && slot == NO_SLOT &&
         item->age_ms * NS_PER_MS < state->settings.tombstone_ns) {
-        partition_healing_former_add(&membership->partition_healing, state, &item->address);
+        const struct former_peer peer = {item->name_hash, item->address};
+        partition_healing_former_add(&membership->partition_healing, state, &peer);
     }
 }
 

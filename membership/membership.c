@@ -188,9 +188,9 @@ void membership_seeds_forget(struct membership *membership) {
 }
 
 uint32_t membership_former_addresses(const struct membership *membership,
-                                     struct henge_address *addresses_out, uint32_t max) {
+                                     struct former_peer *peers_out, uint32_t max) {
     return partition_healing_known_addresses(&membership->partition_healing, &membership->state,
-                                             addresses_out, max);
+                                             peers_out, max);
 }
 
 void membership_join(struct membership *membership, const struct henge_address *seeds, size_t count,

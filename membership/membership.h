@@ -131,7 +131,7 @@ void membership_seeds_forget(struct membership *membership);
 /* Writes up to `max` distinct addresses for the owner to save and pass as `former` after a restart,
  * and returns their number. Up to half belong to absent members, the rest to live ones. */
 uint32_t membership_former_addresses(const struct membership *membership,
-                                     struct henge_address *addresses_out, uint32_t max);
+                                     struct former_peer *peers_out, uint32_t max);
 enum membership_join_state membership_join_state(const struct membership *membership);
 /* True while a join has reached a cluster but has not yet fetched its member list. */
 bool membership_join_is_incomplete(const struct membership *membership);

@@ -73,6 +73,14 @@ static void react_to_change(struct membership *membership, const struct merge_ca
     struct node_state *state = &membership->state;
     const struct member_transition *transition = &result->transition;
     partition_healing_former_add(&membership->partition_healing, state, &result->dropped);
+    if (transition->after.status != HENGE_DEAD) {
+        const bool is_live = transition->after.status != HENGE_LEFT;
+        partition_healing_forget(&membership->partition_healing, cause->update->name_hash,
+                                 is_live ? &member_at(state, result->slot)->record->address : NULL);
+    }
+    if (result->vacated.family != 0 && seeds_contain(&membership->join.seeds, &result->vacated)) {
+        state->counters.seeds_vacated++;
+    }
     /* A member that is not in the table needs only its tombstone passed on. */
     if (transition->to == HELD_IN_TOMBSTONE) {
         if (cause->origin != MERGE_SYNC) {
@@ -308,6 +316,6 @@ bool membership_declare_dead(struct membership *membership, uint32_t slot) {
 
 void membership_forget(struct membership *membership, uint32_t slot) {
     gossip_drop(&membership->gossip, slot);
-    const struct henge_address dropped = merge_forget(&membership->state, slot);
+    const struct former_peer dropped = merge_forget(&membership->state, slot);
     partition_healing_former_add(&membership->partition_healing, &membership->state, &dropped);
 }

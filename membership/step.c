@@ -72,9 +72,9 @@ static void forget_members(struct membership *membership) {
     while (forgetting_is_due(state, &walk) && (slot = forgetting_next(state, &walk)) != NO_SLOT) {
         membership_forget(membership, slot);
     }
-    struct henge_address address;
-    while (tombstones_expire(&state->tombstones, state->now_ns, &address)) {
-        partition_healing_former_add(healing, state, &address);
+    struct former_peer dropped;
+    while (tombstones_expire(&state->tombstones, state->now_ns, &dropped)) {
+        partition_healing_former_add(healing, state, &dropped);
     }
 }
 

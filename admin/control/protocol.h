@@ -32,6 +32,7 @@
  *     set-weight  weight 0..100
  *     set-health  health "healthy" | "slow" | "failing"
  *     set-serving is_serving true | false
+ *     report-check has_passed true | false, ttl_ms (0: the result does not expire)
  *     evict       name, [if_dead true]
  *     drain
  *     activate

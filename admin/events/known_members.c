@@ -49,6 +49,11 @@ static void members_restore(struct known_members *known, const json_t *list) {
     free(members);
 }
 
+static bool is_own_label(const struct henge_config *config, const char *label) {
+    return strcmp(label, config->label) == 0 ||
+           strcmp(label[0] != '\0' ? label : "none", config->accept_label) == 0;
+}
+
 void known_members_open(struct known_members *known, const struct henge_config *config,
                         struct henge_node *node, struct former_members *former) {
     *known = (struct known_members){
@@ -71,7 +76,7 @@ void known_members_open(struct known_members *known, const struct henge_config *
     if (!json_is_array(list)) {
         admin_log(HENGE_LOG_WARN,
                   "%s is not a valid member list; it is ignored and will be replaced", known->path);
-    } else if (strcmp(json_text(document, "label", ""), known->label) == 0) {
+    } else if (is_own_label(config, json_text(document, "label", ""))) {
         members_restore(known, list);
     }
     json_decref(document);

@@ -286,6 +286,19 @@ json_t *change_set_serving(struct worker_context *context, const json_t *request
     return status == HENGE_OK ? record_changed(context) : failed("set-serving", status);
 }
 
+json_t *change_report_check(struct worker_context *context, const json_t *request) {
+    const int64_t ttl_ms = json_number(request, "ttl_ms", -1);
+    if (!json_is_boolean(json_object_get(request, "has_passed"))) {
+        return control_error("invalid", "has_passed must be true or false");
+    }
+    if (ttl_ms < 0 || ttl_ms > UINT32_MAX) {
+        return control_error("invalid", "ttl_ms must be a number from 0 to 4294967295");
+    }
+    enum henge_status status =
+        henge_node_report_check(context->node, json_flag(request, "has_passed"), (unsigned)ttl_ms);
+    return status == HENGE_OK ? record_changed(context) : failed("report-check", status);
+}
+
 json_t *change_drain(struct worker_context *context, const json_t *request) {
     (void)request;
     enum henge_status status = henge_node_set_ring_state(context->node, HENGE_RING_DRAINING);

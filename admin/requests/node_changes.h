@@ -6,7 +6,7 @@
 #include "admin/support/worker.h"
 
 worker_function change_join, change_leave, change_set_meta, change_set_weight, change_evict,
-    change_set_health, change_set_serving, change_drain, change_activate;
+    change_set_health, change_set_serving, change_report_check, change_drain, change_activate;
 
 /* The reply of all of them on success: {"ok","name","generation","version","members_alive"} of this
  * node, and "epoch" under a managed topology. Any thread. */

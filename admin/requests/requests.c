@@ -72,6 +72,7 @@ static const struct verb {
     {"set-weight", .change = change_set_weight},
     {"set-health", .change = change_set_health},
     {"set-serving", .change = change_set_serving},
+    {"report-check", .change = change_report_check},
     {"evict", .read = evict_check, .change = change_evict},
     {"drain", .change = change_drain, .is_applications = true},
     {"activate", .change = change_activate, .is_applications = true},

@@ -109,6 +109,46 @@ static double load_file(void) {
     return check_file();
 }
 
+static size_t held_bytes, peak_bytes;
+
+static void *counted_alloc(void *context, size_t bytes, size_t alignment,
+                           enum henge_memory_tag tag) {
+    const struct henge_allocator *inner = context;
+    held_bytes += bytes;
+    peak_bytes = held_bytes > peak_bytes ? held_bytes : peak_bytes;
+    return inner->alloc(inner->context, bytes, alignment, tag);
+}
+
+static void *counted_resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
+                            size_t alignment, enum henge_memory_tag tag) {
+    const struct henge_allocator *inner = context;
+    held_bytes += new_bytes - old_bytes;
+    peak_bytes = held_bytes > peak_bytes ? held_bytes : peak_bytes;
+    return inner->resize(inner->context, block, old_bytes, new_bytes, alignment, tag);
+}
+
+static void counted_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
+    const struct henge_allocator *inner = context;
+    held_bytes -= bytes;
+    inner->release(inner->context, block, bytes, tag);
+}
+
+static double held_memory(void) {
+    const struct henge_allocator allocator = {sizeof(allocator), &router.runtime->memory.allocator,
+                                              counted_alloc, counted_resize, counted_release};
+    struct henge_follower *counted;
+    ASSERT(henge_follower_create(writer.path, &allocator, &counted) == HENGE_OK);
+    const enum henge_status status = henge_follower_refresh(counted, 0, NULL, 0);
+    ASSERT(status == HENGE_OK || status == HENGE_STALE);
+    const size_t bytes = held_bytes;
+    henge_follower_destroy(counted);
+    return (double)bytes / 1e6;
+}
+
+static double peak_memory(void) {
+    return (double)peak_bytes / 1e6;
+}
+
 /* Each round runs these in order, so each load follows its write. */
 static const struct {
     const char *name, *unit;
@@ -121,7 +161,9 @@ static const struct {
              {"loading a change of liveness", "us", check_file},
              {"writing a change of serving", "us", write_record},
              {"loading a change of serving", "us", check_file},
-             {"loading the whole file", "us", load_file}};
+             {"loading the whole file", "us", load_file},
+             {"memory for a view", "MB", held_memory},
+             {"memory while loading it", "MB", peak_memory}};
 
 enum { STEPS = sizeof(steps) / sizeof(*steps) };
 

@@ -131,10 +131,11 @@ class Admin:
 
         self._handle, self._pid = c_void_p(), os.getpid()
         self._open_nodes = [node]  # popped by the one thread that closes it
+        self._hold = threading.Lock()
         reason = ctypes.create_string_buffer(henge.REASON_BYTES)
-        if library.henge_admin_open(node._acquire(), node._config, byref(options),
+        if library.henge_admin_open(node._acquire(self._hold), node._config, byref(options),
                                     byref(self._handle), reason, len(reason)) != henge.OK:
-            node._release()
+            node._release(self._hold)
             raise henge.Error(henge._text(reason.value))
         # The socket's path and the status page's URL; "" if there is none.
         self.control = os.fsdecode(library.henge_admin_control(self._handle))
@@ -153,7 +154,7 @@ class Admin:
             return
         _library().henge_admin_close(self._handle)
         atexit.unregister(self.close)
-        node._release()
+        node._release(self._hold)
 
     def __enter__(self) -> "Admin":
         return self

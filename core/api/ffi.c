@@ -2,6 +2,9 @@
 #include "henge/ffi.h"
 #include "core/runtime/view_holders.h"
 #include "henge/routing.h"
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
 
 static uint64_t locate(const struct henge_view *view, uint64_t hash, unsigned replicas) {
     struct henge_endpoint endpoint;
@@ -40,4 +43,21 @@ uint64_t henge_follower_locate_hash(const struct henge_follower *follower, uint6
 uint64_t henge_follower_locate_key(const struct henge_follower *follower, const void *key,
                                    unsigned key_bytes, unsigned replicas) {
     return henge_follower_locate_hash(follower, henge_ring_hash(key, key_bytes), replicas);
+}
+
+static _Atomic uint64_t dropped_lines;
+
+void henge_log_to_socket(void *context, enum henge_log_level level, const char *line) {
+    const int error = errno;
+    uint8_t prefix = (uint8_t)level;
+    struct iovec parts[] = {{&prefix, sizeof(prefix)}, {(void *)(uintptr_t)line, strlen(line)}};
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
+    if (sendmsg((int)(intptr_t)context, &message, MSG_DONTWAIT | MSG_NOSIGNAL) < 0) {
+        atomic_fetch_add_explicit(&dropped_lines, 1, memory_order_relaxed);
+    }
+    errno = error;
+}
+
+uint64_t henge_log_take_dropped(void) {
+    return atomic_exchange_explicit(&dropped_lines, 0, memory_order_relaxed);
 }

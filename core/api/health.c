@@ -21,6 +21,13 @@ enum henge_status henge_node_set_serving(struct henge_node *node, bool is_servin
     return node_call(node, &control);
 }
 
+enum henge_status henge_node_report_check(struct henge_node *node, bool has_passed,
+                                          unsigned ttl_ms) {
+    struct control control = {
+        .kind = CONTROL_REPORT_CHECK, .has_passed = has_passed, .number = ttl_ms};
+    return node_call(node, &control);
+}
+
 static uint32_t marks_of(const struct henge_member *member) {
     return member->record != NULL ? record_health_marks(member->record) : 0;
 }

@@ -96,6 +96,12 @@ static enum henge_status run(struct henge_node *node, struct key_round *round,
                              size_t reason_bytes) {
     const size_t capacity = reason_out != NULL ? reason_bytes : 0;
     enum henge_status status = enter(node);
+    if (status == HENGE_OK && node->runtime->config.accept_label[0] != '\0') {
+        node_exit(node);
+        snprintf(reason_out, capacity,
+                 "keys cannot change while accept_label is set; finish changing the label first");
+        return HENGE_REFUSED;
+    }
     if (status == HENGE_OK) {
         const bool has_key =
             secret == NULL || seal_key_derive(secret, node->runtime->config.label, &round->key);
@@ -107,8 +113,8 @@ static enum henge_status run(struct henge_node *node, struct key_round *round,
         snprintf(
             reason_out, capacity,
             "%s has not confirmed the keys (%u unconfirmed in total): it is down, cannot write "
-            "its data_dir, has exchange_keys = no, or runs a release without key rotation; fix or "
-            "evict it, then repeat this step",
+            "its data_dir, has exchange_keys = no or an accept_label, or runs a release without "
+            "key rotation; fix or evict it, then repeat this step",
             round->first_missing, round->missing);
     } else {
         snprintf(reason_out, capacity, "%s", reason_of(status, round->change));

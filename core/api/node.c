@@ -107,6 +107,10 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
         return status;
     }
     maintenance_open(node);
+    if (node->files.has_unusable_keys) {
+        snprintf(reason, capacity, KEY_SET_RELABEL_PROBLEM);
+        return HENGE_INVALID;
+    }
     node->random_seed = hash64_pair(node->config.random_seed, hash64_text(node->config.name));
     const bool has_seed = node->config.random_seed != 0 ||
                           random_from_system(&node->random_seed, sizeof(node->random_seed));
@@ -126,6 +130,10 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
     if (node->address.port == 0) {
         node->address.port = node->bound.port;
     }
+    if (opened == HENGE_OK && node->runtime->config.transport == HENGE_TRANSPORT_TCP) {
+        endpoint_advertise(node->runtime->transport, node->endpoint, &node->address,
+                           &node->networks);
+    }
     return opened;
 }
 
@@ -140,7 +148,7 @@ static enum henge_status node_attach(struct henge_node *node, char *reason, size
 
 /* The sockets are open. A failure closes them, unless the runtime has stopped. */
 static enum henge_status node_start(struct henge_node *node, char *reason, size_t capacity) {
-    struct henge_address former[PEERS_FILE_MAX];
+    struct former_peer former[PEERS_FILE_MAX];
     node->former_count = maintenance_peers(node, former);
     node->former = former;
     enum henge_status status = view_publisher_start(node, reason, capacity);

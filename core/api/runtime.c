@@ -108,14 +108,19 @@ enum henge_status henge_runtime_start(struct henge_runtime *runtime) {
     return status;
 }
 
-/* The first caller stops the threads, and any others wait for it. With `threads = 0`, only the
- * polling thread may do this, because it owns the transport and may be in the middle of a poll. */
-static void stop(struct henge_runtime *runtime, const char *call) {
+/* With `threads = 0`, only the polling thread may stop a runtime, because it owns the transport and
+ * may be in the middle of a poll. */
+static void require_owner(const struct henge_runtime *runtime, const char *call) {
     if (!runtime->is_inherited && app_loop_is_foreign(&runtime->loop)) {
         fatal_misuse("%s: with threads = 0 it must be called on the thread that called "
                      "henge_runtime_start",
                      call);
     }
+}
+
+/* The first caller stops the threads, and any others wait for it. */
+static void stop(struct henge_runtime *runtime, const char *call) {
+    require_owner(runtime, call);
     if (runtime_stop_begin(runtime)) {
         halt(runtime);
         runtime_phase_change(runtime, RUNTIME_STOPPING, RUNTIME_STOPPED);
@@ -293,6 +298,7 @@ void henge_close(struct henge_node *node, unsigned leave_timeout_ms) {
     }
     struct henge_runtime *runtime = node->runtime;
     node_exit(node);
+    require_owner(runtime, "henge_close"); /* before the leave, which would wait for the owner */
     if (leave_timeout_ms > 0) {
         enum henge_status status = henge_node_leave(node, leave_timeout_ms);
         (void)status; /* if no member heard the leave, it is detected as a failure */

@@ -77,7 +77,7 @@ static enum henge_status keyring_create(struct henge_runtime *runtime) {
     struct henge_config *config = &runtime->config;
     const bool is_keyed = config->has_key && !config->insecure;
     const enum henge_status status =
-        shared_keys_init(&runtime->keys, is_keyed ? config->key : NULL, config->label);
+        shared_keys_init(&runtime->keys, is_keyed ? config->key : NULL, config);
     explicit_bzero(config->key, sizeof(config->key)); /* only the derived key is kept */
     if (status != HENGE_OK) {
         snprintf(runtime->transport_reason, sizeof(runtime->transport_reason),

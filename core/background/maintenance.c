@@ -27,8 +27,7 @@ void maintenance_open(struct henge_node *node) {
     node->first_generation = files->generations.latest;
 }
 
-uint32_t maintenance_peers(struct henge_node *node,
-                           struct henge_address peers_out[PEERS_FILE_MAX]) {
+uint32_t maintenance_peers(struct henge_node *node, struct former_peer peers_out[PEERS_FILE_MAX]) {
     return has_files(node) ? node_files_peers(&node->files, peers_out) : 0;
 }
 
@@ -119,7 +118,7 @@ enum henge_status maintenance_keep_ring_settings(struct henge_node *node) {
         return HENGE_STOPPED;
     }
     app_loop_lock(&files->lock);
-    enum henge_status status = ask(node, facts.peers, 0, &facts);
+    enum henge_status status = ask(node, NULL, 0, &facts);
     if (status == HENGE_OK) {
         status = node_files_keep_ring(files, &facts);
     }

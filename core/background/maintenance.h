@@ -10,7 +10,7 @@
 /* At node creation: opens its files, and sets its first generation above all earlier ones. */
 void maintenance_open(struct henge_node *node);
 /* At node creation: returns the members that it knew before the restart. */
-uint32_t maintenance_peers(struct henge_node *node, struct henge_address peers_out[PEERS_FILE_MAX]);
+uint32_t maintenance_peers(struct henge_node *node, struct former_peer peers_out[PEERS_FILE_MAX]);
 /* Gossip thread, at node creation: reinstalls the ring that was saved. */
 void maintenance_install(struct henge_node *node, uint64_t now_ns);
 /* Gossip thread: collects the state to save in the files. */

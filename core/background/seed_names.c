@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/min_max.h"
 #include "base/address.h"
 #include "core/config/config.h"
 #include "core/config/host_port.h"
@@ -83,6 +84,14 @@ static const struct lookup *reusable_result(const struct seed *seed, uint64_t no
     return is_usable ? result : NULL;
 }
 
+/* Only a socket that is bound to [::] reaches both families. */
+static uint8_t family_of(const struct henge_node *node) {
+    static const uint8_t any[sizeof(node->bound.bytes)];
+    const bool has_both =
+        node->bound.family == 6 && memcmp(node->bound.bytes, any, sizeof(any)) == 0;
+    return has_both ? 0 : node->bound.family;
+}
+
 /* Reuses a lookup that is in progress or finished late, so a hanging resolver ties up at most
  * HENGE_SEEDS_MAX threads per node. Late answers are evicted in favor of other names. Returns NULL
  * if too many lookups are in progress, or if out of memory. */
@@ -110,7 +119,7 @@ static struct lookup *lookup_of(const struct henge_node *node, const struct seed
     }
     lookup_drop(entry);
     *entry = lookup_start(seed->text, reusable_result(seed, now_ns), names->attempt,
-                          node->runtime->config.threads > 0);
+                          family_of(node), node->runtime->config.threads > 0);
     return *entry == NULL ? NULL : lookup_retain(*entry);
 }
 
@@ -331,17 +340,29 @@ enum standing { STANDING_UNJOINED, STANDING_INCOMPLETE, STANDING_HEALTHY };
 
 /* henge_node_destroy frees node->gossip before it waits for this call, but cannot begin while the
  * registry is locked. */
-static enum standing standing_of(struct henge_node *node) {
+static enum standing standing_of(struct henge_node *node, uint64_t *vacated_out) {
     enum standing standing = STANDING_UNJOINED;
     registry_lock();
     if (!node_is_closing(node) && counter_get(&node->gossip->counters.is_joined) != 0) {
         const struct membership_counters members = gossip_node_membership(node->gossip);
         const bool is_healthy = counter_get(&node->gossip->counters.is_partitioned) == 0 &&
                                 members.alive > 1 && members.dead == 0;
+        *vacated_out = members.seeds_vacated;
         standing = is_healthy ? STANDING_HEALTHY : STANDING_INCOMPLETE;
     }
     registry_unlock();
     return standing;
+}
+
+/* An address that a member has vacated may soon belong to another cluster. DNS takes a while to
+ * drop it, so the names are resolved at growing intervals from then on. */
+static uint64_t refresh_interval(const struct seed_names *names, enum standing standing,
+                                 uint64_t now_ns) {
+    if (standing == STANDING_UNJOINED) {
+        return REFRESH_UNJOINED_NS;
+    }
+    return names->vacated_ns != 0 ? min_of((now_ns - names->vacated_ns) / 2, REFRESH_NS)
+                                  : REFRESH_NS;
 }
 
 size_t seed_names_refresh(struct henge_node *node,
@@ -350,6 +371,12 @@ size_t seed_names_refresh(struct henge_node *node,
     struct configured_seeds configured;
     const uint64_t now_ns = clock_monotonic_ns();
     seed_names_configured(node, &configured);
+    uint64_t vacated = names->vacated;
+    const enum standing standing = standing_of(node, &vacated);
+    if (vacated != names->vacated) {
+        names->vacated = vacated;
+        names->vacated_ns = names->refresh_ns = now_ns;
+    }
     bool is_due = configured.version != names->version_known;
     for (size_t i = 0; i < configured.count; i++) {
         is_due |= is_named(configured.seeds[i]) && now_ns >= names->refresh_ns;
@@ -357,10 +384,10 @@ size_t seed_names_refresh(struct henge_node *node,
     if (!is_due || configured.count == 0) {
         return 0;
     }
-    const enum standing standing = standing_of(node);
-    names->refresh_ns = now_ns + (standing == STANDING_UNJOINED ? REFRESH_UNJOINED_NS : REFRESH_NS);
-    const bool may_reuse =
-        configured.version == names->version_known && standing == STANDING_HEALTHY;
+    const uint64_t interval_ns = refresh_interval(names, standing, now_ns);
+    names->refresh_ns = now_ns + interval_ns;
+    const bool may_reuse = configured.version == names->version_known &&
+                           standing == STANDING_HEALTHY && interval_ns == REFRESH_NS;
     struct seed seeds[HENGE_SEEDS_MAX];
     for (size_t i = 0; i < configured.count; i++) {
         seeds[i] = (struct seed){.srv_result = &names->srv_results[i], .may_reuse = may_reuse};

@@ -15,7 +15,7 @@ struct lookup;
 enum { SEED_NAMES_LOGGED = 2 * HENGE_SEEDS_MAX, SEED_REPORT_BYTES = 512 };
 
 struct seed_names {
-    pthread_mutex_t lock; /* protects all but the last two fields, and the configured seeds */
+    pthread_mutex_t lock; /* protects all but the last four fields, and the configured seeds */
     struct lookup
         *lookups[HENGE_SEEDS_MAX]; /* in progress, or finished after their caller gave up */
     uint32_t attempt;              /* attempts so far */
@@ -27,6 +27,8 @@ struct seed_names {
     /* For seed_names_refresh, which one thread at a time may call. */
     uint32_t version_known; /* the version that the gossip thread has */
     uint64_t refresh_ns;
+    uint64_t vacated;    /* the last reading of the counter seeds_vacated */
+    uint64_t vacated_ns; /* when it had changed; 0: never */
 };
 
 /* Returns NULL if out of memory. */

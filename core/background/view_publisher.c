@@ -14,6 +14,7 @@
 struct view_publisher {
     /* Any thread. */
     _Atomic(struct henge_view *) offer;
+    _Atomic(const char *) fault;             /* at least as recent as the offer */
     _Atomic uint32_t is_wanted, is_stopping; /* futexes */
     _Atomic int result;
     _Atomic uint64_t written_ns; /* on the runtime's clock */
@@ -61,6 +62,8 @@ static void write_offer(const struct henge_node *node) {
         .is_stopped = self == NULL || self->status == HENGE_LEFT,
     };
     if (result == VIEW_WRITE_OK) {
+        publisher->writer.image.fault =
+            heartbeat.is_stopped ? NULL : atomic_load(&publisher->fault);
         result = view_writer_encode(&publisher->writer, view, now_ns);
     }
     unpin(view);
@@ -169,7 +172,7 @@ static void offer(struct view_publisher *publisher, struct henge_view *view) {
     raise_flag(&publisher->is_wanted);
 }
 
-uint64_t view_publisher_step(struct henge_node *node, uint64_t now_ns) {
+uint64_t view_publisher_step(struct henge_node *node, const char *fault, uint64_t now_ns) {
     struct view_publisher *publisher = node->view_publisher;
     struct gossip_node *gossip = node->gossip;
     if (publisher == NULL || atomic_load(&publisher->is_stopping) != 0) {
@@ -182,6 +185,7 @@ uint64_t view_publisher_step(struct henge_node *node, uint64_t now_ns) {
         return now_ns + HEARTBEAT_NS;
     }
     if (now_ns >= publisher->due_ns || publisher->offered_number != gossip->views.number) {
+        atomic_store(&publisher->fault, fault);
         offer(publisher, view_set_current(&gossip->views));
         publisher->due_ns = now_ns + HEARTBEAT_NS;
     }

@@ -25,8 +25,8 @@ void view_publisher_free(struct henge_node *node);
 /* The rest is for the gossip thread. */
 
 void view_publisher_member_changed(struct henge_node *node);
-/* Returns when to call it again at the latest. */
-uint64_t view_publisher_step(struct henge_node *node, uint64_t now_ns);
+/* `fault` is from conditions_routing_fault. Returns when to call it again at the latest. */
+uint64_t view_publisher_step(struct henge_node *node, const char *fault, uint64_t now_ns);
 
 struct view_publisher_report {
     bool is_stale;   /* nothing was written for HENGE_VIEW_FILE_STALE_MS */

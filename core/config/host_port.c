@@ -129,26 +129,52 @@ bool host_port_from_sockaddr(const struct sockaddr *socket_address, uint16_t por
     return address_out->family != 0;
 }
 
-size_t host_port_resolve(const struct host_port *parsed, struct henge_address *addresses_out,
-                         size_t capacity, const char **error_out) {
+static void add_address(const struct henge_address *address, struct henge_address *addresses,
+                        size_t *count, size_t capacity) {
+    if (*count < capacity) {
+        addresses[(*count)++] = *address;
+        return;
+    }
+    size_t others = 0;
+    for (size_t i = 0; i < capacity; i++) {
+        if (addresses[i].family != address->family && ++others > (capacity + 1) / 2) {
+            addresses[i] = *address;
+            return;
+        }
+    }
+}
+
+bool host_port_resolve_more(const struct host_port *parsed, struct henge_address *addresses,
+                            size_t *count, size_t capacity, const char **error_out) {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found = NULL;
     char service[PORT_DIGITS_MAX + 1];
-    size_t count = 0;
+    bool has_any = false;
     *error_out = "it has no IP address";
-    if (parsed->is_numeric && capacity > 0) {
-        addresses_out[0] = parsed->address;
-        return 1;
+    if (parsed->is_numeric) {
+        add_address(&parsed->address, addresses, count, capacity);
+        return true;
     }
     snprintf(service, sizeof(service), "%u", parsed->port);
     const int error = getaddrinfo(parsed->host, service, &hints, &found);
     if (error != 0) {
         *error_out = error == EAI_SYSTEM ? strerror(errno) : gai_strerror(error);
-        return 0;
+        return false;
     }
-    for (const struct addrinfo *at = found; at != NULL && count < capacity; at = at->ai_next) {
-        count += host_port_from_sockaddr(at->ai_addr, parsed->port, &addresses_out[count]);
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
+        struct henge_address address;
+        if (host_port_from_sockaddr(at->ai_addr, parsed->port, &address)) {
+            add_address(&address, addresses, count, capacity);
+            has_any = true;
+        }
     }
     freeaddrinfo(found);
+    return has_any;
+}
+
+size_t host_port_resolve(const struct host_port *parsed, struct henge_address *addresses_out,
+                         size_t capacity, const char **error_out) {
+    size_t count = 0;
+    (void)host_port_resolve_more(parsed, addresses_out, &count, capacity, error_out);
     return count;
 }

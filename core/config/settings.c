@@ -86,6 +86,10 @@ static const struct setting settings[] = {
     /* ---- security ---- */
     SETTING("label", label, label, "0..63 bytes", UNSET,
             "Cluster name. Nodes with different labels ignore each other."),
+    SETTING("accept_label", accept_label, label, "0..63 bytes", UNSET,
+            "A second label to accept, or `none` for nodes without a label. Set it only while "
+            "changing the label by rolling restarts. Meanwhile, each received packet is "
+            "authenticated twice, and the cluster key cannot be rotated."),
     SETTING("key_file", key_file, key_file, "path", UNSET,
             "File with the cluster key and ring salt, created by `henge keygen`. It is read "
             "as soon as it is set."),

@@ -20,8 +20,14 @@ void lookup_release(struct lookup *lookup) {
     }
 }
 
+static int last_byte(const struct henge_address *address) {
+    return address->bytes[address->family == 4 ? 3 : 15];
+}
+
+/* Comparing the last bytes first mixes the families, so that an attempt gets some of each. */
 static int compare_addresses(const void *left, const void *right) {
-    return memcmp(left, right, sizeof(struct henge_address));
+    const int order = last_byte(left) - last_byte(right);
+    return order != 0 ? order : memcmp(left, right, sizeof(struct henge_address));
 }
 
 /* The addresses are sorted, because name servers shuffle them. A caller that contacts a few per
@@ -49,7 +55,7 @@ static void *lookup_main(void *argument) {
 
 /* Plain malloc: the application's allocator may be gone by the time the answer arrives. */
 struct lookup *lookup_start(const char *endpoint, const struct lookup *previous, uint32_t attempt,
-                            bool in_thread) {
+                            uint8_t family, bool in_thread) {
     struct lookup *lookup = calloc(1, sizeof(*lookup));
     if (lookup == NULL) {
         return NULL;
@@ -57,6 +63,7 @@ struct lookup *lookup_start(const char *endpoint, const struct lookup *previous,
     snprintf(lookup->endpoint, sizeof(lookup->endpoint), "%s", endpoint);
     lookup->started_ns = clock_monotonic_ns();
     lookup->query.attempt = attempt;
+    lookup->query.family = family;
     if (previous != NULL) {
         lookup->query.known_digest = previous->query.digest;
         lookup->resolved_ns = previous->resolved_ns;

@@ -33,9 +33,9 @@ struct lookup {
 /* Starts resolving `endpoint`, and returns one reference. Returns NULL if out of memory or threads.
  * Without `in_thread`, the lookup runs on the calling thread and is complete on return. `previous`
  * is NULL or a finished lookup of the same SRV seed, whose addresses are reused if the records have
- * not changed. `attempt` is as in struct seed_query. */
+ * not changed. `attempt` and `family` are as in struct seed_query. */
 struct lookup *lookup_start(const char *endpoint, const struct lookup *previous, uint32_t attempt,
-                            bool in_thread);
+                            uint8_t family, bool in_thread);
 bool lookup_is_done(const struct lookup *lookup);
 /* Waits for the answer, at most timeout_ns. */
 bool lookup_await(struct lookup *lookup, uint64_t timeout_ns);

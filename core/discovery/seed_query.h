@@ -9,7 +9,9 @@
 enum { SEED_PROBLEM_BYTES = 256 };
 
 struct seed_query {
-    /* Inputs, which only SRV seeds use. */
+    uint8_t family; /* the only one that the node can send to, or 0 for both */
+
+    /* Inputs that only SRV seeds use. */
     uint32_t attempt;      /* selects the targets if there are too many to resolve them all */
     uint64_t known_digest; /* if the records still have this digest, no target is resolved */
 

@@ -82,13 +82,9 @@ static void item_resolve(struct output *out, unsigned line, const char *item) {
     } else if (error != NULL) {
         item_problem(out, line, item, "srv:, file: and exec: can be used only in `join`");
     }
-    if (error == NULL && out->count < out->capacity) {
-        const size_t found = host_port_resolve(&parsed, out->addresses + out->count,
-                                               out->capacity - out->count, &error);
-        out->count += found;
-        if (found == 0) {
-            item_problem(out, line, item, error);
-        }
+    if (error == NULL && (parsed.is_numeric || out->count < out->capacity) &&
+        !host_port_resolve_more(&parsed, out->addresses, &out->count, out->capacity, &error)) {
+        item_problem(out, line, item, error);
     }
 }
 
@@ -287,6 +283,25 @@ static void host_resolve(const char *seed, struct output *out) {
     }
 }
 
+/* If no address has the node's family, all are kept, so that the join can report on them. */
+static void drop_other_family(struct output *out) {
+    const uint8_t family = out->query->family;
+    size_t kept = 0;
+    for (size_t i = 0; i < out->count; i++) {
+        if (family == 0 || out->addresses[i].family == family) {
+            out->addresses[kept++] = out->addresses[i];
+        }
+    }
+    if (kept > 0) {
+        out->count = kept;
+    } else if (out->count > 0) {
+        seed_query_problem(
+            out->query,
+            "it has only IPv%u addresses, but this node uses IPv%u; change `bind` or the seed",
+            out->addresses[0].family, family);
+    }
+}
+
 static void append_problem_count(struct seed_query *query) {
     const size_t used = strlen(query->problem);
     if (query->problems > 1) {
@@ -307,6 +322,7 @@ size_t resolve_seed(const char *seed, struct henge_address *addresses_out, size_
     } else {
         command_resolve(seed + strlen("exec:"), &out);
     }
+    drop_other_family(&out);
     append_problem_count(query);
     return out.count;
 }

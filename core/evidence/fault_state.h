@@ -54,9 +54,14 @@ struct fault_detector {
 
 /* core/faults/serving.h */
 struct serving {
-    bool is_wanted; /* by the application */
+    /* The reasons for not serving. */
+    bool is_starting;  /* health.serving = no, and nothing has been reported since */
+    bool is_withdrawn; /* by the application or the operator */
+    bool is_check_failing;
     bool is_stalled;
-    uint64_t sample_ns; /* when the watchdogs are sampled next; TIME_NEVER: they are not */
+
+    uint64_t check_expiry_ns; /* of a check that has passed, or TIME_NEVER */
+    uint64_t sample_ns;       /* when the watchdogs are sampled next; TIME_NEVER: they are not */
 };
 
 static inline struct fault_report fault_report_of(const struct record *record) {

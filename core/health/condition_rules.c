@@ -431,8 +431,9 @@ static void members_not_serving_describe(const struct henge_node *node,
     const struct name_list names = troubled_members(node, TROUBLE_NOT_SERVING).names;
     CONDITION_CAUSE(out, "%u %s alive, but not serving: %s", names.count, members_are(names.count),
                     names.text);
-    CONDITION_REMEDY(out, "check whether the application there is starting or has hung; once it is "
-                          "ready, run 'henge set-serving yes' there, unless it does that itself");
+    CONDITION_REMEDY(
+        out, "check whether the application or its health check there is starting or has hung; "
+             "once it is ready, run 'henge set-serving yes' there, unless it does that itself");
 }
 
 static bool members_failing_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -517,6 +518,7 @@ static bool has_change_ended(const struct henge_node *node) {
 #define WARNING .severity = HENGE_SEVERITY_WARNING
 #define UNREADY .blocks_readiness = true
 #define UNSTABLE .blocks_stability = true
+#define MISROUTES .affects_routes = true
 #define EXCLUSIVE .is_exclusive = true
 #define BY_TOPOLOGY .service = CONDITION_BY_TOPOLOGY
 #define BY_REPLICA .service = CONDITION_BY_REPLICA

@@ -19,8 +19,9 @@ struct condition_rule {
     const char *name;
     enum henge_severity severity;
     bool blocks_readiness, blocks_stability;
-    bool is_exclusive;     /* while it holds, no other condition is reported */
-    uint32_t hold_ms;      /* it is raised once it has held for this long */
+    bool affects_routes; /* this node's may be wrong or outdated, so its followers are unhealthy */
+    bool is_exclusive;   /* while it holds, no other condition is reported */
+    uint32_t hold_ms;    /* it is raised once it has held for this long */
     uint32_t log_after_ms; /* shorter occurrences are routine and are not logged */
 
     /* The node's rule, if it has one. `holds` runs after every step of the node, so it must take

@@ -181,6 +181,16 @@ uint64_t conditions_deadline(const struct henge_node *node) {
     return stall_ns > conditions->tick_ns ? stall_ns : conditions->tick_ns;
 }
 
+const char *conditions_routing_fault(const struct henge_node *node) {
+    const struct conditions *conditions = &node->conditions;
+    for (enum condition_id id = 0; conditions->active_count > 0 && id < CONDITION_COUNT; id++) {
+        if (condition_rules[id].affects_routes && condition_is_active(conditions, id)) {
+            return condition_rules[id].name;
+        }
+    }
+    return NULL;
+}
+
 static enum henge_status serve_application(struct henge_node *node,
                                            const struct application_call *call, uint64_t now_ns) {
     const enum henge_status status = application_conditions_apply(node, call);

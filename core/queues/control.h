@@ -35,6 +35,7 @@ enum control_kind {
     CONTROL_SET_RING_STATE,
     CONTROL_SET_HEALTH,
     CONTROL_SET_SERVING,
+    CONTROL_REPORT_CHECK,
     CONTROL_STORE,         /* store_link.h */
     CONTROL_TOPOLOGY_LINK, /* topology_link.h */
     CONTROL_MAINTAIN,
@@ -78,6 +79,7 @@ struct control {
     bool is_managed;  /* INSTALL_RING: set if the node follows a managed topology */
     bool is_restored; /* ADOPT_TOPOLOGY: the record has come from data_dir */
     bool is_storage;  /* SET_HEALTH: of a replica's storage, rather than the application's report */
+    bool has_passed;  /* REPORT_CHECK, whose `number` is the TTL in milliseconds */
     uint32_t number;  /* the weight, enum henge_ring_state or henge_health */
     struct store_call *store;
     struct topology_link_call *link;

@@ -431,6 +431,9 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     case CONTROL_SET_SERVING:
         status = serving_set(node, control->number != 0, now_ns);
         break;
+    case CONTROL_REPORT_CHECK:
+        status = serving_report_check(node, control->has_passed, control->number, now_ns);
+        break;
     case CONTROL_RECONFIGURE:
         reconfigure(control, now_ns);
         status = HENGE_OK;
@@ -448,7 +451,7 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     role_loop_touch(&role->loop, node->id);
     gossip_node_publish_ordered(node->gossip, now_ns);
     if (control->kind == CONTROL_EVICT || control->kind == CONTROL_SET_HEALTH ||
-        control->kind == CONTROL_SET_SERVING) {
+        control->kind == CONTROL_SET_SERVING || control->kind == CONTROL_REPORT_CHECK) {
         conditions_refresh(node, now_ns); /* the caller reads its own write */
     }
     return status;

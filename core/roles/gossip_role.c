@@ -262,7 +262,8 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         fault_detector_step(node, now_ns);
         serving_step(node, now_ns);
         step_node(role, node, now_ns);
-        const uint64_t publisher_ns = view_publisher_step(node, now_ns);
+        const uint64_t publisher_ns =
+            view_publisher_step(node, conditions_routing_fault(node), now_ns);
         conditions_step(node, now_ns);
         loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);

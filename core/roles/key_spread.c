@@ -136,12 +136,26 @@ static void adopt(struct key_spread *spread, const struct key_set *set, uint64_t
     }
 }
 
+static bool relabel(struct key_spread *spread, struct key_set *set) {
+    struct role_loop *loop = spread->loop;
+    if (key_set_relabel(set, &loop->runtime->keys.configured)) {
+        return true;
+    }
+    if (spread->unusable_digest != key_set_id_of(set).digest) {
+        spread->unusable_digest = key_set_id_of(set).digest;
+        log_write(&loop->runtime->log, HENGE_LOG_ERROR, "%s: " KEY_SET_RELABEL_PROBLEM,
+                  loop->current->config.name);
+    }
+    return false;
+}
+
 static bool take(struct key_spread *spread, const struct keys_message *message, uint64_t now_ns) {
     struct key_set set = *held(spread);
     uint8_t text[KEY_SET_BYTES];
     const bool is_good = seal_box_open(&spread->offer, message->box, text, sizeof(text)) &&
                          key_set_read(&set, text) &&
-                         key_set_compare(key_set_id_of(&set), message->id) == 0;
+                         key_set_compare(key_set_id_of(&set), message->id) == 0 &&
+                         relabel(spread, &set);
     if (is_good) {
         adopt(spread, &set, now_ns);
     }

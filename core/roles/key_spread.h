@@ -42,6 +42,7 @@ struct key_spread {
     struct seal_offer offer; /* the key pair with which this process receives sets */
     struct token_bucket answers;
     uint64_t changed_ns;
+    uint64_t unusable_digest; /* of the last set that key_set_relabel has rejected */
 };
 
 void key_spread_init(struct key_spread *spread, struct role_loop *loop);

@@ -9,6 +9,7 @@
  * converged, because ring builds are rate-limited. Its nodes can know at most 65,534 member names
  * in total; beyond that, their views stop changing. */
 #include "core/runtime/registry.h"
+#include "base/parent_only.h"
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,13 +60,12 @@ static void fork_child(void) {
     pthread_mutex_unlock(&lock);
 }
 
-static void fork_handlers_set(void) {
+/* See FORK_HANDLERS_PRIORITY. The lock of parent_only.h is the innermost one. */
+__attribute__((constructor(FORK_HANDLERS_PRIORITY + 1))) static void install_fork_handlers(void) {
     (void)pthread_atfork(fork_prepare, fork_parent, fork_child);
 }
 
 void registry_add(struct henge_runtime *runtime) {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, fork_handlers_set);
     pthread_mutex_lock(&lock);
     runtime->next = runtimes;
     runtimes = runtime;

@@ -171,7 +171,7 @@ struct henge_node {
     struct networks networks;
     uint64_t random_seed;
     uint64_t first_generation;
-    const struct henge_address *former; /* borrowed while the node is being created */
+    const struct former_peer *former; /* borrowed while the node is being created */
     uint32_t former_count;
     struct view_publisher *view_publisher; /* NULL without a view_file */
 

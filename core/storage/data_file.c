@@ -1,5 +1,7 @@
 /* core/storage/data_file.c - see data_file.h. */
 #include "core/storage/data_file.h"
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "base/file_replace.h"
 #include "membership/rules/limits.h"
 #include <errno.h>
@@ -240,24 +242,68 @@ static char *line_next(char **text) {
 }
 
 /* Each line must be an address with a port, and nothing may follow the last newline. */
-static bool peers_parse(char *text, struct henge_address *peers, uint32_t *count_out) {
+static bool peers_parse(char *text, struct former_peer *peers, uint32_t *count_out) {
     uint32_t count = 0;
     if (strncmp(text, peers_header, sizeof(peers_header) - 1) != 0) {
         return false;
     }
     text += sizeof(peers_header) - 1;
     for (char *line; (line = line_next(&text)) != NULL; count++) {
-        if (count == PEERS_FILE_MAX || henge_address_parse(line, &peers[count]) != HENGE_OK ||
-            peers[count].port == 0) {
+        if (count == PEERS_FILE_MAX ||
+            henge_address_parse(line, &peers[count].address) != HENGE_OK ||
+            peers[count].address.port == 0) {
             return false;
         }
+        peers[count].name_hash = 0;
     }
     *count_out = count;
     return *text == '\0';
 }
 
+enum { PEER_IDS_BYTES = (PEERS_FILE_MAX + 1) * sizeof(uint64_t) };
+
+static uint64_t peer_ids_checksum(const uint8_t *ids, const struct former_peer *peers,
+                                  uint32_t count) {
+    uint64_t checksum = hash64(ids, count * sizeof(uint64_t));
+    for (uint32_t i = 0; i < count; i++) {
+        checksum = hash64_seeded(&peers[i].address, sizeof(peers[i].address), checksum);
+    }
+    return checksum;
+}
+
+static void peer_ids_read(struct data_file file, struct former_peer *peers, uint32_t count) {
+    char text[2 * PEER_IDS_BYTES + 2] = "";
+    uint8_t ids[PEER_IDS_BYTES] = {0};
+    const size_t size = count * sizeof(uint64_t);
+    struct bytes_reader names = bytes_reader_of(ids, size);
+    struct bytes_reader checksum = bytes_reader_of(ids + size, sizeof(uint64_t));
+    file.suffix = "peer_ids";
+    if (data_file_read(&file, text, sizeof(text)) == HENGE_OK &&
+        data_hex_read(text, size + sizeof(uint64_t), ids) &&
+        bytes_get_u64(&checksum) == peer_ids_checksum(ids, peers, count)) {
+        for (uint32_t i = 0; i < count; i++) {
+            peers[i].name_hash = bytes_get_u64(&names);
+        }
+    }
+}
+
+static enum henge_status peer_ids_write(struct data_file file, const struct former_peer *peers,
+                                        uint32_t count) {
+    char text[2 * PEER_IDS_BYTES + 1];
+    uint8_t ids[PEER_IDS_BYTES] = {0};
+    struct bytes_writer writer = bytes_writer_of(ids, sizeof(ids));
+    for (uint32_t i = 0; i < count; i++) {
+        bytes_put_u64(&writer, peers[i].name_hash);
+    }
+    bytes_put_u64(&writer, peer_ids_checksum(ids, peers, count));
+    char *end = data_hex_write(ids, bytes_written(&writer), text);
+    *end++ = '\n';
+    file.suffix = "peer_ids";
+    return data_file_write(&file, text, (size_t)(end - text));
+}
+
 enum henge_status peers_file_read(const char *directory, const char *name,
-                                  struct henge_address peers_out[PEERS_FILE_MAX],
+                                  struct former_peer peers_out[PEERS_FILE_MAX],
                                   uint32_t *count_out) {
     const struct data_file file = {.directory = directory, .name = name, .suffix = "peers"};
     char text[PEERS_TEXT_BYTES + 1];
@@ -266,20 +312,26 @@ enum henge_status peers_file_read(const char *directory, const char *name,
     if (status != HENGE_OK) {
         return status == HENGE_NOT_FOUND ? HENGE_OK : status;
     }
-    return peers_parse(text, peers_out, count_out) ? HENGE_OK : HENGE_CORRUPT;
+    if (!peers_parse(text, peers_out, count_out)) {
+        return HENGE_CORRUPT;
+    }
+    peer_ids_read(file, peers_out, *count_out);
+    return HENGE_OK;
 }
 
 enum henge_status peers_file_write(const char *directory, const char *name,
-                                   const struct henge_address *peers, uint32_t count) {
+                                   const struct former_peer *peers, uint32_t count) {
     const struct data_file file = {.directory = directory, .name = name, .suffix = "peers"};
     char text[PEERS_TEXT_BYTES + 1];
     size_t used = (size_t)snprintf(text, sizeof(text), "%s", peers_header);
-    for (uint32_t index = 0; index < count && index < PEERS_FILE_MAX; index++) {
+    count = count < PEERS_FILE_MAX ? count : PEERS_FILE_MAX;
+    for (uint32_t index = 0; index < count; index++) {
         char address[HENGE_ADDRESS_TEXT_BYTES];
         used += (size_t)snprintf(text + used, sizeof(text) - used, "%s\n",
-                                 henge_address_format(&peers[index], address));
+                                 henge_address_format(&peers[index].address, address));
     }
-    return data_file_write(&file, text, used);
+    const enum henge_status status = data_file_write(&file, text, used);
+    return status == HENGE_OK ? peer_ids_write(file, peers, count) : status;
 }
 
 /* NAME.ring */

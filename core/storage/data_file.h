@@ -4,6 +4,7 @@
  *     NAME.generation   its past generations
  *     NAME.place        the tokens that it has chosen on the ring
  *     NAME.peers        addresses of members
+ *     NAME.peer_ids     which members those are
  *     NAME.ring         the weight and drain state set at run time
  *     NAME.installed    the last installed ring: installed_file.h
  *     NAME.keys         the cluster keys, once they have been rotated: keys_file.h
@@ -18,6 +19,7 @@
 #include "henge/config.h"
 #include "henge/ring.h"
 #include "henge/status.h"
+#include "membership/state/former_peer.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -46,7 +48,7 @@ bool data_hex_read(const char *text, size_t count, uint8_t *bytes_out);
 /* Renames an unusable file to PATH.unused, so that its replacement does not destroy it. */
 bool data_file_set_aside(const struct data_file *file);
 
-/* The functions below read and write the first four files. A missing file reads as an empty struct.
+/* The functions below read and write the first five files. A missing file reads as an empty struct.
  * So does a malformed one, for which they return HENGE_CORRUPT. */
 
 /* NAME.generation:
@@ -87,13 +89,17 @@ enum henge_status token_file_write(const char *directory, const char *name,
                                    const struct tokens *tokens);
 
 /* NAME.peers: the line "# henge peers", then one ADDR:PORT per line. A restarted node contacts them
- * if none of its seeds answers, so a whole cluster can re-form without seeds. */
+ * if none of its seeds answers, so a whole cluster can re-form without seeds.
+ *
+ * Releases up to 0.5.0 reject any addition to that file, so the names are in NAME.peer_ids. It has
+ * one line of hexadecimal, little-endian u64 values: each peer's name hash, and a checksum that
+ * also covers the addresses. If it is missing or does not match, the peers have no names. */
 enum { PEERS_FILE_MAX = 64 };
 enum henge_status peers_file_read(const char *directory, const char *name,
-                                  struct henge_address peers_out[PEERS_FILE_MAX],
+                                  struct former_peer peers_out[PEERS_FILE_MAX],
                                   uint32_t *count_out);
 enum henge_status peers_file_write(const char *directory, const char *name,
-                                   const struct henge_address *peers, uint32_t count);
+                                   const struct former_peer *peers, uint32_t count);
 
 /* NAME.ring:
  *

@@ -63,6 +63,18 @@ bool key_set_read(struct key_set *set, const uint8_t bytes[KEY_SET_BYTES]) {
     return is_good;
 }
 
+bool key_set_relabel(struct key_set *set, const struct seal_key *configured) {
+    struct seal_keyring *keyring = &set->keyring;
+    if (!keyring->has_second_label) {
+        return true;
+    }
+    if (keyring->count != 1 || keyring->keys[0].fingerprint != configured->fingerprint) {
+        return false;
+    }
+    keyring->keys[0] = *configured;
+    return true;
+}
+
 enum henge_status key_set_change(struct key_set *set, enum key_change change,
                                  const struct seal_key *key) {
     struct seal_keyring *keyring = &set->keyring;
@@ -100,8 +112,13 @@ enum henge_status key_set_change(struct key_set *set, enum key_change change,
 /* Sharing between threads. */
 
 enum henge_status shared_keys_init(struct shared_keys *shared, const uint8_t key[32],
-                                   const char *label) {
-    const enum henge_status status = seal_keyring_init(&shared->set.keyring, key, label);
+                                   const struct henge_config *config) {
+    const char *second = config->accept_label;
+    enum henge_status status = seal_keyring_init(&shared->set.keyring, key, config->label);
+    if (status == HENGE_OK && second[0] != '\0') {
+        status = seal_keyring_accept(&shared->set.keyring, key,
+                                     strcmp(second, "none") == 0 ? "" : second);
+    }
     shared->set.version = 0;
     shared->configured = shared->set.keyring.keys[0];
     pthread_mutex_init(&shared->lock, NULL);

@@ -34,6 +34,15 @@ void key_set_write(const struct key_set *set, uint8_t bytes_out[KEY_SET_BYTES]);
  * malformed. */
 bool key_set_read(struct key_set *set, const uint8_t bytes[KEY_SET_BYTES]);
 
+/* Call it after key_set_read. While the cluster changes its label, a set's packet keys may have
+ * been derived for either label, and only the configured key can be derived again. Does that, or
+ * returns false if the set has any other key. Does nothing without a second label. */
+bool key_set_relabel(struct key_set *set, const struct seal_key *configured);
+
+#define KEY_SET_RELABEL_PROBLEM                                                                    \
+    "accept_label: a key rotation is unfinished; restart without this setting, put the key that "  \
+    "is in use in key_file, and remove all others with 'henge keys remove'"
+
 enum key_change { KEY_INSTALL = 0, KEY_USE, KEY_REMOVE };
 /* Increments the version, unless the change has no effect. See henge/keys.h for the errors. Only
  * KEY_INSTALL needs more than the key's fingerprint. */
@@ -53,9 +62,9 @@ struct keys_copy {
     uint32_t changes;
 };
 
-/* As seal_keyring_init. */
+/* As seal_keyring_init. The labels are those of the config. */
 enum henge_status shared_keys_init(struct shared_keys *shared, const uint8_t key[32],
-                                   const char *label);
+                                   const struct henge_config *config);
 /* Adopts the set if it is higher than the current one. */
 bool shared_keys_offer(struct shared_keys *shared, const struct key_set *set);
 /* Brings the copy up to date, and returns its set. */

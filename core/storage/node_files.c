@@ -114,13 +114,22 @@ static void ring_settings_take(struct node_files *files) {
 }
 
 static void keys_take(struct node_files *files) {
+    const char *directory = files->config->data_dir, *name = files->config->name;
+    const struct seal_key *configured = &files->keys->configured;
     struct keys_copy copy = {0};
-    (void)shared_keys_get(files->keys, &copy);
-    const enum henge_status status = keys_file_read(files->config->data_dir, files->config->name,
-                                                    &files->keys->configured, &copy.set);
-    if (status == HENGE_OK) {
+    const struct seal_keyring *keyring = &shared_keys_get(files->keys, &copy)->keyring;
+    enum henge_status status = keys_file_read(directory, name, configured, &copy.set);
+    const bool is_of_second_label = status == HENGE_STALE && keyring->has_second_label;
+    if (is_of_second_label) {
+        status = keys_file_read(directory, name, &keyring->second_key, &copy.set);
+    }
+    if (status == HENGE_OK && !key_set_relabel(&copy.set, configured)) {
+        files->has_unusable_keys = true;
+    } else if (status == HENGE_OK) {
         (void)shared_keys_offer(files->keys, &copy.set);
-        atomic_store_explicit(&files->keys_digest, key_set_id_of(&copy.set).digest,
+        /* A file of the other label counts as unsaved, so that it is written again. */
+        atomic_store_explicit(&files->keys_digest,
+                              is_of_second_label ? 0 : key_set_id_of(&copy.set).digest,
                               memory_order_relaxed);
     } else if (status != HENGE_NOT_FOUND) {
         set_aside(files, "keys", status);
@@ -215,20 +224,18 @@ static void tokens_put(struct node_files *files, const struct tokens *tokens,
     }
 }
 
-static int compare_addresses(const void *left, const void *right) {
-    return memcmp(left, right, sizeof(struct henge_address));
+static uint64_t hash_peers(const struct former_peer *peers, uint32_t count) {
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        sum += hash64_seeded(&peers[i].address, sizeof(peers[i].address), peers[i].name_hash);
+    }
+    return sum;
 }
 
-/* The hash does not depend on the order of the addresses. */
-static uint64_t hash_sorted(struct henge_address *peers, uint32_t count) {
-    qsort(peers, count, sizeof(*peers), compare_addresses);
-    return hash64(peers, count * sizeof(*peers));
-}
-
-static void peers_put(struct node_files *files, struct henge_address *peers, uint32_t count,
+static void peers_put(struct node_files *files, const struct former_peer *peers, uint32_t count,
                       struct failure *failure) {
     const struct henge_config *config = files->config;
-    const uint64_t hash = hash_sorted(peers, count);
+    const uint64_t hash = hash_peers(peers, count);
     if (count > 0 && hash != files->peers_hash &&
         is_written("peers", peers_file_write(config->data_dir, config->name, peers, count),
                    failure)) {
@@ -317,8 +324,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
     (void)round_end(files, &failure); /* the next write retries */
 }
 
-uint32_t node_files_peers(struct node_files *files,
-                          struct henge_address peers_out[PEERS_FILE_MAX]) {
+uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out[PEERS_FILE_MAX]) {
     uint32_t count = 0;
     const enum henge_status status =
         peers_file_read(files->config->data_dir, files->config->name, peers_out, &count);
@@ -326,7 +332,7 @@ uint32_t node_files_peers(struct node_files *files,
         set_aside(files, "peers", status);
         return 0;
     }
-    files->peers_hash = hash_sorted(peers_out, count);
+    files->peers_hash = hash_peers(peers_out, count);
     return count;
 }
 

@@ -40,7 +40,8 @@ struct node_files {
     struct ring_settings ring_written;
     struct tokens tokens;
     struct installed_ring *installed; /* NULL: none */
-    uint64_t peers_hash;              /* of the sorted addresses */
+    bool has_unusable_keys;           /* see key_set_relabel; the node must not start */
+    uint64_t peers_hash;              /* independent of their order */
     uint64_t write_after_ns;
     struct log_pace failures;
     bool is_failing;
@@ -53,7 +54,7 @@ struct node_facts {
     struct tokens tokens;
     uint32_t weight;
     bool is_draining;
-    struct henge_address peers[PEERS_FILE_MAX];
+    struct former_peer peers[PEERS_FILE_MAX];
     uint32_t peers_count;
     /* Set by the caller to the installed ring in the file, or to NULL if it does not want a newer
      * one. */
@@ -65,7 +66,7 @@ struct node_facts {
 /* Called when a node starts. Reads all files except the peers, and writes the new generation, which
  * it stores in generations.latest. */
 void node_files_open(struct node_files *files, uint64_t wall_ms);
-uint32_t node_files_peers(struct node_files *files, struct henge_address peers_out[PEERS_FILE_MAX]);
+uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out[PEERS_FILE_MAX]);
 /* Writes what has changed: keys, tokens and the installed ring immediately, and the rest at most
  * every two seconds unless `is_last`. Returns HENGE_SYSTEM, and logs the cause, if a write
  * fails. */

@@ -1,11 +1,12 @@
 /* core/view_file/extension.c - see extension.h. */
 #include "core/view_file/extension.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "core/node/views/view.h"
 
 #define MAGIC "HVEX"
 
-enum { RECORD_REACHABILITY = 1 };
+enum { RECORD_REACHABILITY = 1, RECORD_FAULT = 2 };
 enum { REACH_UNREACHABLE = 1, REACH_ONLY_SUSPECTED = 2 };
 enum {
     UNCHECKED_BYTES = VIEW_FILE_MAGIC_BYTES + VIEW_FILE_CHECKSUM_BYTES,
@@ -14,7 +15,7 @@ enum {
 };
 
 size_t view_extension_capacity(const struct henge_view *view) {
-    return VIEW_EXTENSION_HEADER_BYTES + TYPE_AND_SIZE_BYTES +
+    return VIEW_EXTENSION_HEADER_BYTES + 2 * TYPE_AND_SIZE_BYTES + HENGE_CONDITION_NAME_BYTES +
            (size_t)view->count * REACH_ENTRY_BYTES;
 }
 
@@ -35,18 +36,29 @@ static bool encode_reachability(const struct henge_view *view, struct bytes_writ
     return has_unreachable;
 }
 
-size_t view_extension_encode(const struct henge_view *view, uint8_t *bytes_out) {
-    const size_t offset = VIEW_EXTENSION_HEADER_BYTES + TYPE_AND_SIZE_BYTES;
-    struct bytes_writer prefix =
-        bytes_writer_of(bytes_out + VIEW_EXTENSION_HEADER_BYTES, TYPE_AND_SIZE_BYTES);
-    struct bytes_writer body =
-        bytes_writer_of(bytes_out + offset, view_extension_capacity(view) - offset);
-    if (!encode_reachability(view, &body)) {
-        return 0;
+static void put_reachability(const struct henge_view *view, struct bytes_writer *writer) {
+    struct bytes_writer record = *writer;
+    bytes_put_u16(&record, RECORD_REACHABILITY);
+    struct bytes_writer size = record;
+    bytes_put_u32(&record, 0);
+    const size_t start = bytes_written(&record);
+    if (encode_reachability(view, &record)) {
+        bytes_put_u32(&size, (uint32_t)(bytes_written(&record) - start));
+        *writer = record;
     }
-    bytes_put_u16(&prefix, RECORD_REACHABILITY);
-    bytes_put_u32(&prefix, (uint32_t)bytes_written(&body));
-    return offset + bytes_written(&body);
+}
+
+size_t view_extension_encode(const struct henge_view *view, const char *fault, uint8_t *bytes_out) {
+    struct bytes_writer writer =
+        bytes_writer_of(bytes_out + VIEW_EXTENSION_HEADER_BYTES,
+                        view_extension_capacity(view) - VIEW_EXTENSION_HEADER_BYTES);
+    put_reachability(view, &writer);
+    if (fault != NULL) {
+        bytes_put_u16(&writer, RECORD_FAULT);
+        bytes_put_u32(&writer, (uint32_t)strlen(fault));
+        bytes_put(&writer, fault, strlen(fault));
+    }
+    return bytes_written(&writer) > 0 ? VIEW_EXTENSION_HEADER_BYTES + bytes_written(&writer) : 0;
 }
 
 static uint64_t checksum_of(const uint8_t *bytes, size_t size) {
@@ -76,8 +88,9 @@ static uint16_t next_record(struct bytes_reader *records, struct bytes_reader *b
 static bool is_well_formed(struct bytes_reader records) {
     struct bytes_reader body;
     while (!records.failed && bytes_left(&records) > 0) {
-        if (next_record(&records, &body) == RECORD_REACHABILITY &&
-            bytes_left(&body) % REACH_ENTRY_BYTES != 0) {
+        const uint16_t type = next_record(&records, &body);
+        if ((type == RECORD_REACHABILITY && bytes_left(&body) % REACH_ENTRY_BYTES != 0) ||
+            (type == RECORD_FAULT && bytes_left(&body) == 0)) {
             return false;
         }
     }
@@ -87,18 +100,22 @@ static bool is_well_formed(struct bytes_reader records) {
 struct bytes_reader view_extension_open(uint64_t publisher, struct view_heartbeat heartbeat,
                                         const uint8_t *bytes, size_t size) {
     const struct bytes_reader none = bytes_reader_of("", 0);
+    struct bytes_reader damaged = none;
+    damaged.failed = true;
     if (size < VIEW_EXTENSION_HEADER_BYTES || memcmp(bytes, MAGIC, VIEW_FILE_MAGIC_BYTES) != 0) {
-        return none;
+        return damaged;
     }
     struct bytes_reader reader = bytes_reader_of(bytes, size);
     (void)bytes_get(&reader, VIEW_FILE_MAGIC_BYTES);
     const uint64_t checksum = bytes_get_u64(&reader);
     const uint64_t writer = bytes_get_u64(&reader);
     const uint64_t wall_ms = bytes_get_u64(&reader);
+    if (checksum != checksum_of(bytes, size) || !is_well_formed(reader)) {
+        return damaged;
+    }
     const bool is_current = writer == publisher && wall_ms >= heartbeat.wall_ms &&
                             wall_ms - heartbeat.wall_ms <= HENGE_VIEW_FILE_STALE_MS;
-    return is_current && checksum == checksum_of(bytes, size) && is_well_formed(reader) ? reader
-                                                                                        : none;
+    return is_current ? reader : none;
 }
 
 static void apply_reachability(struct bytes_reader entries, const struct henge_view *view,
@@ -129,4 +146,20 @@ void view_extension_apply(struct bytes_reader records, const struct henge_view *
             apply_reachability(body, view, live_status);
         }
     }
+}
+
+/* The name ends up in logs, so it is made printable. */
+void view_extension_fault(struct bytes_reader records, char name_out[HENGE_CONDITION_NAME_BYTES]) {
+    struct bytes_reader body = bytes_reader_of("", 0);
+    size_t length = 0;
+    while (length == 0 && bytes_left(&records) > 0) {
+        if (next_record(&records, &body) == RECORD_FAULT) {
+            length = min_of(bytes_left(&body), (size_t)HENGE_CONDITION_NAME_BYTES - 1);
+        }
+    }
+    for (size_t i = 0; i < length; i++) {
+        const uint8_t byte = bytes_get_u8(&body);
+        name_out[i] = (char)(byte >= ' ' && byte <= '~' ? byte : '?');
+    }
+    name_out[length] = '\0';
 }

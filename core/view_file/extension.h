@@ -13,6 +13,7 @@
 #define CORE_VIEW_FILE_EXTENSION_H
 
 #include "core/view_file/format.h"
+#include "henge/conditions.h"
 
 struct live_status;
 
@@ -20,17 +21,21 @@ enum { VIEW_EXTENSION_HEADER_BYTES = 4 + 8 + 8 + 8, VIEW_EXTENSION_BYTES_MAX = 4
 
 /* Returns the most that view_extension_encode can write for this view. */
 size_t view_extension_capacity(const struct henge_view *view);
-/* Writes all but the header. Returns the size with the header, or 0 if there is no record. */
-size_t view_extension_encode(const struct henge_view *view, uint8_t *bytes_out);
+/* Writes all but the header. Returns the size with the header, or 0 if there is no record.
+ * `fault` names a condition of the publisher that affects routes, or is NULL. */
+size_t view_extension_encode(const struct henge_view *view, const char *fault, uint8_t *bytes_out);
 /* Writes the header. */
 void view_extension_seal(uint64_t publisher, struct view_heartbeat heartbeat, uint8_t *bytes,
                          size_t size);
 
-/* Returns the records, or none if the file is damaged or does not belong to this state. */
+/* Returns the records, or none if the file does not belong to this state. If it is damaged, the
+ * reader is empty and has failed. */
 struct bytes_reader view_extension_open(uint64_t publisher, struct view_heartbeat heartbeat,
                                         const uint8_t *bytes, size_t size);
 /* Amends the live status of a follower's new view. It never changes which members are up. */
 void view_extension_apply(struct bytes_reader records, const struct henge_view *view,
                           struct live_status *live_status);
+/* Copies the name of the publisher's condition, or "" if it is healthy. */
+void view_extension_fault(struct bytes_reader records, char name_out[HENGE_CONDITION_NAME_BYTES]);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "core/view_file/disk.h"
 #include "core/view_file/extension.h"
+#include "core/view_file/heartbeat_age.h"
 #include "core/view_file/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +28,9 @@ enum {
 
 struct henge_follower {
     struct view_snapshot *current;
-    struct view_heartbeat heartbeat;
+    struct heartbeat_age age;
+    bool is_stopped, is_extension_unusable;
+    char fault[HENGE_CONDITION_NAME_BYTES]; /* the publisher's condition; "": none */
     uint8_t state_checksum[VIEW_FILE_CHECKSUM_BYTES];
     uint64_t content_hash; /* of the header, the state and the extension, without the heartbeat */
 
@@ -95,6 +98,17 @@ void henge_follower_destroy(struct henge_follower *follower) {
     ASSERT(follower->current == NULL &&
            "henge_follower_destroy: a view is pinned; call henge_view_unpin first");
     follower_free(follower);
+}
+
+static uint64_t clock_ns(clockid_t clock) {
+    struct timespec now;
+    (void)clock_gettime(clock, &now);
+    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
+/* A view also ages while the machine is suspended. */
+static uint64_t uptime_ms(void) {
+    return clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
 }
 
 /* Loading. */
@@ -183,11 +197,13 @@ static enum henge_status read_state(struct henge_follower *follower, int fd,
     return HENGE_CORRUPT;
 }
 
-/* The extension is optional, so only a lack of memory is an error. Any other failure leaves a
- * result that view_extension_open rejects. */
-static enum henge_status read_extension(struct henge_follower *follower, struct image_part *out) {
+/* The extension is optional, so only a lack of memory is an error. If it exists, any other failure
+ * leaves a result that view_extension_open finds damaged. */
+static enum henge_status read_extension(struct henge_follower *follower, struct image_part *out,
+                                        bool *exists_out) {
     char path[PATH_MAX];
     const int fd = view_disk_extension_path(follower->path, path) ? open(path, OPEN_FLAGS) : -1;
+    *exists_out = fd >= 0 || (errno != ENOENT && errno != ENAMETOOLONG);
     if (fd < 0) {
         return HENGE_OK;
     }
@@ -211,6 +227,7 @@ static enum henge_status load_changes(struct henge_follower *follower, int fd,
                                       const struct view_file_header *header) {
     struct view_heartbeat heartbeat = {0};
     struct image_part extension = {0};
+    bool has_extension = false;
     const size_t size = view_state_bytes(header->members_count);
     uint8_t *state = memory_alloc(&follower->memory, size, HENGE_MEMORY_MEMBER);
     if (state == NULL) {
@@ -218,15 +235,18 @@ static enum henge_status load_changes(struct henge_follower *follower, int fd,
     }
     enum henge_status status = read_state(follower, fd, header, state, &heartbeat);
     if (status == HENGE_OK) {
-        status = read_extension(follower, &extension);
+        status = read_extension(follower, &extension, &has_extension);
     }
+    const struct bytes_reader records =
+        view_extension_open(header->publisher, heartbeat, extension.bytes, extension.size);
     if (status == HENGE_OK) {
-        const struct bytes_reader records =
-            view_extension_open(header->publisher, heartbeat, extension.bytes, extension.size);
         status = load_view(follower, fd, header, state, records);
     }
     if (status == HENGE_OK) {
-        follower->heartbeat = heartbeat;
+        heartbeat_age_load(&follower->age, heartbeat.wall_ms, clock_wall_ms(), uptime_ms());
+        follower->is_stopped = heartbeat.is_stopped;
+        follower->is_extension_unusable = has_extension && records.failed;
+        view_extension_fault(records, follower->fault);
         memcpy(follower->state_checksum, state, sizeof(follower->state_checksum));
     }
     memory_release(&follower->memory, extension.bytes, extension.size, HENGE_MEMORY_MEMBER);
@@ -273,7 +293,7 @@ static enum henge_status check(struct henge_follower *follower) {
     if (status != HENGE_OK) {
         return status;
     }
-    if (follower->heartbeat.is_stopped) {
+    if (follower->is_stopped) {
         return HENGE_STOPPED;
     }
     return henge_follower_age_ms(follower) > HENGE_VIEW_FILE_STALE_MS ? HENGE_STALE : HENGE_OK;
@@ -306,16 +326,10 @@ static void explain(const struct henge_follower *follower, char *reason, size_t 
                        : problem_of(follower->status));
 }
 
-/* The precise clock would cost more than the lookup that follows. */
-static uint64_t coarse_now_ns(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 enum henge_status henge_follower_refresh(struct henge_follower *follower, unsigned interval_ms,
                                          char *reason_out, size_t reason_bytes) {
-    const uint64_t now_ns = coarse_now_ns();
+    /* The precise clock would cost more than the lookup that follows. */
+    const uint64_t now_ns = clock_ns(CLOCK_MONOTONIC_COARSE);
     if (follower->checked_ns == 0 || now_ns - follower->checked_ns >= interval_ms * NS_PER_MS) {
         follower->checked_ns = now_ns;
         follower->status = check(follower);
@@ -327,17 +341,37 @@ enum henge_status henge_follower_refresh(struct henge_follower *follower, unsign
     return follower->status;
 }
 
+bool henge_follower_is_healthy(const struct henge_follower *follower, char *reason_out,
+                               size_t reason_bytes) {
+    const size_t capacity = reason_out != NULL ? reason_bytes : 0;
+    if (follower->checked_ns == 0) {
+        (void)snprintf(reason_out, capacity, "view file %s: not loaded yet; refresh the follower",
+                       follower->path);
+    } else if (follower->status != HENGE_OK) {
+        explain(follower, reason_out, capacity);
+    } else if (follower->is_extension_unusable) {
+        (void)snprintf(reason_out, capacity,
+                       "view file %s: its publisher's health is unknown, because the .henge-ext "
+                       "file is damaged or unreadable; check its permissions, or delete it",
+                       follower->path);
+    } else if (follower->fault[0] != '\0') {
+        (void)snprintf(reason_out, capacity,
+                       "view file %s: its publisher reports %s, so routes may be wrong; run "
+                       "'henge status' on the publisher",
+                       follower->path, follower->fault);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 const struct henge_view *henge_follower_view(const struct henge_follower *follower) {
     return follower->current->view;
 }
 
-/* The monotonic clock would not do, because the file can survive a reboot. A heartbeat from the
- * future counts as old, so that setting the clock back does not hide a crash. */
 uint64_t henge_follower_age_ms(const struct henge_follower *follower) {
     if (follower->current->view->number == 0) {
         return UINT64_MAX;
     }
-    const uint64_t now_ms = clock_wall_ms();
-    const uint64_t then_ms = follower->heartbeat.wall_ms;
-    return now_ms > then_ms ? now_ms - then_ms : then_ms - now_ms;
+    return heartbeat_age_at(&follower->age, uptime_ms());
 }

@@ -153,7 +153,7 @@ enum henge_status view_image_update(struct view_image *image, const struct henge
     for (size_t i = 0; i < view->count; i++) {
         encode_member_state(view, i, &writer);
     }
-    image->extension_size = view_extension_encode(view, image->extension.bytes);
+    image->extension_size = view_extension_encode(view, image->fault, image->extension.bytes);
     return HENGE_OK;
 }
 

@@ -16,6 +16,7 @@ struct image_part {
 /* Start with `memory` and header.publisher set, and the rest zero. */
 struct view_image {
     struct memory *memory;
+    const char *fault; /* an input of each update: see view_extension_encode */
     struct view_file_header header;
     uint8_t header_bytes[VIEW_FILE_HEADER_BYTES];
     struct image_part state;     /* to be completed by view_state_seal */

@@ -7,7 +7,19 @@ static const char *name_at(const struct henge_view *view, uint32_t index) {
 }
 
 /* Which of the members that are up in the old view the node does not know. */
-enum missing { MISSING_NONE, MISSING_NON_OWNERS, MISSING_OWNERS };
+enum missing { MISSING_NONE, MISSING_ROUTERS, MISSING_NON_OWNERS, MISSING_OWNERS };
+
+static enum missing classify(const struct henge_view *old, uint32_t index) {
+    const uint32_t slot = old->view_slots->shown_slots[index];
+    if (henge_ring_name(old->ring->ring, slot) != NULL) {
+        return MISSING_OWNERS;
+    }
+    /* A member with a weight may be about to own keys. Without any owner, the application must be
+     * routing by the member list. */
+    const bool is_router = view_member_at(old, index)->record->weight == 0 &&
+                           henge_ring_members_count(old->ring->ring) > 0;
+    return is_router ? MISSING_ROUTERS : MISSING_NON_OWNERS;
+}
 
 /* Both views are sorted by name. */
 static enum missing find_missing(const struct henge_view *old, const struct henge_view *own) {
@@ -24,8 +36,8 @@ static enum missing find_missing(const struct henge_view *old, const struct heng
         const uint32_t slot = old->view_slots->shown_slots[i];
         const bool is_known = at < own->count && strcmp(name_at(own, at), name_at(old, i)) == 0;
         if (!is_known && ring_slot_is_up(old->live_status->up, slot)) {
-            const bool is_owner = henge_ring_name(old->ring->ring, slot) != NULL;
-            missing = is_owner ? MISSING_OWNERS : MISSING_NON_OWNERS;
+            const enum missing kind = classify(old, i);
+            missing = kind > missing ? kind : missing;
         }
     }
     return missing;
@@ -49,5 +61,7 @@ bool takeover_is_due(struct takeover *takeover, const struct henge_view *old,
     }
     const bool has_ring = !own->is_ring_pending && own->primaries.epoch >= old->primaries.epoch &&
                           own->ring->installed_version >= old->ring->installed_version;
-    return (missing == MISSING_NONE && has_ring) || now_ns >= takeover->deadline_ns;
+    const bool has_members =
+        missing == MISSING_NONE || (missing == MISSING_ROUTERS && own->count > 1);
+    return (has_members && has_ring) || now_ns >= takeover->deadline_ns;
 }

@@ -4,6 +4,7 @@
  * joined is not enough either: it may have no seeds, or a seed that has just restarted too. So
  * followers keep the old view until the node has caught up with it. The node knows every member
  * that was up in it, has built their ring, and has an installed ring or epoch that is no older.
+ * Routers affect no route, so a node that has found other members does not wait for them.
  *
  * Members may have gone for good in the meantime, so the wait ends after TAKEOVER_WAIT_NS. That
  * time counts only while the node appears to be in its cluster. To give up on an owner, it must

@@ -84,8 +84,12 @@ int view_writer_encode(struct view_writer *writer, const struct henge_view *view
 
 int view_writer_write(struct view_writer *writer, struct view_heartbeat heartbeat) {
     struct view_image *image = &writer->image;
-    /* If this fails, a current view without its extension is still better than a stale one. */
     const int result = write_extension(writer, heartbeat);
+    /* A current view without its extension is better than a stale one, unless followers would then
+     * consider an unhealthy publisher healthy. */
+    if (result != VIEW_WRITE_OK && image->fault != NULL) {
+        return result;
+    }
     view_state_seal(&image->header, heartbeat, image->state.bytes);
     /* A predecessor may have left the second state torn, so its file is never updated in place. */
     const bool is_updated =

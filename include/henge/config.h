@@ -325,6 +325,9 @@ struct henge_config {
      * answer this node directly. */
     uint32_t probe_reachability;
     uint32_t probe_reachability_reserved; /* 0 */
+    /* accept_label: a second label that is accepted while the cluster changes its label. "none"
+     * stands for the empty label. See docs/daemon.md. */
+    char accept_label[HENGE_LABEL_BYTES];
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

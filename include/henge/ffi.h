@@ -1,7 +1,7 @@
-/* henge/ffi.h - a whole lookup in one call, for bindings.
+/* henge/ffi.h - support for bindings: a whole lookup in one call, and a log without callbacks.
  *
- * In languages such as Python and Go, calling C costs far more than a lookup. Each of these
- * functions takes the latest view, does what henge_view_locate does, and returns only the ID of the
+ * In languages such as Python and Go, calling C costs far more than a lookup. Each lookup
+ * function takes the latest view, does what henge_view_locate does, and returns only the ID of the
  * endpoint (henge/routing.h). A binding maps that to an object that it has cached. If the result is
  * 0 or is not in its cache, it repeats the lookup with the ordinary functions.
  *
@@ -14,6 +14,7 @@
 #define HENGE_FFI_H
 
 #include <henge/follower.h>
+#include <henge/runtime.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -33,6 +34,15 @@ HENGE_PUBLIC uint64_t henge_follower_locate_key(const struct henge_follower *fol
 /* The same for a hash. [wait-free] */
 HENGE_PUBLIC uint64_t henge_follower_locate_hash(const struct henge_follower *follower,
                                                  uint64_t hash, unsigned replicas);
+
+/* A `write` callback for struct henge_log that never waits, unlike one that needs an interpreter's
+ * lock or calls the application's logger. `context` is the descriptor of a connected datagram or
+ * SOCK_SEQPACKET socket, cast to a pointer. Each message is one byte with the level, followed by
+ * the line. If the socket is full, the line is dropped. Any thread. [non-blocking] */
+HENGE_PUBLIC void henge_log_to_socket(void *context, enum henge_log_level level, const char *line);
+/* Returns how many lines that callback has dropped in this process since the last call. Any thread.
+ * [wait-free] */
+HENGE_PUBLIC uint64_t henge_log_take_dropped(void);
 
 #ifdef __cplusplus
 }

@@ -65,6 +65,17 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_follower_refresh(struct henge_follower *follower, unsigned interval_ms, char *reason_out,
                        size_t reason_bytes);
 
+/* Returns whether the view can be trusted, as of the last refresh. Use it in a health check.
+ *
+ * HENGE_OK from a refresh only means that the publisher is running. If it is partitioned from its
+ * cluster, for example, it keeps publishing a ring that no other member has. So this also requires
+ * that the publisher has no condition that makes routes wrong or outdated. Publishers of 0.5.0 do
+ * not report their conditions, and count as healthy while they run.
+ *
+ * reason_out, which may be NULL, explains a result of false. [non-blocking] */
+HENGE_PUBLIC bool henge_follower_is_healthy(const struct henge_follower *follower, char *reason_out,
+                                            size_t reason_bytes);
+
 /* Returns the view, which is never NULL. It is valid until the next henge_follower_refresh, or for
  * as long as it is pinned (henge_view_pin). It differs from a node's view in these ways:
  *
@@ -78,7 +89,8 @@ henge_follower_refresh(struct henge_follower *follower, unsigned interval_ms, ch
 HENGE_PUBLIC const struct henge_view *henge_follower_view(const struct henge_follower *follower);
 
 /* Returns the time since the last heartbeat that the follower has loaded, or UINT64_MAX if there is
- * none. Use it to limit how long you route by an outdated view. [non-blocking] */
+ * none. Use it to limit how long you route by an outdated view. Once a heartbeat has been loaded,
+ * setting the wall clock does not change its age. [non-blocking] */
 HENGE_PUBLIC uint64_t henge_follower_age_ms(const struct henge_follower *follower);
 
 #ifdef __cplusplus

@@ -73,6 +73,17 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_health(struct hen
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_set_serving(struct henge_node *node,
                                                                        bool is_serving);
 
+/* Reports the result of an external health check. The node is not serving while the last check has
+ * failed, or once `ttl_ms` have passed without another report, so that a check that dies together
+ * with its server does not leave the member serving. With a ttl_ms of 0, the result never expires.
+ *
+ * A passing check overrides the initial value, health.serving = no. It does not override
+ * henge_node_set_serving(node, false), and that call with `true` does not override a failed check.
+ *
+ * See henge/node.h for threading and for status codes. [may block, about a millisecond] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_node_report_check(struct henge_node *node, bool has_passed, unsigned ttl_ms);
+
 /* The following functions read a view (henge/members.h). A member without HENGE_FEATURE_HEALTH
  * (henge/versions.h) is always HEALTHY and is never found slow. [wait-free] */
 

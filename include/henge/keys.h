@@ -62,7 +62,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_keys_get(struct henge_node
  *   HENGE_TIMEOUT      Some members have not acknowledged, and reason_out names one of them.
  *                      henge_keys_get shows whether the change has started. Members without key
  *                      rotation never acknowledge, so nothing changes while one is in the cluster.
- *   HENGE_REFUSED      This node is not in contact with its cluster.
+ *   HENGE_REFUSED      This node is not in contact with its cluster, or has an accept_label.
  *   HENGE_SYSTEM       This node cannot write to its data_dir.
  *   HENGE_UNSUPPORTED  This node is `insecure`.
  *

@@ -217,9 +217,9 @@ HENGE_PUBLIC void henge_node_hint_failure(struct henge_node *node, const char *n
  * only makes it happen sooner. It has two tasks:
  *
  * - Resolving seeds. Configured host names are refreshed every few seconds until the node has
- *   joined, and then at most once a minute. The seeds of a join that has no address yet are retried
- *   on every call. This waits for a few seconds at most or, with `threads = 0`, for as long as the
- *   resolver takes.
+ *   joined and after a seed has left or moved, and otherwise once a minute. The seeds of a join
+ *   that has no address yet are retried on every call. This waits for a few seconds at most or,
+ *   with `threads = 0`, for as long as the resolver takes.
  * - Updating the files in data_dir, only after a change and at most every two seconds. They hold
  *   the generation and the addresses of up to 64 members, which the next start falls back to if no
  *   seed responds. henge_node_destroy writes them one last time.

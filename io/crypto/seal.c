@@ -105,19 +105,32 @@ bool seal_keyring_has(const struct seal_keyring *keyring, const struct seal_key 
     return found != NULL && sodium_memcmp(found->secret, key->secret, KEY_BYTES) == 0;
 }
 
-enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t key[32],
-                                    const char *label) {
-    size_t label_bytes = strnlen(label, HENGE_LABEL_BYTES);
-    if (label_bytes >= HENGE_LABEL_BYTES) {
+static enum henge_status label_init(const uint8_t key[32], const char *text,
+                                    struct seal_label *label_out, struct seal_key *key_out) {
+    const size_t bytes = strnlen(text, HENGE_LABEL_BYTES);
+    if (bytes >= HENGE_LABEL_BYTES) {
         return HENGE_INVALID;
     }
-    *keyring = (struct seal_keyring){
-        .count = 1, .label_bytes = (uint8_t)label_bytes, .label_hash = hash64(label, label_bytes)};
-    memcpy(keyring->label, label, label_bytes);
+    *label_out = (struct seal_label){.hash = hash64(text, bytes), .bytes = (uint8_t)bytes};
+    memcpy(label_out->text, text, bytes);
     if (sodium_init() < 0) {
         return HENGE_SYSTEM;
     }
-    return key == NULL || seal_key_derive(key, label, &keyring->keys[0]) ? HENGE_OK : HENGE_SYSTEM;
+    return key == NULL || seal_key_derive(key, text, key_out) ? HENGE_OK : HENGE_SYSTEM;
+}
+
+enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t key[32],
+                                    const char *label) {
+    *keyring = (struct seal_keyring){.count = 1};
+    return label_init(key, label, &keyring->label, &keyring->keys[0]);
+}
+
+enum henge_status seal_keyring_accept(struct seal_keyring *keyring, const uint8_t key[32],
+                                      const char *label) {
+    const enum henge_status status =
+        label_init(key, label, &keyring->second_label, &keyring->second_key);
+    keyring->has_second_label = status == HENGE_OK;
+    return status;
 }
 
 /* Every forward step counts, even one that merely undoes a backward step, because it may follow a
@@ -181,18 +194,18 @@ enum henge_status seal_random(void *bytes_out, size_t size) {
     return HENGE_OK;
 }
 
-static size_t associated_data(const struct seal_keyring *keyring, const uint8_t *packet,
+static size_t associated_data(const struct seal_label *label, const uint8_t *packet,
                               uint8_t data_out[ASSOCIATED_BYTES_MAX]) {
     memcpy(data_out, packet, ASSOCIATED_BYTES);
-    memcpy(data_out + ASSOCIATED_BYTES, keyring->label, keyring->label_bytes);
-    return (size_t)ASSOCIATED_BYTES + keyring->label_bytes;
+    memcpy(data_out + ASSOCIATED_BYTES, label->text, label->bytes);
+    return (size_t)ASSOCIATED_BYTES + label->bytes;
 }
 
-static void insecure_tag(const struct seal_keyring *keyring, const uint8_t *packet,
+static void insecure_tag(const struct seal_label *label, const uint8_t *packet,
                          size_t payload_bytes, uint8_t tag_out[SEAL_TAG_BYTES]) {
-    const void *pieces[] = {keyring->label, packet, packet + SEAL_HEADER_BYTES};
-    const size_t sizes[] = {keyring->label_bytes, SEAL_HEADER_BYTES, payload_bytes};
-    struct hash128 hash = hash128_pieces(keyring->label_hash, pieces, sizes, 3);
+    const void *pieces[] = {label->text, packet, packet + SEAL_HEADER_BYTES};
+    const size_t sizes[] = {label->bytes, SEAL_HEADER_BYTES, payload_bytes};
+    struct hash128 hash = hash128_pieces(label->hash, pieces, sizes, 3);
     store_u64(tag_out, hash.low);
     store_u64(tag_out + 8, hash.high);
 }
@@ -222,10 +235,10 @@ size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender
     store_u64(packet + OFFSET_GENERATION, envelope->generation);
     nonce_write(sender, envelope, packet);
     if (key->id == KEY_ID_INSECURE) {
-        insecure_tag(keyring, packet, payload_bytes, payload + payload_bytes);
+        insecure_tag(&keyring->label, packet, payload_bytes, payload + payload_bytes);
     } else {
         uint8_t associated[ASSOCIATED_BYTES_MAX];
-        size_t associated_bytes = associated_data(keyring, packet, associated);
+        size_t associated_bytes = associated_data(&keyring->label, packet, associated);
         (void)crypto_aead_xchacha20poly1305_ietf_encrypt(payload, NULL, payload, payload_bytes,
                                                          associated, associated_bytes, NULL,
                                                          packet + OFFSET_NONCE, key->secret);
@@ -233,19 +246,30 @@ size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender
     return SEAL_OVERHEAD_BYTES + payload_bytes;
 }
 
-static bool is_authentic(const struct seal_keyring *keyring, const struct seal_key *key,
-                         uint8_t *packet, size_t payload_bytes) {
+static bool is_authentic(const struct seal_label *label, const struct seal_key *key,
+                         uint8_t *packet, size_t payload_bytes, bool decrypts) {
     uint8_t *payload = packet + SEAL_HEADER_BYTES;
     if (key->id == KEY_ID_INSECURE) {
         uint8_t tag[SEAL_TAG_BYTES];
-        insecure_tag(keyring, packet, payload_bytes, tag);
+        insecure_tag(label, packet, payload_bytes, tag);
         return memcmp(tag, payload + payload_bytes, SEAL_TAG_BYTES) == 0;
     }
     uint8_t associated[ASSOCIATED_BYTES_MAX];
-    size_t associated_bytes = associated_data(keyring, packet, associated);
+    size_t associated_bytes = associated_data(label, packet, associated);
     return crypto_aead_xchacha20poly1305_ietf_decrypt(
-               payload, NULL, NULL, payload, payload_bytes + SEAL_TAG_BYTES, associated,
-               associated_bytes, packet + OFFSET_NONCE, key->secret) == 0;
+               decrypts ? payload : NULL, NULL, NULL, payload, payload_bytes + SEAL_TAG_BYTES,
+               associated, associated_bytes, packet + OFFSET_NONCE, key->secret) == 0;
+}
+
+static bool decrypt(const struct seal_keyring *keyring, const struct seal_key *key, uint8_t *packet,
+                    size_t payload_bytes) {
+    /* A failed decryption wipes the payload, so the label has to be determined first. */
+    if (keyring->has_second_label &&
+        !is_authentic(&keyring->label, key, packet, payload_bytes, false)) {
+        return is_authentic(&keyring->second_label, &keyring->second_key, packet, payload_bytes,
+                            true);
+    }
+    return is_authentic(&keyring->label, key, packet, payload_bytes, true);
 }
 
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
@@ -257,7 +281,7 @@ bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packe
     }
     size_t payload_bytes = packet_bytes - SEAL_OVERHEAD_BYTES;
     const struct seal_key *key = seal_key_find(keyring, packet[OFFSET_KEY_ID]);
-    if (key == NULL || !is_authentic(keyring, key, packet, payload_bytes)) {
+    if (key == NULL || !decrypt(keyring, key, packet, payload_bytes)) {
         return false;
     }
     const uint64_t counter = load_u64(packet + OFFSET_COUNTER);

@@ -52,13 +52,19 @@ struct seal_key {
     uint8_t id;           /* sent in packets (seal_key_id); 0 = insecure */
 };
 
+struct seal_label {
+    uint64_t hash;
+    uint8_t bytes;
+    char text[HENGE_LABEL_BYTES];
+};
+
 /* The first key encrypts, and all of them decrypt. Their IDs are distinct. */
 struct seal_keyring {
     struct seal_key keys[SEAL_KEYS_MAX];
     uint8_t count;
-    uint8_t label_bytes;
-    char label[HENGE_LABEL_BYTES];
-    uint64_t label_hash;
+    bool has_second_label; /* which is accepted but never sent; there is then only one key */
+    struct seal_label label, second_label;
+    struct seal_key second_key; /* keys[0], as derived for the second label */
 };
 
 /* The nonce source for all nodes of an I/O thread, which owns it. Must be zero-initialized. */
@@ -73,6 +79,9 @@ struct seal_sender {
 /* A NULL key selects insecure mode. Returns HENGE_SYSTEM if libsodium cannot be initialized. */
 enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t key[32],
                                     const char *label);
+/* Adds the second label to a new keyring. `key` and the results are as for seal_keyring_init. */
+enum henge_status seal_keyring_accept(struct seal_keyring *keyring, const uint8_t key[32],
+                                      const char *label);
 bool seal_key_derive(const uint8_t key[32], const char *label, struct seal_key *key_out);
 uint8_t seal_key_id(uint64_t fingerprint);
 /* Returns NULL if no key has this ID. */

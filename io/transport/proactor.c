@@ -68,6 +68,7 @@ static void release(struct transport *transport, uint32_t id) {
         transport->driver->endpoint_release(transport, id);
     }
     endpoint->is_for_streams = false;
+    endpoint->networks = NULL;
     close_descriptor(&endpoint->datagram_socket);
     close_descriptor(&endpoint->listener);
 }
@@ -128,6 +129,12 @@ void endpoint_defer_accept(struct transport *transport, uint32_t endpoint) {
     if (transport->endpoints[endpoint].listener >= 0) {
         socket_defer_accept(transport->endpoints[endpoint].listener);
     }
+}
+
+void endpoint_advertise(struct transport *transport, uint32_t endpoint,
+                        const struct henge_address *address, const struct networks *networks) {
+    transport->endpoints[endpoint].advertised = *address;
+    transport->endpoints[endpoint].networks = networks;
 }
 
 void endpoint_link_set(struct transport *transport, uint32_t endpoint, uint32_t link) {

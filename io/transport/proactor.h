@@ -60,11 +60,13 @@ struct proactor_endpoint {
     _Atomic uint32_t state; /* enum endpoint_state; FREE -> OPENING is a compare-exchange */
     _Atomic uint32_t link;  /* see endpoint_open */
     struct henge_address address;
-    bool is_for_streams; /* from endpoint_open_streams; unknown to the driver */
-    int datagram_socket; /* -1 if there is none, as with the memory driver */
-    int listener;        /* -1 if there is none */
-    uint32_t in_flight;  /* unreported sends, and the driver's own operations */
-    bool is_blocked;     /* the driver will signal when to retry `unsent` */
+    struct henge_address advertised;
+    const struct networks *networks; /* NULL until endpoint_advertise, which sets both */
+    bool is_for_streams;             /* from endpoint_open_streams; unknown to the driver */
+    int datagram_socket;             /* -1 if there is none, as with the memory driver */
+    int listener;                    /* -1 if there is none */
+    uint32_t in_flight;              /* unreported sends, and the driver's own operations */
+    bool is_blocked;                 /* the driver will signal when to retry `unsent` */
     struct buffer_queue unsent;
     struct list_link work;    /* in transport.endpoint_work or endpoints_ended */
     struct list_link streams; /* linked by proactor_stream.sibling */

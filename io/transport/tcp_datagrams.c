@@ -4,9 +4,11 @@
  * reads, writes and closes, and receives completions through a dedicated sink. */
 #include "io/transport/tcp_datagrams.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/networks.h"
 #include "io/transport/tcp_handshake.h"
 #include <endian.h>
 #include <errno.h>
@@ -14,6 +16,9 @@
 
 enum {
     FRAME_HEADER_BYTES = 2,
+    ADDRESS_REQUEST = 'a',
+    ADDRESS_FRAME = 0xffff, /* in place of a length */
+    ADDRESS_FRAME_BYTES = FRAME_HEADER_BYTES + 1 + 16 + 2,
     CONNECTION_BYTES = 16 * 1024, /* the send or receive buffer */
     CONNECTIONS_PER_BUFFER = 8,
     FREE_SHARE = 3 /* a third of the connections is kept free for new peers */
@@ -25,10 +30,11 @@ struct tcp_connection {
     struct henge_address peer;
     bool is_outgoing;
     bool is_open;
-    bool has_handshake; /* an incoming connection has announced datagrams */
+    bool has_handshake;  /* an incoming connection has announced datagrams */
+    bool awaits_address; /* an incoming connection has requested the sender's */
     bool is_writing;
     bool is_closing;
-    uint8_t eof_byte;      /* an outgoing connection reads into this to detect EOF */
+    uint8_t request;       /* an outgoing connection reads into this, which also detects EOF */
     uint8_t *bytes;        /* CONNECTION_BYTES */
     uint32_t start, end;   /* the used range of `bytes` */
     struct list_link use;  /* in tcp.used or tcp.unauthenticated, in LRU order */
@@ -185,6 +191,9 @@ static struct tcp_connection *connect_to(struct tcp_datagrams *tcp, uint32_t end
     uint8_t handshake[TCP_HANDSHAKE_BYTES] = TCP_HANDSHAKE(PURPOSE_DATAGRAMS);
     const uint16_t port = htole16(transport->endpoints[endpoint].address.port);
     memcpy(handshake + PORT_AT, &port, sizeof(port));
+    if (transport->endpoints[endpoint].networks != NULL) {
+        handshake[VERSION_AT] = TCP_HANDSHAKE_HAS_ADDRESS;
+    }
     (void)append(connection, handshake, sizeof(handshake));
     return connection;
 }
@@ -255,6 +264,56 @@ void tcp_flush(struct tcp_datagrams *tcp) {
     close_excess(tcp, &tcp->used);
 }
 
+static bool may_be_sidecar(const struct proactor_endpoint *own, const struct henge_address *peer) {
+    static const uint8_t loopback6[sizeof(peer->bytes)] = {[15] = 1};
+    const bool is_loopback = peer->family == 4
+                                 ? peer->bytes[0] == 127
+                                 : memcmp(peer->bytes, loopback6, sizeof(loopback6)) == 0;
+    return own->networks != NULL && networks_contain(own->networks, peer) &&
+           (is_loopback || memcmp(peer->bytes, own->advertised.bytes, sizeof(peer->bytes)) == 0);
+}
+
+static void answer_request(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+    const struct proactor_endpoint *own = &tcp->transport->endpoints[connection->endpoint];
+    uint8_t frame[ADDRESS_FRAME_BYTES];
+    struct bytes_writer writer = bytes_writer_of(frame, sizeof(frame));
+    bytes_put_u16(&writer, ADDRESS_FRAME);
+    bytes_put_u8(&writer, own->advertised.family);
+    bytes_put(&writer, own->advertised.bytes, sizeof(own->advertised.bytes));
+    bytes_put_u16(&writer, own->advertised.port);
+    if (connection->request != ADDRESS_REQUEST || own->networks == NULL ||
+        !append(connection, frame, sizeof(frame))) {
+        close_connection(tcp, connection);
+        return;
+    }
+    stream_read(tcp->transport, connection->stream, &connection->request,
+                sizeof(connection->request));
+    continue_write(tcp, connection);
+}
+
+/* Removes the address frame from among the datagrams, once it has arrived. Returns false if it is
+ * malformed. */
+static bool take_address(struct tcp_connection *connection) {
+    struct bytes_reader reader =
+        bytes_reader_of(connection->bytes + connection->start, connection->end - connection->start);
+    for (uint16_t length; (length = bytes_get_u16(&reader)) != ADDRESS_FRAME && !reader.failed;) {
+        (void)bytes_get(&reader, length);
+    }
+    struct henge_address address = {.family = bytes_get_u8(&reader)};
+    const uint8_t *host = bytes_get(&reader, sizeof(address.bytes));
+    address.port = bytes_get_u16(&reader);
+    if (reader.failed) {
+        return true;
+    }
+    memcpy(address.bytes, host, address.family == 4 ? 4 : sizeof(address.bytes));
+    uint8_t *rest = connection->bytes + connection->end - bytes_left(&reader);
+    memmove(rest - ADDRESS_FRAME_BYTES, rest, bytes_left(&reader));
+    connection->end -= ADDRESS_FRAME_BYTES;
+    connection->peer = address;
+    connection->awaits_address = false;
+    return address.family == 4 || address.family == 6;
+}
+
 /* Returns false if the input is malformed. */
 static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     while (connection->end - connection->start >= FRAME_HEADER_BYTES && !connection->is_closing) {
@@ -262,6 +321,9 @@ static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *con
         uint16_t length;
         memcpy(&length, frame, sizeof(length));
         const uint32_t bytes = le16toh(length);
+        if (bytes == ADDRESS_FRAME && connection->awaits_address) {
+            break; /* it is incomplete */
+        }
         if (bytes > PACKET_BYTES_MAX) {
             return false;
         }
@@ -286,13 +348,22 @@ static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *con
     return true;
 }
 
+/* Datagrams are not held back beyond a full buffer. They then have the observed source. */
+static bool take_input(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+    if (connection->awaits_address && !take_address(connection)) {
+        return false;
+    }
+    return (connection->awaits_address && connection->end < CONNECTION_BYTES) ||
+           take_datagrams(tcp, connection);
+}
+
 static void continue_read(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     if (!connection->has_handshake) {
         stream_read(tcp->transport, connection->stream, connection->bytes + connection->end,
                     TCP_HANDSHAKE_BYTES - connection->end);
         return;
     }
-    if (!take_datagrams(tcp, connection)) {
+    if (!take_input(tcp, connection)) {
         close_connection(tcp, connection);
     }
     if (connection->is_closing || !list_is_empty(&connection->work)) {
@@ -345,6 +416,13 @@ static void handle_handshake(struct tcp_datagrams *tcp, struct tcp_connection *c
         memcpy(&port, handshake + PORT_AT, sizeof(port));
         connection->peer.port = le16toh(port);
         connection->has_handshake = true;
+        connection->awaits_address =
+            handshake[VERSION_AT] >= TCP_HANDSHAKE_HAS_ADDRESS &&
+            may_be_sidecar(&tcp->transport->endpoints[connection->endpoint], &connection->peer);
+        if (connection->awaits_address) {
+            static const uint8_t request = ADDRESS_REQUEST;
+            stream_write(tcp->transport, connection->stream, &request, sizeof(request));
+        }
         connection->end = 0;
         continue_read(tcp, connection);
     } else {
@@ -378,15 +456,22 @@ static void on_connected(void *context, uint32_t stream, int error) {
         return;
     }
     connection->is_open = true;
-    stream_read(tcp->transport, stream, &connection->eof_byte, sizeof(connection->eof_byte));
+    stream_read(tcp->transport, stream, &connection->request, sizeof(connection->request));
     continue_write(tcp, connection);
 }
 
 static void on_read(void *context, uint32_t stream, int32_t bytes) {
     struct tcp_datagrams *tcp = context;
     struct tcp_connection *connection = connection_of(tcp, stream);
-    if (bytes <= 0 || connection->is_outgoing) {
+    if (bytes <= 0) {
+        if (connection->awaits_address) { /* the sender has exited without waiting for a reply */
+            (void)take_datagrams(tcp, connection);
+        }
         close_connection(tcp, connection);
+        return;
+    }
+    if (connection->is_outgoing) {
+        answer_request(tcp, connection);
         return;
     }
     connection->end += (uint32_t)bytes;
@@ -401,6 +486,9 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
 static void on_written(void *context, uint32_t stream, int32_t bytes) {
     struct tcp_datagrams *tcp = context;
     struct tcp_connection *connection = connection_of(tcp, stream);
+    if (!connection->is_outgoing) {
+        return; /* its buffer holds input, and its read reports any error */
+    }
     connection->is_writing = false;
     if (bytes <= 0) {
         close_connection(tcp, connection);

@@ -10,6 +10,14 @@
  * A node that uses UDP reads the first two bytes as a frame length, finds it too large, and closes
  * the connection. Both sides log the mismatch.
  *
+ * A datagram's source, to which replies go, is the connection's host with `port`. But a sidecar
+ * proxy hides that host. So if a connection comes from the receiver's own host, and the version is
+ * at least 2, the receiver writes the byte 'a', and holds the datagrams back until this frame:
+ *
+ *     [u16 0xffff][u8 family][16 address][u16 port]    the sender's advertised address
+ *
+ * Releases up to 0.5.0 send version 1 and ignore the version, so they see neither.
+ *
  * A connection carries datagrams in one direction. When the pool is exhausted, the least recently
  * used connection is closed, starting with those that have never delivered an authentic datagram.
  * As with UDP, a datagram is dropped if no connection is available or its buffer is full.

@@ -10,6 +10,9 @@
 enum {
     TCP_HANDSHAKE_BYTES = 10,
     TCP_HANDSHAKE_VERSION = 1,
+    TCP_HANDSHAKE_HAS_ADDRESS =
+        2, /* the version from which the sender's address can be requested */
+    VERSION_AT = 6,
     PURPOSE_AT = 7,
     PORT_AT = 8,
     PURPOSE_DATAGRAMS = 'd',

@@ -120,6 +120,12 @@ enum henge_status endpoint_open_streams(struct transport *transport,
 /* For protocols in which the client speaks first: a connection is not accepted, and so takes no
  * stream, until its first bytes have arrived. Best effort. Any thread, before endpoint_attach. */
 void endpoint_defer_accept(struct transport *transport, uint32_t endpoint);
+struct networks;
+/* For datagrams over TCP behind a sidecar proxy: see tcp_datagrams.h. `address` is where peers
+ * reach this endpoint. Only a proxy within `networks`, which is borrowed, may forward for other
+ * addresses. Any thread, before endpoint_attach. */
+void endpoint_advertise(struct transport *transport, uint32_t endpoint,
+                        const struct henge_address *address, const struct networks *networks);
 /* Changes the interface for link-local addresses. Any thread. */
 void endpoint_link_set(struct transport *transport, uint32_t endpoint, uint32_t link);
 /* Discards an endpoint that was never attached. Any thread. */

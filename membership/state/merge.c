@@ -26,11 +26,11 @@ bool merge_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) {
     return true;
 }
 
-struct henge_address merge_forget(struct node_state *state, uint32_t slot) {
+struct former_peer merge_forget(struct node_state *state, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const struct record *record = member->record;
     const struct liveness liveness = member_liveness(member);
-    struct henge_address dropped;
+    struct former_peer dropped;
     tombstones_put(&state->tombstones, record->name_hash, &liveness, &record->address, false,
                    state->now_ns, &dropped);
     tombstones_date(&state->tombstones, record->name_hash,
@@ -389,6 +389,11 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
     }
     result.outcome = MERGE_CHANGED;
     result.transition = transition_of_known(state, slot, &after.liveness, has_new_payload);
+    const struct henge_address *address = &member_at(state, slot)->record->address;
+    if (after.liveness.status == HENGE_LEFT ||
+        memcmp(address, &record->address, sizeof(*address)) != 0) {
+        result.vacated = *address;
+    }
     update_tombstone(state, update, order, &result);
     change_member(state, slot, &after.liveness, record, update, change_origins[origin]);
     if (order >= 0 && after.liveness.status == HENGE_SUSPECT) {

@@ -7,6 +7,7 @@
 #define MEMBERSHIP_STATE_MERGE_H
 
 #include "henge/address.h"
+#include "membership/state/former_peer.h"
 #include "membership/state/transition.h"
 #include "membership/state/update.h"
 #include <stdbool.h>
@@ -47,9 +48,8 @@ struct merge_result {
     enum merge_rivalry rivalry;
     struct henge_address loser; /* of the rivalry */
 
-    /* The address of a former peer whose tombstone was displaced. The family is 0 if there is
-     * none. */
-    struct henge_address dropped;
+    struct former_peer dropped;   /* whose tombstone was displaced */
+    struct henge_address vacated; /* by a member that has left or moved; family 0: none */
 };
 
 /* Merges an update about any other member. `fields` is the update's record, or NULL. `sender` is
@@ -71,7 +71,7 @@ void merge_self(struct node_state *state, const struct liveness *liveness, struc
 bool merge_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns);
 /* Removes a DEAD or LEFT member, leaving only its tombstone. Returns the address that this has
  * displaced, as in merge_result.dropped. */
-struct henge_address merge_forget(struct node_state *state, uint32_t slot);
+struct former_peer merge_forget(struct node_state *state, uint32_t slot);
 
 /* False if the generation is too far in the future to be accepted. */
 bool merge_is_plausible(const struct node_state *state, uint64_t generation);

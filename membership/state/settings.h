@@ -7,6 +7,7 @@
 
 #include "henge/address.h"
 #include "henge/status.h"
+#include "membership/state/former_peer.h"
 #include "membership/rules/profile.h"
 #include "membership/state/member.h"
 #include "membership/state/record.h"
@@ -65,9 +66,9 @@ struct membership_settings {
     bool rejoins_after_eviction;
     bool verifies_deaths;
     bool verifies_members; /* member_check.h; requires the previous two */
-    /* The peers from before the last restart, which the node keeps contacting for as long as it
-     * runs. Read only by membership_create. */
-    const struct henge_address *former;
+    /* The peers from before the last restart, which the node keeps contacting until it hears of
+     * them. Read only by membership_create. */
+    const struct former_peer *former;
     uint32_t former_count;
     /* The node is JOINING until its owner has chosen its tokens (membership_is_choosing_tokens). */
     bool chooses_tokens_first;
@@ -181,6 +182,7 @@ struct membership_counters {
     uint64_t ring_conflicts;  /* messages about a different ring with the installed version */
     uint64_t rings_too_large; /* installed rings above ring_bytes_max */
     uint64_t members_refused; /* rejected because the table was full; each attempt counts */
+    uint64_t seeds_vacated;   /* the member at a seed's address has left or moved */
     uint64_t alive, suspect, dead, left;
     uint64_t agreement_permille;
 };

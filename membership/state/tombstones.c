@@ -72,15 +72,16 @@ static void remove_entry(struct tombstones *tombstones, uint32_t index) {
 
 /* The address to keep when the oldest tombstone is dropped. A DEAD member may be found again; a
  * member that has left will not. */
-static struct henge_address former_peer(const struct tombstones *tombstones) {
-    static const struct henge_address none;
-    const struct tombstone *tombstone = &tombstones->entries[tombstones->oldest];
-    return tombstone->liveness.status == HENGE_DEAD ? tombstone->address : none;
+static struct former_peer former_peer(const struct tombstones *tombstones) {
+    const struct tombstone *oldest = &tombstones->entries[tombstones->oldest];
+    return oldest->liveness.status == HENGE_DEAD
+               ? (struct former_peer){oldest->name_hash, oldest->address}
+               : (struct former_peer){0};
 }
 
 /* Allocates an entry, displacing the oldest tombstone if all are in use. Returns NO_SLOT if the
  * first entry cannot be allocated. */
-static uint32_t take(struct tombstones *tombstones, struct henge_address *dropped_out) {
+static uint32_t take(struct tombstones *tombstones, struct former_peer *dropped_out) {
     bool has_space = tombstones->free_first != NO_SLOT ||
                      memory_grow_array(tombstones->memory, &tombstones->entries,
                                        &tombstones->capacity, tombstones->reached, tombstones->max,
@@ -99,9 +100,9 @@ static uint32_t take(struct tombstones *tombstones, struct henge_address *droppe
 
 void tombstones_put(struct tombstones *tombstones, uint64_t name_hash,
                     const struct liveness *liveness, const struct henge_address *address,
-                    bool is_second_hand, uint64_t now_ns, struct henge_address *dropped_out) {
+                    bool is_second_hand, uint64_t now_ns, struct former_peer *dropped_out) {
     static const struct henge_address none;
-    *dropped_out = none;
+    *dropped_out = (struct former_peer){0};
     const uint32_t *known = map_find(&tombstones->by_name, name_hash);
     uint32_t index;
     struct proof proof = {.kind = PROOF_NONE};
@@ -183,11 +184,11 @@ uint64_t tombstones_deadline(const struct tombstones *tombstones) {
 }
 
 bool tombstones_expire(struct tombstones *tombstones, uint64_t now_ns,
-                       struct henge_address *address_out) {
+                       struct former_peer *dropped_out) {
     if (tombstones_deadline(tombstones) > now_ns) {
         return false;
     }
-    *address_out = former_peer(tombstones);
+    *dropped_out = former_peer(tombstones);
     remove_entry(tombstones, tombstones->oldest);
     return true;
 }

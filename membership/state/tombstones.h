@@ -11,6 +11,7 @@
 
 #include "base/map.h"
 #include "base/memory.h"
+#include "membership/state/former_peer.h"
 #include "membership/state/update.h"
 
 struct tombstone {
@@ -48,7 +49,7 @@ struct tombstone *tombstones_find(const struct tombstones *tombstones, uint64_t 
  * receives its address, and otherwise family 0. `dropped_out` must not be NULL. */
 void tombstones_put(struct tombstones *tombstones, uint64_t name_hash,
                     const struct liveness *liveness, const struct henge_address *address,
-                    bool is_second_hand, uint64_t now_ns, struct henge_address *dropped_out);
+                    bool is_second_hand, uint64_t now_ns, struct former_peer *dropped_out);
 /* Sets the proof of a tombstone. tombstones_put keeps it while the generation stays the same. */
 void tombstones_prove(struct tombstones *tombstones, uint64_t name_hash, const struct proof *proof);
 /* How long ago the tombstone was added, and how long ago its member died. */
@@ -63,7 +64,7 @@ struct update tombstone_update(const struct tombstone *tombstone);
 void tombstones_remove(struct tombstones *tombstones, uint64_t name_hash);
 /* Removes the oldest tombstone if it has expired. Returns false if there is none to remove. */
 bool tombstones_expire(struct tombstones *tombstones, uint64_t now_ns,
-                       struct henge_address *address_out);
+                       struct former_peer *dropped_out);
 uint64_t tombstones_deadline(const struct tombstones *tombstones);
 
 #endif

@@ -3,10 +3,14 @@
 #
 #     henge keygen cluster.key
 #     kubectl create secret generic henge --from-file=cluster.key
+#     kubectl create configmap henge-settings --from-literal=HENGE_LABEL=$(cat /proc/sys/kernel/random/uuid)
 #     kubectl apply -f packaging/container/kubernetes-managed.yaml
 #     kubectl exec henge-0 -- henge topology show
 #
 # A pod that restarts keeps its ranges, so there is no preStop drain. Drain a pod before scaling down.
+#
+# The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
+# A running cluster must adopt a label in steps: see docs/daemon.md.
 apiVersion: v1
 kind: ConfigMap # created empty, because RBAC cannot limit `create` to one name
 metadata: {name: henge-topology}
@@ -71,6 +75,7 @@ spec:
           image: henge
           imagePullPolicy: IfNotPresent
           args: [--join, "henge:7946", --http, "0.0.0.0:7980"]
+          envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
             - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///henge-topology"}
             - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}

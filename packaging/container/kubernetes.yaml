@@ -2,8 +2,12 @@
 #
 #     henge keygen cluster.key
 #     kubectl create secret generic henge --from-file=cluster.key
+#     kubectl create configmap henge-settings --from-literal=HENGE_LABEL=$(cat /proc/sys/kernel/random/uuid)
 #     kubectl apply -f packaging/container/kubernetes.yaml
 #     kubectl exec henge-0 -- henge status
+#
+# The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
+# A running cluster must adopt a label in steps: see docs/daemon.md.
 apiVersion: v1
 kind: Service
 metadata: {name: henge}
@@ -45,6 +49,7 @@ spec:
           image: henge
           imagePullPolicy: IfNotPresent
           args: [--join, "henge:7946", --http, "0.0.0.0:7980"]
+          envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
           env:
             - name: HENGE_ZONE # puts replicas on different machines; the entrypoint shortens long names
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}

@@ -10,10 +10,11 @@ cd "$scratch" || exit 1
 
 expect 0 "" "$top/tools/dev/rust-bindings" --check
 
-# A copy of the crate gets the dependency, so that the crate itself needs no registry.
+# A copy of the crate gets the dependency, so that the crate itself does not have it.
 mkdir -p bindings cargo
 cp -r "$top/bindings/rust" bindings
 cd bindings/rust || exit 1
+rm -f Cargo.lock # it may name versions that Debian lacks
 cat >>Cargo.toml <<'END_OF_MANIFEST'
 
 [dev-dependencies]
@@ -30,9 +31,9 @@ replace-with = "debian"
 [source.debian]
 directory = "/usr/share/cargo/registry"
 END_OF_CONFIG
-expect 0 "" cargo test --offline --features replica --no-fail-fast
+expect 0 "" cargo test --offline --features replica,log --no-fail-fast
 for name in changes_reach_another_member callbacks_answer_the_operator the_example_passes_both_checks \
-    a_stop_completes_every_task; do
+    a_stop_completes_every_task a_blocked_logger_does_not_hold_up_the_node; do
     [[ $said == *"$name ... ok"* ]] || fail "$name has not passed"
 done
 [ "$failures" -eq 0 ] || printf '%s\n' "$said"

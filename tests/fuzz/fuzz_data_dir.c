@@ -4,12 +4,12 @@
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const char *const names[] = {"n.generation", "n.place",     "n.peers",
-                                        "n.ring",       "n.installed", "n.keys"};
+    static const char *const names[] = {"n.generation", "n.place", "n.peers",   "n.ring",
+                                        "n.installed",  "n.keys",  "n.peer_ids"};
     const struct seal_key configured = {0};
     struct generations generations;
     struct tokens tokens;
-    struct henge_address peers[PEERS_FILE_MAX];
+    struct former_peer peers[PEERS_FILE_MAX];
     struct ring_settings settings;
     struct installed_ring *installed;
     struct key_set keys;

@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """The Python binding, with real nodes on loopback. bindings.sh runs this."""
+import ctypes
 import gc
+import logging
 import multiprocessing
 import os
+import random
 import select
 import signal
+import socket
 import threading
 import time
 import unittest
@@ -87,6 +91,48 @@ class Binding(unittest.TestCase):
         self.assertEqual(self.node.locate_many([], 3), [])
         self.assertRaisesRegex(henge.Error, "1 to 8", self.node.locate, "k", 9)
         self.assertRaises(TypeError, self.node.locate_many, "key", 3)
+
+    def test_close_after_interrupted_lookups(self):
+        host, port = self.node.members()[0].address.split(":")
+        chance = random.Random(1)
+        self.addCleanup(signal.signal, signal.SIGALRM,
+                        signal.signal(signal.SIGALRM, signal.default_int_handler))
+        gc.collect()  # a finalizer would swallow the exception
+        for _ in range(2000):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, chance.uniform(0.00005, 0.0002))
+                for _ in range(10000):
+                    self.node.owner("k")
+            except (KeyboardInterrupt, ctypes.ArgumentError):
+                pass
+        self.node.set_metadata("view", "new")
+        self.assertEqual(self.node.member("a").metadata, {"view": "new"})
+        self.node.close(0)
+        with socket.socket(type=socket.SOCK_DGRAM) as successor:
+            successor.bind((host, int(port)))
+
+    def test_a_blocked_log_handler_does_not_hold_up_the_node(self):
+        lines, is_released, has_dropped = [], threading.Event(), threading.Event()
+
+        def block(record):
+            is_released.wait(PATIENCE_S)
+            lines.append(record.getMessage())
+            if "lines dropped" in lines[-1]:
+                has_dropped.set()
+        logging.getLogger("henge").addFilter(block)
+        self.addCleanup(logging.getLogger("henge").removeFilter, block)
+        self.node.define_condition("shop.closed", "warning")
+        for _ in range(2000):
+            self.node.raise_condition("shop.closed", "it is late", "wait")
+            self.node.clear_condition("shop.closed")
+        self.assertEqual(lines, [])
+        is_released.set()
+        self.assertTrue(has_dropped.wait(PATIENCE_S))
+        self.node.close(0)
+        self.assertIn("it is late", "".join(lines))
+
+    def test_a_node_without_threads_closes_on_any_thread(self):
+        self.join(start_threads(1, open_node("b", threads=0).close))
 
     def test_more_threads_than_readers(self):
         owners = []

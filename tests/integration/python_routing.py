@@ -182,6 +182,13 @@ class Followers(Cluster):
               and follower.locate_many(KEYS, 2) == self.a.locate_many(KEYS, 2))
         return follower
 
+    def test_a_publisher_without_a_majority_is_unhealthy(self):
+        follower = self.follow()
+        until(lambda: follower.refresh().is_healthy)
+        self.b.close(0)
+        until(lambda: (state := follower.refresh()).is_running and not state.is_healthy
+              and "no_majority" in state.problem)
+
     def test_lookups(self):
         self.check_lookups(self.follow(interval=math.inf))
         self.check_close_within_a_lookup(self.follow(interval=0))

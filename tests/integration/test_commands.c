@@ -245,7 +245,7 @@ Test(commands, all_have_help) {
         "cluster",      "cluster up",    "cluster down", "cluster status", "cluster kill",
         "cluster stop", "cluster start", "drain",        "activate",       "evict",
         "broadcast",    "status",        "check",        "wait",           "explain",
-        "completion",   "top",           "set-health",   "set-serving",
+        "completion",   "top",           "set-health",   "set-serving",    "report-check",
     };
     static char all[1 << 16];
     char usage[64];

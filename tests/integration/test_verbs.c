@@ -185,6 +185,12 @@ Test(verbs, set_serving_is_shown_and_changes_routes) {
     wait_output(&daemons[1], "explain n1", "so routes skip it");
     wait_output(&daemons[1], "status", "not serving: n1 [members_not_serving]");
     cr_assert_eq(daemon_info(&daemons[1], "members_not_serving"), 1);
+    cr_assert_eq(act(&daemons[1], "report-check yes"), 2, "%s", output);
+    cr_assert_eq(act(&daemons[1], "report-check pass --ttl 0"), 2, "%s", output);
+    cr_assert_eq(act(&daemons[1], "report-check pass --ttl 1"), 0, "%s", output);
+    cr_assert(daemon_wait_info(&daemons[0], "members_not_serving", 2));
+    cr_assert_eq(act(&daemons[0], "report-check pass --ttl never"), 0, "%s", output);
+    cr_assert(daemon_wait_info(&daemons[1], "members_not_serving", 1));
     end();
 }
 

@@ -60,7 +60,7 @@ static const struct {
     const char *heading, *flags;
 } sections[GROUP_END] = {
     [GROUP_PROGRAM] = {"Server:", ""},
-    [GROUP_IDENTITY] = {"Identity:", "name zone region role meta label data-dir"},
+    [GROUP_IDENTITY] = {"Identity:", "name zone region role meta label accept-label data-dir"},
     [GROUP_NETWORK] = {"Network:", "bind advertise join networks datagram-bytes transport"},
     [GROUP_SECURITY] = {"Security:", "key key-file insecure ring-salt exchange-keys verify- "
                                      "require-replay-protection rejoin-after-eviction"},

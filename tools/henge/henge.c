@@ -12,7 +12,7 @@ static verb_function verb_completion;
 static const struct verb verbs[] = {
     {"status", "", "summarize the cluster and its active problems", verb_status},
     {"members", "[--watch]", "list current and former members", verb_members},
-    {"top", "", "full-screen member list with sorting and filtering", verb_top},
+    {"top", "", "full-screen member list, sorted and filtered", verb_top},
     {"load", "[--all]", "show capacity, throughput, latency and hot keys", verb_load},
     {"check", "", "one-line health check for monitoring systems", verb_check},
     {"wait", "CONDITION", "block until a condition holds", verb_wait},
@@ -31,6 +31,7 @@ static const struct verb verbs[] = {
     {"set-weight", "N", "change this node's share of the ring", verb_change},
     {"set-health", "STATE", "report this node as healthy, slow or failing", verb_change},
     {"set-serving", "yes|no", "make routes use or skip this node", verb_change},
+    {"report-check", "pass|fail", "report the result of a health check", verb_report_check},
     {"broadcast", "TEXT", "send a short message to all members", verb_change},
     {"topology", "COMMAND", "inspect or change a managed topology", verb_topology},
 

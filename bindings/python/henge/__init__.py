@@ -28,6 +28,7 @@ from ._ffi import (ADDRESS_TEXT_BYTES, EMPTY, HEALTH_STATES, OK, OWNER_UP, OWNER
                    STALE, STATUSES, TIMEOUT, _address, _c_string, _check, _choice, _Condition, _Event, _henge,
                    _Member, _require, _RingMember, _text, _unsigned)
 from ._follower import Follower
+from ._log import Log
 from ._lookups import HAS_GIL, Lookups, T, key_hash
 from ._types import Condition, Endpoint, Error, Event, Health, Member, Owner, Publisher, RingMember
 
@@ -74,6 +75,10 @@ def _config(preset, settings):
             value = "yes" if value else "no"
         _require(_henge.henge_config_set(config, key.encode(), str(value).encode(), reason, REASON_BYTES),
                  _text(reason.value))
+    threads = ctypes.create_string_buffer(REASON_BYTES)
+    _require(_henge.henge_config_get(config, b"threads", threads, len(threads)))
+    if threads.value == b"0":  # nothing would poll the node
+        _require(_henge.henge_config_set(config, b"threads", b"1", None, 0))
     return config
 
 
@@ -190,55 +195,72 @@ class Node(Lookups):
         self._node = c_void_p()
         self._pid = os.getpid()
         # The locks are reentrant because a signal handler may use the node in the middle of a call.
-        self._lock = threading.RLock()  # guards _calls and _is_closed
-        self._calls = 0  # in progress; the last one frees a closed node
+        self._lock = threading.RLock()  # guards _is_closed and _node
+        # Each call in progress holds one of these locks, and the last call frees a closed node. A counter
+        # would not do: a signal handler's exception can skip a `finally` block, but `with` releases a lock.
+        self._calls = set()
         self._is_closed = False
         self._leave_ms = 0
         self._reader_lock = threading.RLock()  # all threads share one reader, as they share the GIL
         self._reader = c_void_p()
         self._view = c_void_p()  # set during a read-side critical section
-        status = _henge.henge_open(config, None, int(join_timeout * 1000), byref(self._node), reason, REASON_BYTES)
-        if status != TIMEOUT:  # else the node goes on asking its seeds
-            _require(status, _text(reason.value))
+        join_ms = int(join_timeout * 1000)
+        self._log = Log()
+        try:
+            status = _henge.henge_open(config, byref(self._log.options), join_ms, byref(self._node), reason,
+                                       REASON_BYTES)
+            if status != TIMEOUT:  # else the node goes on asking its seeds
+                _require(status, _text(reason.value))
+        except BaseException:  # including an interrupt during the join, after which nothing could close the node
+            self.close()
+            raise
         _open_nodes.add(self)
 
     def _call(self, function, *arguments):
         """Returns function(node, *arguments), and keeps the node from being freed meanwhile."""
         _check_process(self._pid)
-        with self._lock:
-            self._calls += 1
+        call = threading.Lock()
         try:
-            if self._is_closed:
-                raise Error("the node is closed")
-            return function(self._node, *arguments)
+            with call:
+                self._calls.add(call)
+                if self._is_closed:
+                    raise Error("the node is closed")
+                return function(self._node, *arguments)
         finally:
-            self._release()
+            self._release(call)
 
-    def _acquire(self):
-        """Returns the handle, and keeps the node from being freed until _release."""
-        def hold(node):
-            with self._lock:
-                self._calls += 1
+    def _acquire(self, hold):
+        """Returns the handle, and keeps the node from being freed until _release. `hold` is a new Lock."""
+        def keep(node):
+            hold.acquire()
+            with self._lock:  # or _free_if_unused could miss both this and the surrounding call
+                self._calls.add(hold)
             return node
-        return self._call(hold)
+        return self._call(keep)
 
-    def _release(self):
-        with self._lock:
-            self._calls -= 1
+    def _release(self, call):
+        self._calls.discard(call)
         if self._is_closed:
             self._free_if_unused()
 
     def _free_if_unused(self):
-        with self._lock:
-            if self._calls > 0:
-                return
-            node, self._node = self._node, None
-        self._shortcut.value = None  # a concurrent first lookup may have set it again
-        _open_nodes.discard(self)
-        if node:
-            if self._reader:
-                _henge.henge_reader_destroy(self._reader)
-            _henge.henge_close(node, self._leave_ms)
+        node = None
+        try:
+            with self._lock:
+                if not any(call.locked() for call in self._calls.copy()):
+                    node, self._node = self._node, None
+            if node:
+                self._shortcut.value = None  # a concurrent first lookup may have set it again
+                if self._view:  # an interrupt has left the section open
+                    _henge.henge_reader_end(self._reader)
+                if self._reader:
+                    _henge.henge_reader_destroy(self._reader)
+        finally:
+            if node:
+                _henge.henge_close(node, self._leave_ms)
+            if node is not None:
+                _open_nodes.discard(self)
+                self._log.close()
 
     def _read(self, node, function):
         """Returns function(view) for the newest view."""
@@ -389,6 +411,7 @@ class Node(Lookups):
             node, self._node = self._node, None
             if node:
                 _henge.henge_close(node, 0)
+                self._log.close()
             return
         with self._lock:
             if not self._is_closed:

@@ -105,6 +105,8 @@ _RELEASING_GIL: dict[str, tuple[Any, ...]] = {
 # signal handler or fork finds a reader or a follower in the middle of one.
 _HOLDING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_node_hint_failure": (None, c_void_p, c_char_p),
+    "henge_config_get": (c_uint32, c_void_p, c_char_p, c_char_p, c_size_t),
+    "henge_log_take_dropped": (c_uint64,),
     "henge_node_name": (c_char_p, c_void_p),
     "henge_events_fd": (ctypes.c_int, c_void_p),
     "henge_events_next": (c_uint32, c_void_p, POINTER(_Event)),
@@ -140,6 +142,7 @@ _HOLDING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_follower_create": (c_uint32, c_char_p, c_void_p, POINTER(c_void_p)),
     "henge_follower_destroy": (None, c_void_p),
     "henge_follower_refresh": (c_uint32, c_void_p, c_uint32, c_char_p, c_size_t),
+    "henge_follower_is_healthy": (c_bool, c_void_p, c_char_p, c_size_t),
     "henge_follower_view": (c_void_p, c_void_p),
     "henge_follower_age_ms": (c_uint64, c_void_p),
     # Declaring the arguments would double the cost of these, so their callers check them.

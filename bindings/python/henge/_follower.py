@@ -53,10 +53,11 @@ class Follower(Lookups):
 
     def _load(self) -> None:
         reason = ctypes.create_string_buffer(REASON_BYTES)
-        is_running = _henge.henge_follower_refresh(self._handle, 0, reason, REASON_BYTES) == OK
+        is_running = _henge.henge_follower_refresh(self._handle, 0, None, 0) == OK
+        is_healthy = _henge.henge_follower_is_healthy(self._handle, reason, REASON_BYTES)
         age_ms = _henge.henge_follower_age_ms(self._handle)
         age = math.inf if age_ms == _NO_HEARTBEAT else age_ms / 1000
-        self._publisher = Publisher(is_running, "" if is_running else _text(reason.value), age)
+        self._publisher = Publisher(is_running, "" if is_healthy else _text(reason.value), age)
         self._is_usable = is_running or age < self._max_age
         self._shortcut.value = self._handle.value if self._is_usable and HAS_GIL else None
         self._due = time.monotonic() + self._interval

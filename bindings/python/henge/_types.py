@@ -86,5 +86,10 @@ class Publisher(typing.NamedTuple):
     """What a follower knows about the node that writes its file."""
 
     is_running: bool  # and the follower has its latest view
-    problem: str  # otherwise
+    problem: str  # why the view cannot be trusted, or ""; a running publisher can have one too
     age: float  # seconds since the last heartbeat that was loaded; infinite before the first
+
+    @property
+    def is_healthy(self) -> bool:
+        """It is running, and has no condition that makes its routes wrong or outdated."""
+        return not self.problem

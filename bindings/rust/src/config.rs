@@ -33,6 +33,15 @@ impl Config {
         Ok(address.to_socket_address())
     }
 
+    /// A copy with at least one thread. Without any, a node would be tied to the one that opens it.
+    pub(crate) fn with_threads(&self) -> Config {
+        let mut copy = Config(self.0.clone());
+        // SAFETY: the memory holds an initialized config.
+        let raw = unsafe { &mut *copy.0.as_mut_ptr().cast::<henge_config>() };
+        raw.threads = raw.threads.max(1);
+        copy
+    }
+
     pub(crate) fn raw(&self) -> *const henge_config {
         self.0.as_ptr().cast()
     }

@@ -8,7 +8,7 @@ use std::{ffi::CString, os::unix::ffi::OsStrExt, path::Path, ptr, time::Duration
 /// The state of the node that writes a view file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Publisher {
-    /// The view is current.
+    /// The view is its current one. See also [`Follower::health`].
     Running,
     /// It has shut down, or has left its cluster.
     Stopped,
@@ -50,6 +50,15 @@ impl Follower {
             OK
         };
         explained(load, OK).map(|()| publisher)
+    }
+
+    /// Succeeds if, at the last refresh, the publisher was running and had no condition that makes
+    /// its routes wrong or outdated, such as a partition. Use it in a health check.
+    pub fn health(&self) -> Result<(), Error> {
+        // SAFETY: the follower exists.
+        let is_healthy =
+            |reason| unsafe { henge_follower_is_healthy(self.0, reason, REASON_BYTES) };
+        explained(|reason| if is_healthy(reason) { OK } else { HENGE_STALE }, OK)
     }
 
     /// The view as of the last refresh. It must be dropped before the next:

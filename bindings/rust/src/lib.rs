@@ -33,6 +33,7 @@ mod events;
 mod follower;
 mod health;
 mod installed;
+mod logging;
 #[cfg(feature = "replica")]
 pub mod replica;
 mod routing;
@@ -134,18 +135,30 @@ impl Config {
 }
 
 /// A member of the cluster in this process. It leaves when it is dropped.
-pub struct Node(*mut henge_node);
+pub struct Node(*mut henge_node, Option<logging::Log>);
 
-// SAFETY: any thread may call the functions of a node (henge/node.h).
+// SAFETY: any thread may call the functions of a node (henge/node.h). Only `drop` uses the log.
 unsafe impl Send for Node {}
 unsafe impl Sync for Node {}
 
 impl Node {
     /// Starts a node and joins its seeds. If none answers within `join_ms`, it goes on asking them.
+    ///
+    /// The setting `threads = 0` is treated as 1, because nothing would poll the node.
     pub fn open(config: &Config, join_ms: u32) -> Result<Self, Error> {
         let mut node = ptr::null_mut();
-        explained(|reason| unsafe { henge_open(config.raw(), ptr::null(), join_ms, &mut node, reason, REASON_BYTES) }, TIMEOUT)?;
-        Ok(Node(node))
+        let config = config.with_threads();
+        let log = logging::Log::start()?;
+        let sink = log.sink();
+        let size_bytes = std::mem::size_of::<henge_runtime_options>();
+        let options = henge_runtime_options { size_bytes, log: &sink, ..Default::default() };
+        match explained(|reason| unsafe { henge_open(config.raw(), &options, join_ms, &mut node, reason, REASON_BYTES) }, TIMEOUT) {
+            Ok(()) => Ok(Node(node, Some(log))),
+            Err(error) => {
+                log.close();
+                Err(error)
+            }
+        }
     }
 
     /// A reader for one thread. It borrows the node, so use [`Node::owned_reader`] with `thread::spawn`.
@@ -170,6 +183,9 @@ impl Drop for Node {
     fn drop(&mut self) {
         // SAFETY: readers borrow or share the node, so there are none.
         unsafe { henge_close(self.0, 1000) }
+        if let Some(log) = self.1.take() {
+            log.close();
+        }
     }
 }
 

@@ -262,13 +262,23 @@ fn a_follower_outlives_its_publisher_and_a_damaged_file() -> Result<(), Error> {
             matches!(follower.refresh(0), Ok(Publisher::Running))
                 && servers(&follower.view()) == name.repeat(100)
         });
+        follower.health()?;
         drop(publisher);
         assert_eq!(follower.refresh(0)?, Publisher::Stopped);
+        assert!(follower.health().unwrap_err().to_string().contains("shut down"));
         fs::write(&path, "damaged").unwrap();
         assert!(follower.refresh(0).is_err() && follower.age().is_some());
         assert_eq!(servers(&follower.view()), name.repeat(100));
         fs::remove_file(&path).unwrap(); // a new publisher would take it for an unrelated file
     }
     fs::remove_dir_all(directory).unwrap();
+    Ok(())
+}
+
+#[test]
+fn a_node_without_threads_is_dropped_on_any_thread() -> Result<(), Error> {
+    let node = open_with(Config::new(Preset::Local).set("threads", "0")?, "a", None)?;
+    let dropper = thread::spawn(move || drop(node));
+    until(|| dropper.is_finished());
     Ok(())
 }

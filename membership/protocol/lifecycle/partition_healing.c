@@ -1,10 +1,10 @@
 /* partition_healing.c - see partition_healing.h. */
 #include "membership/protocol/lifecycle/partition_healing.h"
-#include "base/assert.h"
 #include "base/logarithm.h"
 #include "base/mutant.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
+#include "membership/state/owner_list.h"
 #include <string.h>
 
 /* Startup contacts per former peer. The second covers packet loss. */
@@ -20,61 +20,87 @@ void partition_healing_deinit(struct partition_healing *healing) {
                    healing->former_capacity * sizeof(*healing->former), HENGE_MEMORY_MEMBER);
 }
 
-static bool is_former(const struct partition_healing *healing,
-                      const struct henge_address *address) {
-    for (uint32_t i = 0; i < healing->former_count; i++) {
-        if (memcmp(&healing->former[i], address, sizeof(*address)) == 0) {
-            return true;
-        }
-    }
-    return false;
+static bool is_at(const struct former_peer *peer, const struct henge_address *address) {
+    return memcmp(&peer->address, address, sizeof(*address)) == 0;
 }
 
 void partition_healing_former_add(struct partition_healing *healing, struct node_state *state,
-                                  const struct henge_address *address) {
-    if (address->family == 0 || is_former(healing, address)) {
+                                  const struct former_peer *peer) {
+    if (peer->address.family == 0) {
         return;
+    }
+    for (uint32_t i = 0; i < healing->former_count; i++) {
+        if (is_at(&healing->former[i].peer, &peer->address)) {
+            healing->former[i].peer = *peer;
+            return;
+        }
     }
     /* When the list is full, the new address replaces a random one, because the latest is not
      * always the most useful. */
+    const struct former_entry entry = {.peer = *peer};
     if (memory_grow_array(healing->memory, &healing->former, &healing->former_capacity,
-                          healing->former_count, FORMER_ADDRESSES_MAX, sizeof(*address),
+                          healing->former_count, FORMER_ADDRESSES_MAX, sizeof(entry),
                           HENGE_MEMORY_MEMBER)) {
-        healing->former[healing->former_count++] = *address;
+        healing->former[healing->former_count++] = entry;
     } else if (healing->former_count > 0) {
-        healing->former[random_below(&state->random, healing->former_count)] = *address;
+        healing->former[random_below(&state->random, healing->former_count)] = entry;
+    }
+}
+
+void partition_healing_forget(struct partition_healing *healing, uint64_t name_hash,
+                              const struct henge_address *address) {
+    for (uint32_t i = healing->former_count; i-- > 0;) {
+        const struct former_peer *peer = &healing->former[i].peer;
+        if (peer->name_hash == name_hash || (address != NULL && is_at(peer, address))) {
+            healing->former[i] = healing->former[--healing->former_count];
+        }
+    }
+}
+
+/* Nothing can show that a peer without a name has moved. It is therefore kept for as long as a
+ * tombstone, and beyond that only while it could lead to a missing member. */
+static void expire_unnamed(struct partition_healing *healing, const struct node_state *state) {
+    if (state->now_ns >= healing->unnamed_expiry_ns && table_size(&state->table) > 1 &&
+        state->owners.groups[owner_list_electorate(&state->owners)].missing == 0) {
+        partition_healing_forget(healing, 0, NULL);
     }
 }
 
 void partition_healing_remember(struct partition_healing *healing, struct node_state *state,
-                                const struct henge_address *addresses, uint32_t count) {
-    const struct henge_address *own = &member_own(state)->record->address;
+                                const struct former_peer *peers, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
-        if (memcmp(&addresses[i], own, sizeof(*own)) != 0) {
-            partition_healing_former_add(healing, state, &addresses[i]);
+        if (!is_at(&peers[i], &member_own(state)->record->address)) {
+            partition_healing_former_add(healing, state, &peers[i]);
         }
     }
-    healing->startup_left = STARTUP_ROUNDS * healing->former_count;
-    if (healing->startup_left > 0) {
+    for (uint32_t i = 0; i < healing->former_count; i++) {
+        healing->former[i].startup_left = STARTUP_ROUNDS;
+    }
+    healing->unnamed_expiry_ns = state->now_ns + state->settings.tombstone_ns;
+    if (healing->former_count > 0) {
         /* By then, a seed's table will have shown which of them are alive. */
         healing->startup_ns = state->now_ns + state->settings.probe_period_ns;
     }
 }
 
 struct address_list {
-    struct henge_address *all;
+    struct former_peer *all;
     uint32_t count, max;
 };
 
-static void list_add(struct address_list *list, const struct henge_address *address) {
+static void list_add(struct address_list *list, struct former_peer peer) {
     for (uint32_t i = 0; i < list->count; i++) {
-        if (memcmp(&list->all[i], address, sizeof(*address)) == 0) {
+        if (is_at(&list->all[i], &peer.address)) {
             return;
         }
     }
-    if (list->count < list->max && address->family != 0) {
-        list->all[list->count++] = *address;
+    if (list->count < list->max && peer.address.family != 0) {
+        list->all[list->count++] = peer;
     }
+}
+
+static struct former_peer peer_of(const struct member *member) {
+    return (struct former_peer){member->record->name_hash, member->record->address};
 }
 
 /* Adds members until the list has `limit` addresses, sampling at regular intervals if they do not
@@ -95,7 +121,7 @@ static void list_add_members(struct address_list *list, const struct table *tabl
             available >= count || (seen + 1) * available / count > seen * available / count;
         seen++;
         if (is_chosen && list->count < limit) {
-            list_add(list, &member->record->address);
+            list_add(list, peer_of(member));
         }
     }
 }
@@ -105,7 +131,22 @@ static void list_add_tombstones(struct address_list *list, const struct tombston
     for (uint32_t i = 0; i < tombstones->reached && list->count < limit; i++) {
         if (tombstones->entries[i].is_used &&
             tombstones->entries[i].liveness.status == HENGE_DEAD) {
-            list_add(list, &tombstones->entries[i].address);
+            list_add(list, (struct former_peer){tombstones->entries[i].name_hash,
+                                                tombstones->entries[i].address});
+        }
+    }
+}
+
+/* When a whole cluster stops, two members may see each other leave. If both dropped the other's
+ * address, they could not find each other again. */
+static void list_add_later_leavers(struct address_list *list, const struct node_state *state) {
+    const struct table *table = &state->table;
+    const uint64_t own_age_ns = table_status_age_ns(table, 0, state->now_ns);
+    for (uint32_t slot = 1; slot < table->count; slot++) {
+        const struct member *member = table_member(table, slot);
+        if (member->record != NULL && member->status == HENGE_LEFT &&
+            table_status_age_ns(table, slot, state->now_ns) <= own_age_ns) {
+            list_add(list, peer_of(member));
         }
     }
 }
@@ -114,17 +155,20 @@ static void list_add_tombstones(struct address_list *list, const struct tombston
  * address. */
 uint32_t partition_healing_known_addresses(const struct partition_healing *healing,
                                            const struct node_state *state,
-                                           struct henge_address *addresses_out, uint32_t max) {
+                                           struct former_peer *peers_out, uint32_t max) {
     const uint32_t live = 1u << HENGE_ALIVE | 1u << HENGE_SUSPECT;
-    struct address_list list = {.all = addresses_out, .max = max};
+    struct address_list list = {.all = peers_out, .max = max};
     list_add_members(&list, &state->table, 1u << HENGE_DEAD, max / 4);
     list_add_tombstones(&list, &state->tombstones, max / 4 + max / 8);
     for (uint32_t i = 0; i < healing->former_count && list.count < max / 2; i++) {
-        list_add(&list, &healing->former[i]);
+        list_add(&list, healing->former[i].peer);
     }
     list_add_members(&list, &state->table, live, max);
+    if (member_own(state)->status == HENGE_LEFT) {
+        list_add_later_leavers(&list, state);
+    }
     for (uint32_t i = 0; i < healing->former_count; i++) {
-        list_add(&list, &healing->former[i]);
+        list_add(&list, healing->former[i].peer);
     }
     list_add_members(&list, &state->table, 1u << HENGE_DEAD, max);
     return list.count;
@@ -180,7 +224,7 @@ static bool choose(const struct partition_healing *healing, struct node_state *s
         offer_address(&drawn[SEEDS], state, &seeds->list[i].address);
     }
     for (uint32_t i = 0; i < healing->former_count; i++) {
-        offer_address(&drawn[FORMER], state, &healing->former[i]);
+        offer_address(&drawn[FORMER], state, &healing->former[i].peer.address);
     }
     offer_dead(&drawn[DEAD], &drawn[FORGOTTEN], state);
     for (uint32_t class = 0; class < CLASSES; class ++) {
@@ -209,14 +253,15 @@ static bool next_at_startup(struct partition_healing *healing, struct node_state
         return false;
     }
     healing->startup_ns = TIME_NEVER;
-    while (healing->startup_left > 0) {
-        ASSERT(healing->former_count > 0); /* the list never shrinks */
-        const uint32_t index = --healing->startup_left % healing->former_count;
-        const struct henge_address *address = &healing->former[index];
-        if (!table_is_live_address(&state->table, address)) {
-            *out = (struct healing_contact){.address = *address};
-            healing->startup_ns = state->now_ns + state->settings.probe_period_ns / 2;
-            return true;
+    for (uint32_t left = STARTUP_ROUNDS; left > 0; left--) {
+        for (uint32_t i = healing->former_count; i-- > 0;) {
+            struct former_entry *entry = &healing->former[i];
+            if (entry->startup_left == left) {
+                entry->startup_left--;
+                *out = (struct healing_contact){.address = entry->peer.address};
+                healing->startup_ns = state->now_ns + state->settings.probe_period_ns / 2;
+                return true;
+            }
         }
     }
     return false;
@@ -236,6 +281,7 @@ static bool next_at_random(struct partition_healing *healing, struct node_state 
         return false;
     }
     healing->due_ns = state->now_ns + draw_interval(state);
+    expire_unnamed(healing, state);
     return choose(healing, state, seeds, out);
 }
 

@@ -54,6 +54,10 @@ void seeds_note(struct seeds *seeds, const struct henge_address *address,
     }
 }
 
+bool seeds_contain(struct seeds *seeds, const struct henge_address *address) {
+    return find(seeds, address) != NULL;
+}
+
 bool seeds_have_all_refused(const struct seeds *seeds) {
     const uint32_t refusals = 1u << SEED_REFUSED_RING | 1u << SEED_REFUSED_FULL |
                               1u << SEED_REFUSED_CLOCK | 1u << SEED_REFUSED;

@@ -67,6 +67,7 @@ void seeds_hint(struct seeds *seeds, const struct henge_address *address);
 /* Records the reply of a seed or hint. Other addresses are ignored. */
 void seeds_note(struct seeds *seeds, const struct henge_address *address,
                 enum seed_outcome outcome);
+bool seeds_contain(struct seeds *seeds, const struct henge_address *address);
 bool seeds_have_all_refused(const struct seeds *seeds);
 /* The table of this seed or hint could not be fetched. */
 void seeds_failed(struct seeds *seeds, const struct henge_address *address);

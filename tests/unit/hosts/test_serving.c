@@ -192,3 +192,26 @@ Test(serving, a_stalled_watchdog_counts_only_on_request) {
     set_serving(1, true);
     expect_after_stall(0);
 }
+
+static bool serves_after_check(bool has_passed, unsigned ttl_ms, uint64_t wait_ms) {
+    cr_assert_eq(henge_node_report_check(hosts[1].node, has_passed, ttl_ms), HENGE_OK);
+    hosts_run(wait_ms);
+    return host_stats(1).is_serving != 0;
+}
+
+Test(serving, a_check_expires_and_is_independent_of_the_operator) {
+    hosts[1].config.health_serving = 0;
+    begin();
+    cr_assert(serves_after_check(true, 5000, 4900), "it overrides the initial value");
+    cr_assert(serves_after_check(true, 5000, 4900));
+    cr_assert_not(serves_after_check(true, 5000, 5100));
+    set_serving(1, true);
+    hosts_run(SETTLED_MS);
+    cr_assert_eq(host_stats(0).members_not_serving, 1);
+    cr_assert(serves_after_check(true, 0, SETTLED_MS));
+    cr_assert_not(serves_after_check(false, 5000, SETTLED_MS));
+    set_serving(1, false);
+    cr_assert_not(serves_after_check(true, 5000, 2000));
+    set_serving(1, true);
+    cr_assert(serves_after_check(true, 5000, 2000));
+}

@@ -1,5 +1,6 @@
 /* tests/unit/io/test_tcp_datagrams.c - datagrams over connections: a node that has UDP meets one
  * that has not. What every transport does is in io/check/. */
+#include "base/networks.h"
 #include "tests/unit/io/transport_cases.h"
 #include <string.h>
 
@@ -12,6 +13,8 @@ struct side {
     uint32_t endpoint;
     uint32_t mismatches; /* logged */
     uint8_t in[64];
+    uint32_t datagrams;
+    struct henge_address source; /* of the last one */
 };
 
 static void on_log(void *context, enum henge_log_level level, const char *line) {
@@ -20,7 +23,10 @@ static void on_log(void *context, enum henge_log_level level, const char *line) 
 }
 
 static void on_datagram(void *context, struct buffer *buffer) {
-    transport_recycle(((struct side *)context)->transport, buffer);
+    struct side *side = context;
+    side->datagrams++;
+    side->source = buffer->peer;
+    transport_recycle(side->transport, buffer);
 }
 
 static void on_sent(void *context, struct buffer *buffer, int error) {
@@ -106,4 +112,45 @@ Test(tcp_datagrams, a_node_with_udp_says_that_the_other_has_none, .timeout = CAS
     needs_io_uring();
     meet(HENGE_TRANSPORT_IO_URING, HENGE_TRANSPORT_TCP);
     meet(HENGE_TRANSPORT_TCP, HENGE_TRANSPORT_EPOLL);
+}
+
+/* Returns whether datagrams from this host arrive with the advertised source. A side without
+ * networks has not called endpoint_advertise, and behaves like release 0.5.0. */
+static bool has_advertised_source(const struct networks *of_client,
+                                  const struct networks *of_server) {
+    const struct henge_address advertised = {.bytes = {127, 9, 9, 9}, .port = 9, .family = 4};
+    const uint64_t deadline_ns = clock_monotonic_ns() + WORLD_DEADLINE_S * NS_PER_S;
+    struct side client, server;
+    uint8_t packet[] = {0xff, 0xff, 4};
+    struct buffer buffers[2];
+    uint32_t matches = 0;
+    side_create(&client, HENGE_TRANSPORT_TCP);
+    side_create(&server, HENGE_TRANSPORT_TCP);
+    endpoint_advertise(client.transport, client.endpoint, &advertised, of_client);
+    endpoint_advertise(server.transport, server.endpoint, &server.bound, of_server);
+    for (uint32_t i = 0; i < 2; i++) {
+        buffers[i] = (struct buffer){.packet = packet,
+                                     .packet_bytes = sizeof(packet),
+                                     .peer = server.bound,
+                                     .endpoint = client.endpoint};
+        cr_assert(transport_send(client.transport, &buffers[i]));
+        while (server.datagrams == i && clock_monotonic_ns() < deadline_ns) {
+            (void)transport_poll(client.transport, clock_monotonic_ns(), NS_PER_MS);
+            (void)transport_poll(server.transport, clock_monotonic_ns(), NS_PER_MS);
+        }
+        matches += memcmp(&server.source, &advertised, sizeof(advertised)) == 0;
+    }
+    cr_assert(server.datagrams == 2 && matches != 1);
+    transport_destroy(client.transport);
+    transport_destroy(server.transport);
+    return matches == 2;
+}
+
+Test(tcp_datagrams, a_sidecar_does_not_hide_the_sender, .timeout = CASE_LIMIT_S) {
+    struct networks all = {0}, others;
+    cr_assert_null(networks_parse("127.9.9.9", &others));
+    cr_assert(has_advertised_source(&all, &all));
+    cr_assert_not(has_advertised_source(NULL, &all));
+    cr_assert_not(has_advertised_source(&all, NULL));
+    cr_assert_not(has_advertised_source(&all, &others));
 }

@@ -314,7 +314,7 @@ Test(heal, a_dead_member_is_contacted_about_once_per_second_by_all_together) {
 }
 
 Test(heal, a_restarted_node_without_seeds_finds_its_cluster_by_what_it_remembered) {
-    struct henge_address known[64];
+    struct former_peer known[64];
     struct cluster *cluster = cluster_create(61);
     cluster_form(cluster, 5);
     struct membership *membership = cluster->nodes[4].membership;
@@ -323,7 +323,7 @@ Test(heal, a_restarted_node_without_seeds_finds_its_cluster_by_what_it_remembere
     cr_assert_eq(membership_former_addresses(membership, known, 2), 2,
                  "no more than there is room");
     cr_assert_eq(membership_former_addresses(membership, known, 64), 4);
-    known[0] = cluster_address(4); /* its own address, which is not contacted */
+    known[0].address = cluster_address(4); /* its own address, which is not contacted */
     cluster_kill(cluster, 4);
     cluster->settings.former = known;
     cluster->settings.former_count = count;
@@ -352,7 +352,7 @@ Test(heal, seeds_that_were_resolved_again_replace_the_old_ones) {
 }
 
 Test(heal, absent_members_keep_half_of_the_saved_addresses) {
-    struct henge_address known[64];
+    struct former_peer known[64];
     struct cluster *cluster = cluster_create(63);
     cluster_form(cluster, 110);
     cluster->probes = true;
@@ -369,7 +369,8 @@ Test(heal, absent_members_keep_half_of_the_saved_addresses) {
     uint32_t kept = 0;
     for (uint32_t i = 100; i < 110; i++) {
         for (uint32_t j = 0; j < 64; j++) {
-            kept += memcmp(&known[j], &cluster->nodes[i].address, sizeof known[j]) == 0;
+            kept +=
+                memcmp(&known[j].address, &cluster->nodes[i].address, sizeof known[j].address) == 0;
         }
     }
     cr_assert_eq(kept, 10);
@@ -387,5 +388,62 @@ Test(heal, a_member_that_left_is_no_former_peer) {
     cluster_run(cluster, 60 * NS_PER_S);
     cr_assert_eq(cluster->nodes[0].membership->state.tombstones.count, 0);
     cr_assert_eq(cluster->nodes[0].membership->partition_healing.former_count, 0);
+    cluster_destroy(cluster);
+}
+
+static uint32_t former_count(const struct cluster *cluster, uint32_t number) {
+    return cluster->nodes[number].membership->partition_healing.former_count;
+}
+
+static void leave(struct cluster *cluster, uint32_t number) {
+    membership_leave(cluster->nodes[number].membership, cluster->now_ns,
+                     cluster->now_ns + NS_PER_S);
+    cluster->nodes[number].is_dirty = true;
+}
+
+/* Another cluster may have their addresses by now. */
+Test(heal, saved_peers_are_dropped_once_their_members_have_moved_or_left) {
+    struct former_peer saved[5];
+    struct cluster *cluster = cluster_create(65);
+    cluster->settings.tombstone_ns = 100 * NS_PER_S;
+    cluster_form(cluster, 4);
+    cr_assert_eq(membership_former_addresses(cluster->nodes[3].membership, saved, 5), 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        saved[i].address = cluster_address(20 + i);
+    }
+    saved[3] = (struct former_peer){.name_hash = 4711, .address = cluster_address(30)};
+    saved[4] = (struct former_peer){.address = cluster_address(31)};
+    cluster_kill(cluster, 3);
+    leave(cluster, 2);
+    cluster_run(cluster, 5 * NS_PER_S);
+    cluster->settings.former = saved;
+    cluster->settings.former_count = 5;
+    cluster_start(cluster, 3, 2000000, 2000000);
+    cluster_join(cluster, 3, 0);
+    cluster_run(cluster, NS_PER_S / 2);
+    cr_assert_eq(former_count(cluster, 3), 2);
+    cluster_run(cluster, 200 * NS_PER_S);
+    cr_assert_eq(former_count(cluster, 3), 1, "a peer without a name expires");
+    cluster->settings.former_count = 0;
+    cluster_start(cluster, 30, 0, 2000000);
+    cluster_run(cluster, 60 * NS_PER_S);
+    cr_assert_not_null(cluster_look(cluster, 3, 30),
+                       "one that is unaccounted for is still contacted");
+    cluster_destroy(cluster);
+}
+
+Test(heal, members_that_leave_together_save_each_other) {
+    struct former_peer saved[3];
+    struct cluster *cluster = cluster_create(66);
+    cluster_form(cluster, 4);
+    leave(cluster, 0);
+    cluster_run(cluster, 5 * NS_PER_S);
+    cr_assert_eq(cluster_counters(cluster, 3).seeds_vacated, 1);
+    leave(cluster, 1);
+    leave(cluster, 2);
+    cluster_run(cluster, 5 * NS_PER_S);
+    cr_assert_eq(cluster_counters(cluster, 3).seeds_vacated, 1, "those were no seeds");
+    cr_assert_eq(membership_former_addresses(cluster->nodes[1].membership, saved, 3), 2);
+    cr_assert_eq(membership_former_addresses(cluster->nodes[2].membership, saved, 3), 2);
     cluster_destroy(cluster);
 }

@@ -28,14 +28,14 @@ TestSuite(small_modules, .init = setup, .fini = teardown);
 static const struct henge_address nowhere;
 
 static void put(struct tombstones *tombstones, uint64_t name, uint64_t now_ns,
-                const struct henge_address *address, struct henge_address *dropped) {
+                const struct henge_address *address, struct former_peer *dropped) {
     struct liveness dead = {name, 0, HENGE_DEAD};
     tombstones_put(tombstones, name, &dead, address, false, now_ns, dropped);
 }
 
 Test(small_modules, tombstones_expire_in_order_and_renewal_counts) {
     struct tombstones tombstones;
-    struct henge_address dropped;
+    struct former_peer dropped;
     cr_assert(tombstones_init(&tombstones, &memory, 100, 1000));
     put(&tombstones, 1, 0, &nowhere, &dropped);
     put(&tombstones, 2, 100, &nowhere, &dropped);
@@ -53,13 +53,13 @@ Test(small_modules, tombstones_expire_in_order_and_renewal_counts) {
 
 Test(small_modules, full_tombstones_drop_the_oldest_and_hand_its_address_on) {
     struct tombstones tombstones;
-    struct henge_address dropped;
+    struct former_peer dropped;
     cr_assert(tombstones_init(&tombstones, &memory, 20, 1000));
     for (uint32_t i = 0; i < 500; i++) {
         struct henge_address address = cluster_address(i);
         put(&tombstones, i, i, &address, &dropped);
         struct henge_address first = i >= 20 ? cluster_address(i - 20) : nowhere;
-        cr_assert_eq(memcmp(&dropped, &first, sizeof first), 0);
+        cr_assert_eq(memcmp(&dropped.address, &first, sizeof first), 0);
         cr_assert_leq(tombstones.count, 20);
     }
     cr_assert_null(tombstones_find(&tombstones, 479));
@@ -72,7 +72,8 @@ Test(small_modules, full_tombstones_drop_the_oldest_and_hand_its_address_on) {
 
 Test(small_modules, a_tombstone_keeps_the_address_it_once_had) {
     struct tombstones tombstones;
-    struct henge_address dropped, address = cluster_address(5);
+    struct former_peer dropped;
+    struct henge_address address = cluster_address(5);
     cr_assert(tombstones_init(&tombstones, &memory, 20, 1000));
     put(&tombstones, 1, 0, &address, &dropped);
     put(&tombstones, 1, 5, NULL, &dropped);

@@ -1,6 +1,7 @@
 /* See followed_view.h. */
 #include "tests/unit/runtime/followed_view.h"
 #include "base/hash.h"
+#include "core/view_file/disk.h"
 #include "henge/henge.h"
 #include "henge/inline.h"
 #include "membership/state/record.h"
@@ -33,6 +34,9 @@ void followed_end(void) {
     henge_follower_destroy(followed.follower);
     view_writer_deinit(&followed.writer);
     REQUIRE(followed.memory.held_bytes[HENGE_MEMORY_RING] == 0);
+    char extension[PATH_MAX];
+    REQUIRE(view_disk_extension_path(followed.path, extension));
+    (void)unlink(extension);
     (void)unlink(followed.path);
     REQUIRE(rmdir(followed.directory) == 0);
 }

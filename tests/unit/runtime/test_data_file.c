@@ -29,7 +29,7 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
     char directory[] = "/tmp/henge-test-XXXXXX";
     char path[64];
     static char large[1 << 16];
-    struct henge_address peers[PEERS_FILE_MAX], again[PEERS_FILE_MAX];
+    struct former_peer peers[PEERS_FILE_MAX], again[PEERS_FILE_MAX];
     uint32_t count = 9;
     cr_assert_not_null(mkdtemp(directory));
     snprintf(path, sizeof(path), "%s/n.peers", directory);
@@ -38,12 +38,20 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
     for (uint32_t i = 0; i < PEERS_FILE_MAX; i++) {
         char text[HENGE_ADDRESS_TEXT_BYTES];
         snprintf(text, sizeof(text), i % 2 ? "[fe80::%x]:%u" : "127.0.0.%u:%u", i, 65000 + i);
-        cr_assert_eq(henge_address_parse(text, &peers[i]), HENGE_OK, "%s", text);
+        cr_assert_eq(henge_address_parse(text, &peers[i].address), HENGE_OK, "%s", text);
+        peers[i].name_hash = UINT64_MAX - i;
     }
     cr_assert_eq(peers_file_write(directory, "n", peers, PEERS_FILE_MAX), HENGE_OK);
     cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_OK);
     cr_assert_eq(count, PEERS_FILE_MAX);
-    cr_assert_eq(memcmp(peers, again, sizeof(peers)), 0);
+    for (uint32_t i = 0; i < count; i++) {
+        cr_assert_arr_eq(&peers[i].address, &again[i].address, sizeof(peers[i].address));
+        cr_assert_eq(peers[i].name_hash, again[i].name_hash);
+    }
+    cr_assert_eq(peers_file_write(directory, "n", peers, 1), HENGE_OK);
+    file_put(path, "# henge peers\n127.0.0.1:1\n", 26);
+    cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_OK);
+    cr_assert(count == 1 && again[0].name_hash == 0, "an earlier release has replaced the list");
     for (size_t i = 0; i < sizeof(damaged) / sizeof(damaged[0]); i++) {
         file_put(path, damaged[i], strlen(damaged[i]));
         cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_CORRUPT, "%s",
@@ -61,6 +69,8 @@ Test(peers_file, is_read_as_written_and_damage_is_reported) {
     memset(large, '1', sizeof(large));
     file_put(path, large, sizeof(large));
     cr_assert_eq(peers_file_read(directory, "n", again, &count), HENGE_CORRUPT);
+    unlink(path);
+    snprintf(path, sizeof(path), "%s/n.peer_ids", directory);
     unlink(path);
     rmdir(directory);
     cr_assert_eq(peers_file_write(directory, "n", peers, 1), HENGE_SYSTEM);

@@ -1,4 +1,6 @@
 /* A follower, and the rule for taking over its file, against a node without threads. */
+#include "core/view_file/disk.h"
+#include "core/view_file/heartbeat_age.h"
 #include "henge/henge.h"
 #include "tests/support/hooked_allocator.h"
 #include "tests/unit/runtime/followed_view.h"
@@ -109,6 +111,51 @@ Test(follower, reports_a_heartbeat_that_is_old_or_in_the_future) {
         cr_assert_gt(henge_follower_age_ms(followed.follower), 400000);
         cr_assert_eq(henge_view_number(followed_view()), 1);
     }
+}
+
+Test(follower, ages_a_heartbeat_regardless_of_clock_steps) {
+    const uint64_t start_ms = 1000000;
+    for (uint64_t stepped_ms = 880000; stepped_ms <= 1120000; stepped_ms += 240000) {
+        struct heartbeat_age age = {0};
+        heartbeat_age_load(&age, start_ms, start_ms + 10, 10);
+        heartbeat_age_load(&age, start_ms + 500, stepped_ms + 600, 600);
+        cr_assert_eq(heartbeat_age_at(&age, 700), 200, "written before the step");
+        heartbeat_age_load(&age, stepped_ms + 1000, stepped_ms + 1010, 1010);
+        cr_assert_eq(heartbeat_age_at(&age, 1010), 10);
+        heartbeat_age_load(&age, stepped_ms + 1000, stepped_ms + 1000, 9000);
+        cr_assert_eq(heartbeat_age_at(&age, 9000), 8000, "setting the clock back hides no crash");
+    }
+}
+
+static int write_running(const char *fault) {
+    static uint64_t writes; /* each heartbeat must differ */
+    const struct view_heartbeat heartbeat = {.wall_ms = clock_wall_ms() + writes++};
+    followed.writer.image.fault = fault;
+    cr_assert_eq(view_writer_encode(&followed.writer, view(), 0), VIEW_WRITE_OK);
+    return view_writer_write(&followed.writer, heartbeat);
+}
+
+static void expect_unhealthy(enum henge_status status, const char *cause) {
+    char reason[HENGE_REASON_BYTES];
+    cr_assert_eq(followed_refresh(), status);
+    cr_assert_not(henge_follower_is_healthy(followed.follower, reason, sizeof(reason)));
+    cr_assert_not_null(strstr(reason, cause), "%s", reason);
+}
+
+Test(follower, is_not_healthy_if_the_publishers_condition_cannot_be_written_or_read) {
+    char extension[PATH_MAX];
+    cr_assert_not(henge_follower_is_healthy(followed.follower, NULL, 0));
+    cr_assert(view_disk_extension_path(followed.path, extension) && mkdir(extension, 0700) == 0);
+    cr_assert_eq(write_running("isolated"), EISDIR);
+    expect_unhealthy(HENGE_NOT_FOUND, "no such file");
+    cr_assert(rmdir(extension) == 0 && write_running("un\nknown") == 0);
+    expect_unhealthy(HENGE_OK, "reports un?known");
+    for (off_t size = 0; size < (off_t)followed.writer.image.extension_size; size++) {
+        cr_assert(write_running("isolated") == 0 && truncate(extension, size) == 0);
+        expect_unhealthy(HENGE_OK, "health is unknown");
+    }
+    cr_assert(write_running(NULL) == 0 && followed_refresh() == HENGE_OK);
+    cr_assert(henge_follower_is_healthy(followed.follower, NULL, 0));
 }
 
 Test(follower, loads_no_ring_for_a_change_of_liveness_or_of_a_record) {
@@ -284,6 +331,14 @@ Test(follower, is_taken_over_by_the_only_owner_if_its_routers_are_gone) {
     restart_node();
     cr_assert_not(takes_over(0));
     cr_assert(takes_over(TAKEOVER_WAIT_NS));
+}
+
+Test(follower, is_taken_over_immediately_if_only_a_router_is_gone) {
+    add_router();
+    followed_write(view());
+    restart_node();
+    add_member("b", 10);
+    cr_assert(takes_over(0));
 }
 
 Test(follower, is_taken_over_by_a_single_node_with_a_new_name) {

@@ -279,3 +279,29 @@ Test(fork, maintenance_in_the_parent_does_not_block_the_child, .timeout = CASE_L
     }
     henge_runtime_destroy(runtime);
 }
+
+static struct henge_node *forking_node;
+
+static void *withdraw(void *node) {
+    return henge_node_set_serving(node, false) == HENGE_OK ? node : NULL;
+}
+
+/* Like a handler that takes a lock whose holder is calling henge. */
+static void await_a_call(void) {
+    pthread_t thread;
+    void *result;
+    ASSERT(pthread_create(&thread, NULL, withdraw, forking_node) == 0);
+    ASSERT(pthread_join(thread, &result) == 0 && result != NULL);
+}
+
+Test(fork, a_handler_from_before_the_first_node_may_wait_for_a_call, .timeout = CASE_LIMIT_S) {
+    const struct henge_config config = nodes_config("a", 1);
+    cr_assert_eq(pthread_atfork(await_a_call, await_a_call, NULL), 0);
+    cr_assert_eq(henge_open(&config, NULL, 0, &forking_node, NULL, 0), HENGE_OK);
+    const pid_t child = fork_bound();
+    if (child == 0) {
+        _exit(0);
+    }
+    cr_assert_eq(waitpid(child, NULL, 0), child);
+    henge_close(forking_node, 0);
+}

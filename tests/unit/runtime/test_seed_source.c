@@ -265,3 +265,22 @@ Test(seed_source, broken_answers_name_nobody, .timeout = 60) {
     cr_assert_eq(ask(in_circles, sizeof(in_circles), found), 0);
     cr_assert_eq(ask(cut, sizeof(cut), found), 0);
 }
+
+Test(seed_source, one_address_family_does_not_displace_the_other) {
+    char seed[] = "file:/tmp/henge-seeds-XXXXXX";
+    struct henge_address found[ROOM];
+    FILE *file = fdopen(mkstemp(seed + strlen("file:")), "w");
+    for (unsigned i = 0; i < 4 * ROOM; i++) {
+        fprintf(file, i < 2 * ROOM ? "[fd00::%u]:1\n" : "127.0.0.%u:1\n", i + 1);
+    }
+    cr_assert_eq(fclose(file), 0);
+    cr_assert_eq(resolve(seed, found, ROOM), ROOM);
+    for (uint8_t family = 4; family <= 6; family += 2) {
+        query.family = family;
+        cr_assert_eq(resolve_seed(seed, found, ROOM, &query), ROOM / 2);
+        cr_assert(found[0].family == family && query.problems == 0);
+    }
+    cr_assert_eq(resolve_seed("127.0.0.1:1", found, ROOM, &query), 1);
+    expect_problem("only IPv4 addresses");
+    unlink(seed + strlen("file:"));
+}

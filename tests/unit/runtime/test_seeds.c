@@ -251,6 +251,27 @@ Test(seeds, a_healthy_cluster_resolves_srv_targets_only_when_records_change,
     henge_runtime_destroy(runtime);
 }
 
+Test(seeds, are_resolved_again_when_the_member_at_one_leaves, .timeout = CASE_LIMIT_S) {
+    struct henge_address addresses[HENGE_SEEDS_MAX];
+    struct henge_config config = nodes_config("a", 0);
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *seed = nodes_start(runtime, &config, "seed", NULL);
+    (void)nodes_start(runtime, &config, "other", seed);
+    cr_assert_eq(henge_config_set(&config, "join", "srv:_henge._udp.test", NULL, 0), HENGE_OK);
+    fake_resolver_set("a", 1, 1);
+    struct henge_node *member = nodes_start(runtime, &config, "member", seed);
+    cr_assert_eq(refresh(member), 1u);
+    fake_resolver_set("a", 2, 2);
+    cr_assert_eq(seed_names_refresh(member, addresses), 0u);
+    cr_assert_eq(henge_node_leave(seed, NODES_WAIT_MS), HENGE_OK);
+    for (unsigned ms = 0; seed_names_refresh(member, addresses) == 0; ms += 10) {
+        cr_assert_lt(ms, 30000, "half of the periodic interval");
+        app_loop_pause(10 * NS_PER_MS);
+    }
+    cr_assert_eq(addresses[0].bytes[3], 2, "although the SRV records are unchanged");
+    henge_runtime_destroy(runtime);
+}
+
 static unsigned lines;
 
 static void count_line(void *context, enum henge_log_level level, const char *line) {

@@ -165,7 +165,7 @@ Test(unreachable, extension_may_have_unknown_records_but_no_partial_ones) {
     const struct view_heartbeat heartbeat = {.wall_ms = 1};
     uint8_t bytes[256];
     report(B, PATH_UNREACHABLE);
-    const size_t known = view_extension_encode(view(), bytes), all = known + sizeof(unknown);
+    const size_t known = view_extension_encode(view(), NULL, bytes), all = known + sizeof(unknown);
     memcpy(bytes + known, unknown, sizeof(unknown));
     for (size_t size = VIEW_EXTENSION_HEADER_BYTES; size <= all; size++) {
         report(B, 0);

@@ -155,6 +155,21 @@ Test(view_publisher, keeps_a_relative_path_when_the_host_changes_its_directory) 
     cr_assert(chdir("..") == 0 && rmdir("elsewhere") == 0);
 }
 
+Test(view_publisher, makes_its_followers_unhealthy_while_it_has_no_majority) {
+    char reason[HENGE_REASON_BYTES];
+    struct henge_node *node = start_publisher();
+    cr_assert_eq(henge_node_set_serving(server, false), HENGE_OK);
+    EVENTUALLY(shows_serving("server", false) &&
+               henge_follower_is_healthy(followed.follower, NULL, 0));
+    henge_node_destroy(server);
+    EVENTUALLY(followed_refresh() == HENGE_OK &&
+               !henge_follower_is_healthy(followed.follower, reason, sizeof(reason)));
+    cr_assert_not_null(strstr(reason, "reports no_majority"), "%s", reason);
+    cr_assert_eq(henge_node_evict(node, "server"), HENGE_OK);
+    EVENTUALLY(followed_refresh() == HENGE_OK &&
+               henge_follower_is_healthy(followed.follower, NULL, 0));
+}
+
 Test(view_publisher, goes_stale_when_it_is_evicted) {
     (void)start_publisher();
     cr_assert_eq(henge_node_evict(server, "router"), HENGE_OK);

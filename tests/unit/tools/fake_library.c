@@ -315,6 +315,12 @@ enum henge_status henge_node_set_serving(struct henge_node *node, bool is_servin
     return (enum henge_status)fake.set_status;
 }
 
+enum henge_status henge_node_report_check(struct henge_node *node, bool has_passed,
+                                          unsigned ttl_ms) {
+    (void)ttl_ms;
+    return henge_node_set_serving(node, has_passed);
+}
+
 /* Every member is healthy, and too old to tell its version. */
 
 const char *henge_health_text(enum henge_health health) {

@@ -53,8 +53,9 @@ bool completion_print(const struct verb_table *table, const char *shell, FILE *o
 
 /* The commands of the table in henge.c, and `henge ring plan`. */
 verb_function verb_status, verb_top, verb_load, verb_check, verb_wait, verb_explain, verb_members,
-    verb_info, verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_evict,
-    verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config, verb_reload, verb_keys,
-    verb_topology, verb_topology_export, verb_topology_import, verb_topology_ok_to_stop;
+    verb_info, verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_report_check,
+    verb_evict, verb_http, verb_keygen, verb_cluster, verb_sim, verb_bench, verb_config,
+    verb_reload, verb_keys, verb_topology, verb_topology_export, verb_topology_import,
+    verb_topology_ok_to_stop;
 
 #endif

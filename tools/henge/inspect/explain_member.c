@@ -79,7 +79,8 @@ static void present_explain(const json_t *member, FILE *out) {
     }
     if (json_is_false(json_object_get(member, "is_serving"))) {
         fputs("It reports that it is not serving, so routes skip it. Unless its application has\n"
-              "stalled, 'henge set-serving yes' on it clears that.\n",
+              "stalled, or its health check has failed or expired,\n"
+              "'henge set-serving yes' on it clears that.\n",
               out);
     }
     if (json_flag(member, "is_found_slow")) {

@@ -145,7 +145,7 @@ static const struct change {
      "Advertises whether this node accepts requests, until it is set again or the daemon "
      "restarts with the value of health.serving. Routes skip a node that is not serving, "
      "unless no live owner of the key is. No keys move. 'yes' does not override a watchdog "
-     "that has stalled."},
+     "that has stalled, or a health check that has failed or expired."},
     {"broadcast", take_text, "TEXT", "missing text: henge broadcast TEXT", false,
      "has sent the broadcast",
      "Sends a message of up to 512 bytes to all live members. henged logs the message, "

@@ -106,11 +106,11 @@ struct host {
     uint64_t booted_ns;
     uint64_t generation_kept; /* persisted, 0 = none */
     uint32_t peers_kept_count;
-    struct henge_address peers_kept[SIM_PEERS_KEPT]; /* likewise */
-    struct installed_ring *ring_kept;                /* likewise; NULL: none */
-    struct topology_blob *topology_kept;             /* likewise */
-    uint64_t disk_id;                                /* likewise; 0: none */
-    uint32_t seed_host;                              /* known by a name, which is resolved again */
+    struct former_peer peers_kept[SIM_PEERS_KEPT]; /* likewise */
+    struct installed_ring *ring_kept;              /* likewise; NULL: none */
+    struct topology_blob *topology_kept;           /* likewise */
+    uint64_t disk_id;                              /* likewise; 0: none */
+    uint32_t seed_host;                            /* known by a name, which is resolved again */
     uint64_t name_hash;
 
     /* Clocks: node time = clock_node_ns + (virtual - clock_ns) * (1 + drift). */

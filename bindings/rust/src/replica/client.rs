@@ -154,7 +154,8 @@ impl Client {
         assert_may_block();
         // SAFETY: the gate keeps the server open.
         self.with(|handle| {
-            run(handle, &ManuallyDrop::new(Node(unsafe { henge_server_node(handle.server) })))
+            let node = unsafe { henge_server_node(handle.server) };
+            run(handle, &ManuallyDrop::new(Node(node, None)))
         })
         .unwrap_or_else(|| Err(Error("the server has stopped".into())))
     }

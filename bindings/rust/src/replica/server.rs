@@ -81,7 +81,7 @@ impl Server {
         Server {
             raw,
             client,
-            node: ManuallyDrop::new(Node(henge_server_node(raw))),
+            node: ManuallyDrop::new(Node(henge_server_node(raw), None)),
             contexts: Some(contexts),
         }
     }

@@ -116,7 +116,7 @@ Test(inheritance, a_page_passes_on_newcomers_deaths_and_evictions) {
     cr_assert(membership_is_evicted(node, slot_of(4)));
     cr_assert_eq(self->now_ns - entry_of(6)->since_ns, 25 * NS_PER_MS * HOUR);
     cr_assert_eq(node->partition_healing.former_count, 1);
-    cr_assert_eq(node->partition_healing.former[0].port, address_of(7).port);
+    cr_assert_eq(node->partition_healing.former[0].peer.address.port, address_of(7).port);
 }
 
 Test(inheritance, a_node_fetches_twice_and_again_only_while_owners_are_failing) {
