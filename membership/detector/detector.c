@@ -184,7 +184,9 @@ void detector_hint(struct detector *detector, uint64_t name_hash, enum hint_sour
     const struct peer *peer = peers_find(&detector->peers, name_hash);
     if (peer != NULL && !detector->is_silent && detector->settings.profile->takes_hints) {
         schedule_hint(detector, peer, source);
-        (void)path_checks_begin(detector, peers_slot(&detector->peers, peer), CHECK_FOR_HINT);
+        const uint32_t slot = peers_slot(&detector->peers, peer);
+        (void)path_checks_begin(detector, slot, CHECK_FOR_HINT);
+        path_connections_doubt(&detector->paths.connections, slot);
     }
 }
 

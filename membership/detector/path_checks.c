@@ -12,11 +12,11 @@ enum {
     /* One missed ping usually means loss or overload, and its probe is already retrying. Such a
      * check spaces its pings further apart, so that they do not add to that burst. */
     UNHURRIED_TIMEOUTS = 4,
-    CONNECTION_TIMEOUTS = 8, /* the handshake takes round trips too */
+    CONNECTION_TIMEOUTS = 12, /* two of these leave time to retransmit a SYN */
     WRONG_HINTS_PER_PERIOD = 2,
     /* Streams across a broken path hang, and the probes need the others. */
     BUSY_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 4,
-    CONNECTION_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX / 2
+    CONNECTION_STREAMS_MAX = DETECTOR_STREAM_PAYLOADS_MAX * 3 / 4
 };
 
 static const uint8_t TIMEOUTS_PER_PING[] = {[CHECK_FOR_PROBE] = UNHURRIED_TIMEOUTS,

@@ -50,14 +50,14 @@ static void retry_reports(struct detector *detector) {
 }
 
 static void check_acked(struct detector *detector, struct path_check *check, bool is_by_stream) {
-    const struct path_check ended = *check;
+    const uint32_t slot = check->slot;
     if (check->cause == CHECK_FOR_CONNECTION && !is_by_stream) {
         check->has_datagram_ack = true;
         return;
     }
-    (void)path_checks_end(detector, ended.slot);
+    (void)path_checks_end(detector, slot);
     if (!is_by_stream) {
-        path_connections_follow_up(detector, ended.slot, ended.cause == CHECK_FOR_HINT);
+        path_connections_follow_up(detector, slot);
     }
 }
 
@@ -71,8 +71,11 @@ bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
     if (flags != 0 && (is_by_stream || (flags & PATH_FILTERED) == 0)) {
         set_flags(detector, slot, 0);
         path_retries_recovered(&detector->paths.retries, is_by_stream);
+        if (!is_by_stream && (flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0) {
+            path_connections_doubt(&detector->paths.connections, slot);
+        }
         if (!is_by_stream) {
-            path_connections_follow_up(detector, slot, (flags & PATH_BROKEN) != 0);
+            path_connections_follow_up(detector, slot);
         }
     }
     return flags != 0;
@@ -108,7 +111,10 @@ static void forget(struct detector *detector, uint32_t slot) {
     }
     /* A restart is unlikely to have repaired the network, and a new member may be next to the
      * unreachable ones. */
-    if ((flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0 || has_broken_path(&detector->paths)) {
+    if ((flags & PATH_FILTERED) != 0) {
+        (void)path_checks_begin(detector, slot, CHECK_FOR_CONNECTION);
+    } else if ((flags & (PATH_BROKEN | PATH_WAS_BROKEN)) != 0 ||
+               has_broken_path(&detector->paths)) {
         (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
     }
 }
@@ -132,8 +138,7 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
         /* It remains unreachable, in case a refutation arrives through other members. */
         (void)path_checks_end(detector, slot);
         if ((flags & PATH_BROKEN) != 0) {
-            set_flags(detector, slot,
-                      (flags & ~(unsigned)(PATH_BROKEN | PATH_FILTERED)) | PATH_WAS_BROKEN);
+            set_flags(detector, slot, (flags & ~(unsigned)PATH_BROKEN) | PATH_WAS_BROKEN);
         }
     } else if (!peers_is_probed(before->status)) {
         path_retries_wake(detector);

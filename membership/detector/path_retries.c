@@ -66,10 +66,7 @@ static void retry(struct detector *detector, struct flagged_slot entry) {
         now_ns < path_pacing_overloaded_until(detector)) {
         return;
     }
-    /* The jitter keeps these from falling on the same peer in every round. */
-    if (retries->stream_due_ns <= now_ns && path_ping_by_stream(detector, entry.slot)) {
-        retries->stream_due_ns = now_ns + period_ns + random_below(&detector->random, period_ns);
-    }
+    /* The jitter keeps this from falling on the same peer in every round. */
     if (retries->inquiry_due_ns <= now_ns && (entry.flags & PATH_BROKEN) == 0) {
         inquire(detector, entry.slot);
         retries->inquiry_due_ns = now_ns + period_ns + random_below(&detector->random, period_ns);
@@ -89,11 +86,33 @@ static const struct flagged_slot *next_from(const struct detector *detector, uin
     return NULL;
 }
 
+static void retry_by_stream(struct detector *detector) {
+    struct path_retries *retries = &detector->paths.retries;
+    const struct flagged_slot *entry = next_from(detector, retries->stream_slot);
+    entry = entry != NULL ? entry : next_from(detector, 0);
+    if (entry == NULL) {
+        return;
+    }
+    if (known_at(detector, entry->slot)->status == HENGE_ALIVE) {
+        if (!path_ping_by_stream(detector, entry->slot)) {
+            return;
+        }
+        /* Nothing else can restore a filtered path. */
+        const uint64_t period_ns = detector->settings.period_ns;
+        retries->stream_due_ns =
+            detector->now_ns + ((entry->flags & PATH_FILTERED) != 0 ? period_ns / 2 : period_ns);
+    }
+    retries->stream_slot = entry->slot + 1U;
+}
+
 void path_retries_step(struct detector *detector) {
     struct path_retries *retries = &detector->paths.retries;
     const uint64_t now_ns = detector->now_ns, period_ns = detector->settings.period_ns;
     if (!retries->is_active || retries->due_ns > now_ns) {
         return;
+    }
+    if (time_later(retries->stream_due_ns, path_pacing_overloaded_until(detector)) <= now_ns) {
+        retry_by_stream(detector);
     }
     if (retries->slot == 0) {
         retries->next_round_ns = now_ns + period_ns / ROUNDS_PER_PERIOD;

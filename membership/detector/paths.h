@@ -68,7 +68,8 @@ struct path_checks {
 
 struct path_connections {
     uint32_t filtered_count;
-    uint64_t due_ns; /* the earliest next check, while no path is filtered */
+    uint16_t checked_slot, doubted_slot; /* of the last check and the next; 0: none */
+    uint64_t due_ns;                     /* the earliest next check, while no path is filtered */
 };
 
 /* What the last periodic probes were aimed at. */
@@ -87,8 +88,9 @@ struct path_sweep {
 
 struct path_retries {
     bool is_active;
-    uint32_t slot;   /* where the current round continues */
-    uint32_t credit; /* pings beyond the steady rate, earned by recoveries */
+    uint32_t slot;        /* where the current round continues */
+    uint32_t stream_slot; /* the same for the slower round over streams */
+    uint32_t credit;      /* pings beyond the steady rate, earned by recoveries */
     uint64_t due_ns, next_round_ns, stream_due_ns, inquiry_due_ns;
 };
 
@@ -148,9 +150,10 @@ bool path_ping(struct detector *detector, uint32_t slot);
 bool path_ping_by_stream(struct detector *detector, uint32_t slot);
 
 /* path_connections.c */
-/* A datagram has just ended a check or restored a peer. It is suspicious if it contradicts a hint
- * or a broken path. */
-void path_connections_follow_up(struct detector *detector, uint32_t slot, bool is_suspicious);
+/* There was a hint about this peer, or its path was broken. */
+void path_connections_doubt(struct path_connections *connections, uint32_t slot);
+/* A datagram has just ended this peer's check, or restored it. */
+void path_connections_follow_up(struct detector *detector, uint32_t slot);
 
 /* path_targets.c */
 /* Returns the target of the next periodic probe. There must be a peer to probe. */

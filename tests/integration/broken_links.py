@@ -33,7 +33,7 @@ class Node(daemons.Daemon):
         pin_neighbors(self.name, number, hosts)
         self.config = Path(f"/run/{self.name}.conf")
         self.config.write_text(f"name = {self.name}\nbind = {self.host}:7946\nzone = {zone}\n"
-                               f"weight = {weight}\nkey_file = /run/key\njoin = 10.0.0.1:7946\n"
+                               f"weight = {weight}\nkey_file = /run/key\njoin = 10.0.0.3:7946\n"
                                f"view_file = /run/{self.name}.view\n")
         self.start("--config", str(self.config))
         self.follower = henge.Follower(f"/run/{self.name}.view", timeout=60)
@@ -96,6 +96,12 @@ def check_filtered_connections(a, b):
     assert not b[0].connects_to(a[0])  # meanwhile, the retries are answered
     timed(since, "without TCP alone, zone b still avoids zone a", lambda: all(
         node.follower.is_unreachable(peer.name) for node in b for peer in a))
+    for peer in a:
+        peer.kill()
+        peer.start("--config", str(peer.config))
+    assert not b[0].connects_to(a[0])
+    wait_for(lambda: all(b[0].follower.is_unreachable(peer.name) for peer in a),
+             "zone b to avoid the restarted members")
 
 
 def main():

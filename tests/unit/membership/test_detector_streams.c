@@ -252,3 +252,26 @@ Test(streams, classic_knows_no_streams) {
     cr_assert_eq(calls_count, 0);
     world_destroy();
 }
+
+Test(streams, members_with_hints_take_turns_at_the_connection_check, .fini = world_destroy) {
+    world_tracks_paths = true;
+    streams_create(&profile_henge, 3, 3);
+    world_run(5 * PERIOD);
+    uint32_t seen = 0;
+    for (uint32_t tick = 0; tick < 150 && world.nodes[0].paths[3] == 0; tick++) {
+        if (tick % 10 < 2) {
+            detector_hint(world.nodes[0].detector, world_name(1 + tick % 10), HINT_FROM_APPLICATION,
+                          world.now_ns);
+        }
+        world_run(PERIOD / 10);
+        /* Only node 1 accepts connections. */
+        for (; seen < calls_count; seen++) {
+            const struct call *made = &calls[seen];
+            if (made->message.name_hash == world_name(1)) {
+                carry(&made->message, 1 - made->node, &world.nodes[made->node].address, 7);
+            }
+        }
+    }
+    cr_expect_eq(world.nodes[0].paths[2], 0);
+    cr_expect_eq(world.nodes[0].paths[3], PATH_UNREACHABLE | PATH_BROKEN);
+}

@@ -3,9 +3,9 @@
  *
  * Packets per host and second: gossip waves have a token bucket, and the answers of the gossip
  * channel another. The detector sends its own probe and asks its helpers; beyond that it sends at
- * most one packet for each that came in, plus what it relays, and its path checks. Memory of all hosts together: a fixed
- * amount per node, and one per member that a node knows. Queues: the limits that their headers
- * name. */
+ * most one packet for each that came in, plus what it relays, and its path checks. Memory of all
+ * hosts together: a fixed amount per node, and one per member that a node knows. Queues: the limits
+ * that their headers name. */
 #include "core/node/detector_node.h"
 #include "membership/detector/detector_internal.h"
 #include "membership/rules/limits.h"
