@@ -11,6 +11,7 @@
  * without a section: the test of the test, it must report torn views. */
 #include "core/runtime/runtime_internal.h"
 #include "henge/inline.h"
+#include "henge/routing.h"
 #include "tests/support/nodes.h"
 #include <pthread.h>
 #include <stdio.h>
@@ -60,6 +61,27 @@ static bool view_is_torn(const struct henge_view *view) {
     return view->number == poison || view->count > 1000;
 }
 
+/* Liveness may change within a section, so any owner is a valid result, and so is none. */
+static bool is_owner_or_none(const struct henge_view *view, const struct henge_route *route,
+                             const struct henge_endpoint *endpoint) {
+    if (endpoint->slot == HENGE_NO_SLOT) {
+        return true;
+    }
+    const struct view_member *member = view_member_in_slot(view, endpoint->slot);
+    return henge_route_has(route, endpoint->slot) && member != NULL &&
+           endpoint->id == member->record->endpoint_id &&
+           memcmp(&endpoint->address, &member->record->address, sizeof(endpoint->address)) == 0;
+}
+
+static bool locates_owners(const struct henge_view *view, const struct henge_route *route,
+                           size_t replicas) {
+    struct henge_endpoint single, batched;
+    const enum henge_status status = henge_view_locate(view, route->hash, replicas, &single);
+    return (status == HENGE_OK ? is_owner_or_none(view, route, &single) : status == HENGE_GONE) &&
+           henge_view_locate_many(view, &route->hash, 1, replicas, &batched) == HENGE_OK &&
+           is_owner_or_none(view, route, &batched);
+}
+
 static uint32_t look_up(const struct henge_view *view, uint64_t key) {
     uint64_t hash = henge_ring_hash(&key, sizeof(key));
     struct henge_member member;
@@ -70,7 +92,8 @@ static uint32_t look_up(const struct henge_view *view, uint64_t key) {
     is_good =
         is_good &&
         henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash, 3, &route) == HENGE_OK &&
-        route.owners[0].slot == slot;
+        route.owners[0].slot == slot &&
+        locates_owners(view, &route, key % 2 == 0 ? 3 : 3 | HENGE_LOCATE_NEARBY);
     atomic_fetch_add_explicit(&lookups, 1, memory_order_relaxed);
     if (!is_good) {
         atomic_fetch_add_explicit(&failures, 1, memory_order_relaxed);
@@ -179,6 +202,7 @@ int main(int count, char **arguments) {
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_runtime *runtime;
     pthread_t readers[READERS];
+    config.zone[0] = 'a';
     config.publish_window_ms = 1;
     config.publish_window_max_ms = 1;
     if (henge_runtime_create(&config, &options, &runtime, reason, sizeof(reason)) != HENGE_OK ||
