@@ -61,12 +61,11 @@ static struct henge_ring *ring_of(size_t count) {
 
 /* Adds up what each member gains when a ring grows. */
 static bool count_ring(size_t old_members, size_t new_members, double *gained) {
-    struct henge_ring *old = ring_of(old_members), *new = ring_of(new_members);
+    struct henge_ring *old = ring_of(old_members), *grown = ring_of(new_members);
     struct henge_ring_diff_cursor cursor;
     struct henge_ring_move move;
-    const bool has_memory =
-        old != NULL &&
-        new != NULL &&henge_ring_diff_begin(old, new, ROUTE_REPLICAS, &cursor) == HENGE_OK;
+    const bool has_memory = old != NULL && grown != NULL &&
+                            henge_ring_diff_begin(old, grown, ROUTE_REPLICAS, &cursor) == HENGE_OK;
     while (has_memory && henge_ring_diff_next(&cursor, &move) == HENGE_OK) {
         for (uint32_t i = 0; i < move.new_count; i++) {
             gained[move.new_slots[i]] +=
@@ -74,7 +73,7 @@ static bool count_ring(size_t old_members, size_t new_members, double *gained) {
         }
     }
     henge_ring_destroy(old);
-    henge_ring_destroy(new);
+    henge_ring_destroy(grown);
     return has_memory;
 }
 
