@@ -173,9 +173,9 @@ struct henge_ring {
     bool is_compact;            /* see struct ring_parameters */
     bool has_spread_partitions; /* each has TABLE_OWNERS owners in as many zones as possible */
     uint32_t partition_width;   /* owners per partition */
-    struct memory *own_memory;  /* NULL unless the application owns the ring (standalone.c) */
     bool has_even_zones;        /* see struct ring_parameters */
     struct zone_rounds rounds;  /* only with has_even_zones */
+    struct henge_allocator own_allocator; /* all zero unless the application owns the ring */
 };
 
 /* --- allocate.c --- */
@@ -355,9 +355,6 @@ const struct ring_kernel *ring_kernel_of_name(const char *name);
 
 /* --- standalone.c: rings owned by the application --- */
 
-/* Allocates the memory handle that such a ring keeps in own_memory. Returns NULL on failure. */
-struct memory *ring_memory_create(const struct henge_allocator *allocator);
-void ring_memory_destroy(struct memory *memory);
 /* The caller's struct may be smaller or larger than the library's. size_bytes of the first member
  * gives its size, which is also the array stride. */
 struct henge_ring_member ring_caller_member(const struct henge_ring_member *members, size_t index);

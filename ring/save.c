@@ -377,18 +377,15 @@ enum henge_status henge_ring_load(const struct henge_allocator *allocator, const
     if (status != HENGE_OK) {
         return status;
     }
-    struct memory *memory = ring_memory_create(allocator);
-    if (memory == NULL) {
-        return HENGE_NO_MEMORY;
-    }
+    struct memory memory;
+    memory_init(&memory, allocator);
     struct henge_ring *ring = NULL;
-    status = header.has_partitions ? read_partitioned(memory, &header, &reader, &ring)
-                                   : read_body(memory, &header, &reader, &ring);
+    status = header.has_partitions ? read_partitioned(&memory, &header, &reader, &ring)
+                                   : read_body(&memory, &header, &reader, &ring);
     if (status != HENGE_OK) {
-        ring_memory_destroy(memory);
         return status;
     }
-    ring->own_memory = memory;
+    ring->own_allocator = memory.allocator;
     *ring_out = ring;
     return HENGE_OK;
 }

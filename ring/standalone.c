@@ -1,33 +1,18 @@
 /* ring/standalone.c - rings that an application builds and owns itself (henge_ring_build).
  *
- * No runtime is available to free such a ring, so it keeps a private memory handle (own_memory). */
+ * No runtime is available to free such a ring, so it contains a copy of its allocator. It must not
+ * point to a second block: a large ring is mapped, and LeakSanitizer does not scan mappings. */
 #include "ring/ring_internal.h"
 #include "base/caller_struct.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include <string.h>
 
-struct memory *ring_memory_create(const struct henge_allocator *allocator) {
-    struct memory bare;
-    memory_init(&bare, allocator);
-    struct memory *memory = memory_alloc(&bare, sizeof(*memory), HENGE_MEMORY_RING);
-    if (memory != NULL) {
-        memory_init(memory, allocator);
-    }
-    return memory;
-}
-
-void ring_memory_destroy(struct memory *memory) {
-    struct memory bare;
-    memory_init(&bare, &memory->allocator);
-    memory_release(&bare, memory, sizeof(*memory), HENGE_MEMORY_RING);
-}
-
 void henge_ring_destroy(struct henge_ring *ring) {
-    if (ring != NULL && ring->own_memory != NULL) {
-        struct memory *memory = ring->own_memory;
-        ring_destroy(memory, ring);
-        ring_memory_destroy(memory);
+    if (ring != NULL && ring->own_allocator.alloc != NULL) {
+        struct memory memory;
+        memory_init(&memory, &ring->own_allocator);
+        ring_destroy(&memory, ring);
     }
 }
 
@@ -199,17 +184,14 @@ enum henge_status henge_ring_build(const struct henge_ring_parameters *parameter
     if ((unsigned)own.which > HENGE_RING_NEXT || count > SLOTS_MAX || !are_valid(members, count)) {
         return HENGE_INVALID;
     }
-    struct memory *memory = ring_memory_create(own.allocator);
-    if (memory == NULL) {
-        return HENGE_NO_MEMORY;
-    }
+    struct memory memory;
+    memory_init(&memory, own.allocator);
     struct henge_ring *ring = NULL;
-    const enum henge_status status = build(memory, &own, members, count, &ring);
+    const enum henge_status status = build(&memory, &own, members, count, &ring);
     if (status != HENGE_OK) {
-        ring_memory_destroy(memory);
         return status;
     }
-    ring->own_memory = memory;
+    ring->own_allocator = memory.allocator;
     *ring_out = ring;
     return HENGE_OK;
 }

@@ -399,7 +399,7 @@ Test(load, frees_everything_when_an_allocation_fails) {
         status = henge_ring_load(&allocator, text.bytes, text.size, &ring);
     }
     cr_assert(status == HENGE_OK);
-    cr_assert_eq(turn, 4, "the handle, the ring, the scratch");
+    cr_assert_eq(turn, 3, "the ring, the scratch");
     allocations_left = 0;
     cr_assert(henge_ring_save(ring, &allocator, text.bytes, text.size) == HENGE_NO_MEMORY);
     henge_ring_destroy(ring);

@@ -246,7 +246,12 @@ Test(standalone, ring_uses_only_the_given_allocator) {
         cr_assert_eq(purse.blocks, 0);
     }
     cr_assert(status == HENGE_OK);
-    cr_assert_geq(given, 7, "a build has more allocations than that");
+    cr_assert_geq(given, 6, "a build has more allocations than that");
+    struct henge_ring *ring = NULL;
+    purse.left = given;
+    cr_assert_eq(henge_ring_build(&parameters, members, 60, &ring), HENGE_OK);
+    cr_expect_eq(purse.blocks, 1, "a leak checker cannot follow a pointer in a mapped ring");
+    henge_ring_destroy(ring);
     free(members);
     world_free(world);
 }
