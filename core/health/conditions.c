@@ -188,6 +188,10 @@ const char *conditions_routing_fault(const struct henge_node *node) {
             return condition_rules[id].name;
         }
     }
+    /* After a restart, the alarm has a grace period, but the ring already lacks those members. */
+    if (down_members_are_awaited(node) && !membership_has_majority(node->gossip->membership)) {
+        return condition_rules[CONDITION_NO_MAJORITY].name;
+    }
     return NULL;
 }
 

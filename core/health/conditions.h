@@ -17,7 +17,7 @@ void conditions_refresh(struct henge_node *node, uint64_t now_ns);
 /* Returns when the node needs another step for its conditions, or TIME_NEVER. */
 uint64_t conditions_deadline(const struct henge_node *node);
 
-/* Returns the static name of the first active condition that affects routes, or NULL. */
+/* Returns the static name of the first condition that affects routes, or NULL. */
 const char *conditions_routing_fault(const struct henge_node *node);
 
 /* Changes a condition of the application. Without one, restores `count` down members, and starts

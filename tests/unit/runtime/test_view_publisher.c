@@ -170,6 +170,23 @@ Test(view_publisher, makes_its_followers_unhealthy_while_it_has_no_majority) {
                henge_follower_is_healthy(followed.follower, NULL, 0));
 }
 
+Test(view_publisher, is_unhealthy_while_it_awaits_its_majority_after_a_restart) {
+    const struct henge_down_member saved = {
+        .size_bytes = sizeof(saved), .name = "absent", .cause = HENGE_CAUSE_MISSING};
+    set("join", "127.0.0.1:9"); /* on the in-memory transport */
+    set("weight", "0");
+    struct henge_node *node = nodes_start(runtime, &config, "router", NULL);
+    cr_assert_eq(henge_down_members_restore(node, &saved, 1), HENGE_OK);
+    join(node);
+    cr_assert_eq(henge_node_set_serving(server, false), HENGE_OK);
+    EVENTUALLY(shows_serving("server", false));
+    cr_assert_not(henge_follower_is_healthy(followed.follower, NULL, 0));
+    set("view_file", "");
+    set("weight", "1");
+    (void)nodes_start(runtime, &config, "absent", server);
+    EVENTUALLY(shows_members(3) && henge_follower_is_healthy(followed.follower, NULL, 0));
+}
+
 Test(view_publisher, goes_stale_when_it_is_evicted) {
     (void)start_publisher();
     cr_assert_eq(henge_node_evict(server, "router"), HENGE_OK);
