@@ -10,15 +10,20 @@ cd "$scratch" || exit 1
 
 expect 0 "" "$top/tools/dev/rust-bindings" --check
 
-# A copy of the crate gets the dependency, so that the crate itself does not have it.
+# A copy of the crate gets the dependencies, so that the crate itself needs no registry.
 mkdir -p bindings cargo
 cp -r "$top/bindings/rust" bindings
 cd bindings/rust || exit 1
-rm -f Cargo.lock # it may name versions that Debian lacks
+expect 0 "" cargo tree --offline --locked --all-features
 cat >>Cargo.toml <<'END_OF_MANIFEST'
 
 [dev-dependencies]
+log = "0.4"
 tokio = { version = "1", default-features = false, features = ["rt-multi-thread", "time"] }
+
+[[test]]
+name = "slow_logger"
+path = "tests/log/slow_logger.rs"
 
 [[test]]
 name = "tokio"
@@ -31,7 +36,7 @@ replace-with = "debian"
 [source.debian]
 directory = "/usr/share/cargo/registry"
 END_OF_CONFIG
-expect 0 "" cargo test --offline --features replica,log --no-fail-fast
+expect 0 "" cargo test --offline --features replica --no-fail-fast
 for name in changes_reach_another_member callbacks_answer_the_operator the_example_passes_both_checks \
     a_stop_completes_every_task a_blocked_logger_does_not_hold_up_the_node; do
     [[ $said == *"$name ... ok"* ]] || fail "$name has not passed"

@@ -51,6 +51,7 @@ pub use events::{Event, EventKind, Events};
 pub use follower::{Follower, Publisher};
 pub use health::{Condition, Health, Watchdog};
 pub use installed::RingMember;
+pub use logging::{log_to, LogLevel};
 pub use routing::{key_hash, Endpoint, Owner, Route, NEARBY};
 
 const OK: u32 = HENGE_OK;

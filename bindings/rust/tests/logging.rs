@@ -1,43 +1,31 @@
-//! The feature `log`. A process has one logger, so this is a separate program.
-#![cfg(feature = "log")]
+//! The default log. The test runs itself in a child process, whose stderr it controls.
 
 use henge::{Config, Error, Node, Preset, Severity};
-use std::{sync::Mutex, thread, time::Duration};
+use std::process::{self, Command, Output, Stdio};
+use std::{env, fs::File, panic};
 
-struct Logger(Mutex<String>);
+const IS_CHILD: &str = "LOGGING_TEST_CHILD";
 
-impl log::Log for Logger {
-    fn enabled(&self, _: &log::Metadata) -> bool {
-        true
-    }
-    fn log(&self, record: &log::Record) {
-        *self.0.lock().unwrap() += &format!("{} {}\n", record.level(), record.args());
-    }
-    fn flush(&self) {}
-}
-
-static LOGGER: Logger = Logger(Mutex::new(String::new()));
-
-#[test]
-fn a_blocked_logger_does_not_hold_up_the_node() -> Result<(), Error> {
-    log::set_logger(&LOGGER).unwrap();
-    log::set_max_level(log::LevelFilter::Info);
-    let blocked = LOGGER.0.lock().unwrap();
+fn warn() -> Result<(), Error> {
+    panic::set_hook(Box::new(|_| process::exit(1))); // as with panic = "abort"
     let mut config = Config::new(Preset::Local);
     config.set("name", "a")?.set("bind", "127.0.0.1:0")?.set("insecure", "yes")?;
     let node = Node::open(&config, 0)?;
     node.define_condition("shop.closed", Severity::Warning, false)?;
-    for _ in 0..1100 {
-        node.raise_condition("shop.closed", "it is late", "wait")?;
-        node.clear_condition("shop.closed")?;
+    node.raise_condition("shop.closed", "it is late", "wait")
+}
+
+fn run_child(stderr: Stdio) -> Output {
+    let mut child = Command::new(env::current_exe().unwrap());
+    child.arg("--nocapture").env(IS_CHILD, "1").stderr(stderr).output().unwrap()
+}
+
+#[test]
+fn warnings_go_to_stderr_and_a_failed_write_is_harmless() {
+    if env::var_os(IS_CHILD).is_some() {
+        return warn().unwrap();
     }
-    drop(blocked);
-    for wanted in ["WARN a: ", "it is late", "lines dropped"] {
-        let is_logged = |_| {
-            thread::sleep(Duration::from_millis(10));
-            LOGGER.0.lock().unwrap().contains(wanted)
-        };
-        assert!((0..6000).any(is_logged), "{wanted}");
-    }
-    Ok(())
+    assert!(String::from_utf8_lossy(&run_child(Stdio::piped()).stderr).contains("it is late"));
+    let full = File::options().write(true).open("/dev/full").unwrap();
+    assert!(run_child(full.into()).status.success());
 }
