@@ -89,7 +89,7 @@ static const struct rule {
      "at 10 cut first 6 from last 16 for 40\n"},
     {MUTANT_QUORUM_UNCHECKED, "a small minority does not take itself for the majority",
      majority_is_unharmed,
-     "nodes 100\n duration 50\n at 10 mark\n at 10 cut last 5 from not last 5 for 16\n"},
+     "nodes 100\n duration 50\n at 10 mark\n at 10 cut last 8 from not last 8 for 10\n"},
     {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
     /* Faults in combination. */

@@ -289,3 +289,16 @@ Test(absences, a_router_causes_none_unless_there_are_no_owners) {
         cr_assert_eq(membership_absences(node), weight == 0);
     }
 }
+
+Test(absences, a_minority_is_not_absent_for_having_found_a_router) {
+    form(5);
+    for (uint32_t number = 0; number < 5; number++) {
+        set_weight(number, 0);
+    }
+    run(10 * SECOND);
+    for_each(2, 4, declare_dead);
+    run(SECOND);
+    peers[5].weight = 0;
+    announce(5);
+    cr_assert_eq(membership_absences(node), 0);
+}

@@ -244,7 +244,7 @@ Test(inheritance, a_settled_peer_confirms_the_newcomers_of_a_node_without_a_majo
     suspect(1);
     for_each(3, 5, boot);
     run(6 * SECOND);
-    deliver_owners(3, only_page, NULL, 0);
+    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 6}, NULL, 0);
     run(2 * SECOND);
     cr_assert_not(membership_has_majority(node));
     deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .is_settled = true, .voters = 6},
@@ -472,4 +472,31 @@ Test(inheritance, a_starting_node_in_doubt_accepts_a_later_peers_side) {
     own_side_prove(&node->own_side, self, self->now_ns);
     deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
     cr_assert_not(membership_has_majority(node));
+}
+
+Test(inheritance, an_established_node_that_asks_again_keeps_its_side_and_its_voters) {
+    form(5);
+    cr_assert_not(inheritance_is_uninformed(&node->inheritance, self));
+    inheritance_begin(&node->inheritance, self, 0);
+    run(0);
+    cr_assert_eq(fetch(1, 0).header.voters, 5);
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .is_minority = true}, NULL, 0);
+    cr_assert(membership_has_majority(node));
+}
+
+Test(inheritance, a_node_does_not_hurry_while_no_peer_can_answer) {
+    start(2);
+    suspect(1);
+    run(0);
+    cr_assert_eq(node->inheritance.due_ns, self->now_ns + 2 * NS_PER_S);
+}
+
+Test(inheritance, a_node_waits_only_for_a_table_that_it_is_still_fetching) {
+    for (int row = 0; row < 3; row++) {
+        start(3);
+        node->join.state = row != 1 ? JOIN_IN_PROGRESS : node->join.state;
+        node->join.progress.is_incomplete = row != 2;
+        run(0);
+        cr_assert_eq(owners->count, row != 0, "row %d", row);
+    }
 }

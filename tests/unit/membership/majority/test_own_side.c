@@ -229,3 +229,11 @@ Test(own_side, a_healthy_cluster_without_owners_runs_no_checks) {
     run(10 * SECOND);
     cr_assert_eq(queries(), 0);
 }
+
+Test(own_side, a_sampled_member_that_has_given_up_its_keys_does_not_count) {
+    form(5);
+    own_side_prove(&node->own_side, self, self->now_ns);
+    set_weight(1, 0);
+    const struct sample *sample = node->own_side.cluster.quorum_check.open;
+    cr_assert_eq(sample_count_of(sample, self, GROUP_VOTERS).silent, 3);
+}

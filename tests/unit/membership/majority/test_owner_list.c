@@ -408,3 +408,12 @@ Test(owner_list, a_dead_member_that_turns_out_to_have_left_is_not_missed) {
     leave(2);
     assert_group(GROUP_VOTERS, 2, 0, 0);
 }
+
+Test(owner_list, a_voter_that_regains_its_weight_in_time_proposes_nothing) {
+    form(5);
+    set_weight(1, 0);
+    const uint64_t proposed_ns = self->owners.last_proposal_ns;
+    skip(SECOND);
+    set_weight(1, 1);
+    cr_assert_eq(self->owners.last_proposal_ns, proposed_ns);
+}

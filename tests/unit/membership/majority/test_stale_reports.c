@@ -154,3 +154,19 @@ Test(stale_reports, the_origin_of_the_clock_is_not_mistaken_for_a_return) {
     self->now_ns = NS_PER_S;
     cr_assert_not(is_stale(HENGE_DEAD, SENDER));
 }
+
+Test(stale_reports, a_sender_that_is_only_remembered_is_away) {
+    form(9);
+    evict(6);
+    forget(6);
+    restore(UNKNOWN, MISSING_AWAITED);
+    cr_assert(is_stale(HENGE_SUSPECT, 6));
+    cr_assert(is_stale(HENGE_SUSPECT, UNKNOWN));
+}
+
+Test(stale_reports, a_profile_without_challenges_accepts_an_unknown_sender) {
+    form(9);
+    declare_dead(OTHER);
+    self->settings.profile = &profile_lifeguard;
+    cr_assert_not(is_stale(HENGE_SUSPECT, UNKNOWN));
+}
