@@ -192,8 +192,10 @@ void majority_receive(struct membership *membership, struct incoming_message *in
         return;
     }
     if (message.kind == OWNERS_REQUEST) {
-        inheritance_answer(&membership->inheritance, state, current_side(membership), incoming,
-                           &message);
+        /* An inconclusive quorum check does not restore a lost majority, here or at the peer. */
+        const enum side side =
+            membership_has_majority(membership) ? current_side(membership) : SIDE_MINORITY;
+        inheritance_answer(&membership->inheritance, state, side, incoming, &message);
     } else if (message.kind == OWNERS_PAGE) {
         receive_page(membership, incoming, &message);
     } else if (message.kind == OWNERS_REPLACEMENTS) {

@@ -500,3 +500,10 @@ Test(inheritance, a_node_waits_only_for_a_table_that_it_is_still_fetching) {
         cr_assert_eq(owners->count, row != 0, "row %d", row);
     }
 }
+
+Test(inheritance, a_lost_majority_is_passed_on_while_the_side_is_unclear) {
+    form(3);
+    for_each(1, 2, declare_dead);
+    node->own_side.history.current = SIDE_UNCLEAR;
+    cr_assert(fetch(1, 0).header.is_minority);
+}
