@@ -26,7 +26,8 @@ static bool is_forming(const struct membership *membership) {
     const struct inheritance *inheritance = &membership->inheritance;
     return inheritance->met_ns == TIME_NEVER || inheritance_lacks_voters(inheritance, state) ||
            (state->now_ns - inheritance->met_ns < confirmation_ns(state) &&
-            (inheritance->fetched == 0 || current_side(membership) == SIDE_MAJORITY));
+            (inheritance_is_still_asking(inheritance, state) ||
+             current_side(membership) == SIDE_MAJORITY));
 }
 
 static void confirm(struct membership *membership, uint64_t before_ns) {

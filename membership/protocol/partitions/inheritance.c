@@ -42,6 +42,12 @@ bool inheritance_is_uninformed(const struct inheritance *inheritance,
            2 * (uint64_t)inheritance->voters < head_count_total(state->owners.groups[GROUP_VOTERS]);
 }
 
+bool inheritance_is_still_asking(const struct inheritance *inheritance,
+                                 const struct node_state *state) {
+    return inheritance->fetched == 0 || (state->owners.groups[GROUP_OWNERS].suspect > 0 &&
+                                         inheritance_is_uninformed(inheritance, state));
+}
+
 bool inheritance_lacks_voters(const struct inheritance *inheritance,
                               const struct node_state *state) {
     return state->owners.is_forming && inheritance_is_open(inheritance, state) &&
@@ -295,7 +301,8 @@ static uint32_t put_items(const struct inheritance *inheritance, const struct no
 
 static uint32_t stated_voters(const struct inheritance *inheritance,
                               const struct node_state *state) {
-    const bool is_still_asking = inheritance->fetched == 0 && state->owners.is_forming;
+    const bool is_still_asking =
+        inheritance_is_still_asking(inheritance, state) && state->owners.is_forming;
     return is_still_asking || inheritance_lacks_voters(inheritance, state)
                ? inheritance->voters
                : head_count_total(state->owners.groups[GROUP_VOTERS]);

@@ -37,6 +37,9 @@ bool inheritance_is_open(const struct inheritance *inheritance, const struct nod
 /* True until a peer has answered that knew most of the voters that this node knows. */
 bool inheritance_is_uninformed(const struct inheritance *inheritance,
                                const struct node_state *state);
+/* True until a list has arrived. During a fault, one from a peer that knew little does not count. */
+bool inheritance_is_still_asking(const struct inheritance *inheritance,
+                                 const struct node_state *state);
 /* True while a peer knows of more voters than this node has found. */
 bool inheritance_lacks_voters(const struct inheritance *inheritance,
                               const struct node_state *state);

@@ -507,3 +507,17 @@ Test(inheritance, a_lost_majority_is_passed_on_while_the_side_is_unclear) {
     node->own_side.history.current = SIDE_UNCLEAR;
     cr_assert(fetch(1, 0).header.is_minority);
 }
+
+Test(inheritance, during_a_fault_a_peer_that_knew_little_settles_nothing) {
+    start(9);
+    run(0);
+    deliver_owners(1, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 2}, NULL, 0);
+    for_each(2, 8, suspect);
+    run(250);
+    announce(9);
+    cr_assert(is_voter(9));
+    cr_assert_eq(fetch(1, 0).header.voters, 2);
+    deliver_owners(1, only_page, NULL, 0);
+    run(0);
+    cr_assert_not(self->owners.is_forming);
+}
