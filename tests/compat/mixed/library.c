@@ -20,13 +20,18 @@ void library_load(struct library *library, const char *path) {
     LIBRARY_FUNCTIONS(FIND)
 }
 
-/* The count is not public. The two fields after it show whether this release keeps it in the same
- * place. */
+/* The count is not public. The two fields after it show where this release keeps it: up to 0.5.0,
+ * a view had no endpoints before it. */
 uint32_t library_absences(const struct library *library, const struct henge_view *view) {
-    if (view->count != library->members_count(view) ||
-        view->self_slot != library->view_self(view)) {
-        errx(2, "%s has another struct henge_view; add its layout to library_absences",
-             library->path);
+    static const size_t shifts[] = {
+        offsetof(struct henge_view, role_rings) - offsetof(struct henge_view, endpoints), 0};
+    for (size_t i = 0; i < sizeof(shifts) / sizeof(shifts[0]); i++) {
+        uint32_t fields[3];
+        memcpy(fields, (const char *)view + (offsetof(struct henge_view, absences) - shifts[i]),
+               sizeof(fields));
+        if (fields[1] == library->members_count(view) && fields[2] == library->view_self(view)) {
+            return fields[0];
+        }
     }
-    return view->absences;
+    errx(2, "%s has another struct henge_view; add its layout to library_absences", library->path);
 }
