@@ -460,7 +460,7 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
         return;
     }
     state->isolation.received_ns = now_ns;
-    membership->inheritance.heard = incoming.header.source_name_hash;
+    inheritance_heard(&membership->inheritance, incoming.header.source_name_hash);
     note_contact(membership, &incoming);
     leave_resend(&membership->leave, state, &incoming);
     dispatch(membership, &incoming);

@@ -21,7 +21,7 @@ struct inheritance {
     uint64_t met_ns;        /* when this node met its cluster, or TIME_NEVER */
     uint64_t due_ns;        /* the earliest time for the next request */
     uint64_t source;        /* the name hash of the peer that is being asked, or 0 */
-    uint64_t heard;         /* that of the sender of the last message; set by the caller */
+    uint64_t heard;         /* that of the last other peer to send any message */
     uint32_t cursor;        /* of the page that it is being asked for */
     uint32_t voters;        /* the most that a peer has stated */
     uint8_t tries;          /* for the current page */
@@ -46,6 +46,13 @@ bool inheritance_lacks_voters(const struct inheritance *inheritance,
 /* True while only some pages of a list have arrived. */
 static inline bool inheritance_is_partial(const struct inheritance *inheritance) {
     return inheritance->source != 0 && inheritance->cursor != 0;
+}
+
+/* Call this for every message. The peer that is being asked may be too busy to answer. */
+static inline void inheritance_heard(struct inheritance *inheritance, uint64_t sender) {
+    if (sender != inheritance->source) {
+        inheritance->heard = sender;
+    }
 }
 
 /* `side` is this node's, here and below. */

@@ -126,10 +126,12 @@ static uint64_t renewal_deadline(const struct own_side *side, const struct node_
     return side->wants_quorum_check ? 0 : TIME_NEVER;
 }
 
-/* True if the table alone would show a majority that the quorum check does not. */
+/* True while a node without a majority has members that are ALIVE in its table but do not answer.
+ * Even if the table shows no majority either, the return of a single member could change that. */
 static bool contradicts_table(const struct quorum_check *check, const struct node_state *state,
                               enum group group) {
-    return side_in(state, group, check->result) < side_in(state, group, NULL);
+    return side_in(state, group, check->result) != SIDE_MAJORITY &&
+           sample_count_of(check->result, state, group).silent > 0;
 }
 
 static void renew_quorum_checks(struct own_side *side, struct node_state *state) {

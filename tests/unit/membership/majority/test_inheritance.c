@@ -521,3 +521,13 @@ Test(inheritance, during_a_fault_a_peer_that_knew_little_settles_nothing) {
     run(0);
     cr_assert_not(self->owners.is_forming);
 }
+
+Test(inheritance, a_retry_avoids_a_peer_that_talks_but_does_not_answer) {
+    start(3);
+    run(0);
+    const uint32_t busy = owners->to, other = 3 - busy;
+    (void)fetch(other, 0);
+    (void)fetch(busy, 0);
+    run(250);
+    cr_assert_eq(owners->to, other);
+}

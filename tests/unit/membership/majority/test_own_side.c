@@ -237,3 +237,19 @@ Test(own_side, a_sampled_member_that_has_given_up_its_keys_does_not_count) {
     const struct sample *sample = node->own_side.cluster.quorum_check.open;
     cr_assert_eq(sample_count_of(sample, self, GROUP_VOTERS).silent, 3);
 }
+
+Test(own_side, one_return_does_not_restore_a_majority_of_silent_members) {
+    form(9);
+    for_each(2, 8, silence);
+    self->isolation.failed = 1;
+    node->own_side.wants_quorum_check = true;
+    run(5 * SECOND);
+    for_each(1, 5, suspect);
+    run(5 * SECOND);
+    announce(1);
+    run(0);
+    cr_assert_not(membership_has_majority(node));
+    for_each(6, 8, suspect);
+    run(10 * SECOND);
+    cr_assert_null(node->own_side.cluster.quorum_check.result, "the table has caught up");
+}
