@@ -86,6 +86,15 @@ static bool has_met_members(const struct membership *membership) {
             !join_progress_is_incomplete(&membership->join.progress, &membership->state));
 }
 
+/* True if this node has started during a fault, and neither a peer nor its own quorum check has yet
+ * told it which side it is on. */
+static bool awaits_first_side(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    return state->owners.is_forming && state->owners.groups[GROUP_OWNERS].suspect > 0 &&
+           membership->own_side.cluster.quorum_check.open != NULL &&
+           inheritance_is_still_asking(&membership->inheritance, state);
+}
+
 void majority_step(struct membership *membership, uint64_t watermark_ns) {
     struct node_state *state = &membership->state;
     struct own_side *side = &membership->own_side;
@@ -102,6 +111,9 @@ void majority_step(struct membership *membership, uint64_t watermark_ns) {
     }
     if (review_deadline(membership) <= state->now_ns) {
         review_list(membership);
+    }
+    if (awaits_first_side(membership)) {
+        own_side_presume_minority(side);
     }
     own_side_update(side, state);
     state->owners.is_forming &= is_forming(membership);
@@ -171,7 +183,7 @@ static void receive_page(struct membership *membership, struct incoming_message 
         return;
     }
     if (page->is_minority && needs_side) {
-        own_side_inherit_minority(&membership->own_side);
+        own_side_presume_minority(&membership->own_side);
     }
     struct wire_owner item;
     while (is_open && wire_owner_get(&incoming->reader, &item)) {

@@ -74,7 +74,7 @@ void own_side_update(struct own_side *side, const struct node_state *state) {
     }
 }
 
-void own_side_inherit_minority(struct own_side *side) {
+void own_side_presume_minority(struct own_side *side) {
     side->presumes_minority = side->wants_quorum_check = true;
 }
 

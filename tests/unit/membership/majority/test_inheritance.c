@@ -531,3 +531,19 @@ Test(inheritance, a_retry_avoids_a_peer_that_talks_but_does_not_answer) {
     run(250);
     cr_assert_eq(owners->to, other);
 }
+
+Test(inheritance, a_node_that_starts_during_a_fault_claims_nothing_until_it_knows) {
+    enum { IN_DOUBT, ESTABLISHED, NO_SUSPECT, NO_CHECK, INFORMED, CASES };
+    for (int row = 0; row < CASES; row++) {
+        (row == ESTABLISHED ? form : start)(9);
+        run(0);
+        if (row == INFORMED) {
+            deliver_owners(1, only_page, NULL, 0);
+        }
+        (row == NO_SUSPECT ? announce : suspect)(2);
+        for_each(3, 8, silence);
+        node->own_side.wants_quorum_check = row != NO_CHECK;
+        run(100);
+        cr_assert_eq(membership_has_majority(node), row != IN_DOUBT, "row %d", row);
+    }
+}

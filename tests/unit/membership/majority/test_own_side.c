@@ -109,7 +109,7 @@ Test(own_side, a_node_with_a_backlog_does_not_ask_again) {
 Test(own_side, only_a_whole_sample_can_end_a_minority) {
     form(100);
     for_each(1, 99, silence);
-    own_side_inherit_minority(&node->own_side);
+    own_side_presume_minority(&node->own_side);
     self->isolation.failed = 1;
     run(0);
     cr_assert_eq(queries(), QUORUM_CHECK_SAMPLE);
