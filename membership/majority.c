@@ -170,6 +170,12 @@ static bool shows_confirmation(const struct node_state *state, const struct wire
             page->voters >= head_count_total(state->owners.groups[GROUP_OWNERS]));
 }
 
+/* True if this node has taken a few members that started with it for the whole cluster. */
+static bool has_formed_too_early(const struct node_state *state, const struct wire_owners *page) {
+    const struct head_count voters = state->owners.groups[GROUP_VOTERS];
+    return voters.alive == head_count_total(voters) && page->voters > 2 * voters.alive;
+}
+
 static void receive_page(struct membership *membership, struct incoming_message *incoming,
                          const struct wire_owners *page) {
     struct node_state *state = &membership->state;
@@ -182,7 +188,13 @@ static void receive_page(struct membership *membership, struct incoming_message 
     if (!inheritance_take_page(inheritance, state, incoming->header.source_name_hash, page)) {
         return;
     }
-    if (page->is_minority && needs_side) {
+    /* The page names the real newcomers. */
+    const bool starts_over = page->is_minority && is_open && has_formed_too_early(state, page);
+    if (starts_over) {
+        state->owners.is_forming = true;
+        owner_list_confirm(state, state->now_ns);
+    }
+    if (starts_over || (page->is_minority && needs_side)) {
         own_side_presume_minority(&membership->own_side);
     }
     struct wire_owner item;

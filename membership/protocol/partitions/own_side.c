@@ -137,9 +137,10 @@ static bool contradicts_table(const struct quorum_check *check, const struct nod
 static void renew_quorum_checks(struct own_side *side, struct node_state *state) {
     const struct owner_list *list = &state->owners;
     const enum group electorate = owner_list_electorate(list);
-    /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. */
+    /* A node whose probes all succeed does reach its cluster, if only indirectly or over TCP. While
+     * there are suspects, that may just be luck. */
     const bool is_still_needed =
-        state->isolation.failed > 0 &&
+        (state->isolation.failed > 0 || list->groups[electorate].suspect > 0) &&
         (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
          contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
     const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked;

@@ -34,7 +34,7 @@ void own_side_update(struct own_side *side, const struct node_state *state);
 void own_side_healed(struct own_side *side, const struct node_state *state);
 /* Call this when this process was paused for long enough to be declared dead. */
 void own_side_paused(struct own_side *side, const struct node_state *state);
-/* Call this when the node has joined through a minority. Its table may not show that yet. */
+/* Call this when a starting node may be in a minority. Its table may not show that yet. */
 void own_side_presume_minority(struct own_side *side);
 void own_side_answered(struct own_side *side, const struct identity_answer *answer);
 

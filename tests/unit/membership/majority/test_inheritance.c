@@ -547,3 +547,21 @@ Test(inheritance, a_node_that_starts_during_a_fault_claims_nothing_until_it_know
         cr_assert_eq(membership_has_majority(node), row != IN_DOUBT, "row %d", row);
     }
 }
+
+Test(inheritance, a_fragment_of_a_minority_starts_over_when_it_sees_the_real_list) {
+    enum { FRAGMENT, FROM_MAJORITY, TOO_LATE, HAS_LOSSES, SIMILAR_SIZE, CASES };
+    for (int row = 0; row < CASES; row++) {
+        form(3);
+        inheritance_begin(&node->inheritance, self, 0);
+        run(0);
+        skip(row == TOO_LATE ? 20 * SECOND : 0);
+        (row == HAS_LOSSES ? suspect : announce)(2);
+        for_each(3, 8, announce);
+        const struct wire_owners page = {.kind = OWNERS_PAGE,
+                                         .is_minority = row != FROM_MAJORITY,
+                                         .voters = row == SIMILAR_SIZE ? 6 : 9};
+        deliver_owners(3, page, NULL, 0);
+        cr_assert_eq(is_voter(8), row == FRAGMENT, "row %d", row);
+        cr_assert_eq(membership_has_majority(node), row != FRAGMENT, "row %d", row);
+    }
+}

@@ -245,6 +245,7 @@ Test(own_side, one_return_does_not_restore_a_majority_of_silent_members) {
     node->own_side.wants_quorum_check = true;
     run(5 * SECOND);
     for_each(1, 5, suspect);
+    self->isolation.failed = 0;
     run(5 * SECOND);
     announce(1);
     run(0);
