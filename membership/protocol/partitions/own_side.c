@@ -59,12 +59,25 @@ static enum side update_standing(struct standing *standing, const struct node_st
     return side;
 }
 
+/* If a partition leaks, refutations from the other side can make a minority's table show a majority
+ * again. So while there are suspects, a node tells others of its majority only after a new check. */
+static void verify_recovery(struct own_side *side, const struct node_state *state) {
+    const struct quorum_check *check = &side->cluster.quorum_check;
+    if (side->history.current != SIDE_MAJORITY) {
+        side->unverified_ns = side->history.lacked_majority_ns = state->now_ns;
+    } else if (state->owners.groups[GROUP_OWNERS].suspect == 0 || state->is_udp_blocked ||
+               (check->result != NULL && check->result->started_ns >= side->unverified_ns)) {
+        side->unverified_ns = 0;
+    } else if (side->unverified_ns != 0) {
+        side->history.lacked_majority_ns = state->now_ns;
+        side->wants_quorum_check |= check->open == NULL;
+    }
+}
+
 void own_side_update(struct own_side *side, const struct node_state *state) {
     const struct sample *sample = side->cluster.quorum_check.result;
     const struct sample *role_sample = side->role.quorum_check.result;
-    if (side->history.current != SIDE_MAJORITY) {
-        side->history.lacked_majority_ns = state->now_ns;
-    }
+    verify_recovery(side, state);
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
     (void)update_standing(&side->role, state, GROUP_ROLE,
                           role_sample != NULL ? role_sample : sample);
@@ -145,7 +158,8 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
          contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
     const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked;
     /* A few lucky answers must not overturn the result of a whole sample. */
-    const bool may_screen = !is_still_needed && !side->presumes_minority;
+    const bool may_screen = !is_still_needed && !side->presumes_minority &&
+                            (side->unverified_ns == 0 || side->history.current != SIDE_MAJORITY);
     side->wants_quorum_check = false;
     if (starts) {
         quorum_check_start(&side->cluster.quorum_check, state, electorate, may_screen);

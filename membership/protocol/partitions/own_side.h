@@ -22,6 +22,7 @@ struct standing {
 struct own_side {
     struct standing cluster, role;
     struct side_history history; /* in the whole cluster */
+    uint64_t unverified_ns;      /* when it last lacked a majority; 0 once its return is verified */
     bool wants_quorum_check;
     bool presumes_minority; /* until that check has ended */
 };

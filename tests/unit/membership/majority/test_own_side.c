@@ -254,3 +254,18 @@ Test(own_side, one_return_does_not_restore_a_majority_of_silent_members) {
     run(10 * SECOND);
     cr_assert_null(node->own_side.cluster.quorum_check.result, "the table has caught up");
 }
+
+Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
+    enum { VERIFIED, NO_SUSPECT, NO_UDP, CASES };
+    for (int row = 0; row < CASES; row++) {
+        form(21);
+        for_each(1, 12, suspect);
+        run(SECOND);
+        self->is_udp_blocked = row == NO_UDP;
+        for_each(1, row == NO_SUSPECT ? 12 : 11, announce);
+        const uint64_t returned_ns = self->now_ns;
+        run(10 * SECOND);
+        cr_assert_eq(sent[MESSAGE_IDENTITY_QUERY].count >= 19, row == VERIFIED, "row %d", row);
+        cr_assert(has_had_majority_since(&node->own_side.history, returned_ns + NS_PER_S));
+    }
+}
