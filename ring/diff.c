@@ -313,7 +313,7 @@ void ring_diff_skip(struct henge_ring_diff_cursor *cursor, uint64_t tokens) {
 enum { SKIP_POINTS_MIN = 8 };
 
 /* True if both sides have the same owners in the same zones, and meet them in the same order. */
-static bool sides_agree(const struct henge_ring_diff_side sides[SIDES]) {
+static bool sides_agree(const struct henge_ring_diff_side *sides) {
     const struct henge_ring_diff_side *old = &sides[OLD], *new = &sides[NEW];
     for (uint32_t i = 0; i < old->count; i++) {
         if (old->ring->hashes[old->slots[i]] != new->ring->hashes[new->slots[i]]) {
@@ -341,7 +341,7 @@ static bool sides_agree_ahead(const struct henge_ring_diff_cursor *cursor, uint3
 }
 
 /* Counts the next points that have the same token and member in both rings, up to `limit`. */
-static uint32_t common_points(const struct henge_ring_diff_side sides[SIDES], uint32_t limit) {
+static uint32_t common_points(const struct henge_ring_diff_side *sides, uint32_t limit) {
     const uint64_t *old = &sides[OLD].ring->points[sides[OLD].index];
     const uint64_t *new = &sides[NEW].ring->points[sides[NEW].index];
     const uint64_t *old_hashes = sides[OLD].ring->hashes, *new_hashes = sides[NEW].ring->hashes;
@@ -374,7 +374,7 @@ static uint32_t unchanged_token_ranges(const struct henge_ring_diff_cursor *curs
     return end;
 }
 
-static uint32_t unchanged_partition_ranges(const struct henge_ring_diff_side sides[SIDES],
+static uint32_t unchanged_partition_ranges(const struct henge_ring_diff_side *sides,
                                            uint32_t limit) {
     const struct henge_ring *old = sides[OLD].ring, *new = sides[NEW].ring;
     for (uint32_t count = 0; count < limit; count++) {
