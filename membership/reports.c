@@ -116,9 +116,8 @@ static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot,
 
 /* Many members probe a lone suspect, and their failures say nothing new. */
 static bool may_indicate_partition(const struct node_state *state, const struct member *target) {
-    return ((target != NULL && target->status == HENGE_ALIVE) ||
-            state->suspicions.count >= CORRELATED_SUSPECTS) &&
-           !MUTANT(QUORUM_UNCHECKED);
+    return (target != NULL && target->status == HENGE_ALIVE) ||
+           state->suspicions.count >= CORRELATED_SUSPECTS;
 }
 
 static void note_displaced(struct membership *membership, const struct member *member,

@@ -51,6 +51,7 @@ bool inheritance_is_still_asking(const struct inheritance *inheritance,
 bool inheritance_lacks_voters(const struct inheritance *inheritance,
                               const struct node_state *state) {
     return state->owners.is_forming && inheritance_is_open(inheritance, state) &&
+           !inheritance->has_found_voters &&
            head_count_total(state->owners.groups[GROUP_VOTERS]) < inheritance->voters;
 }
 
@@ -121,6 +122,8 @@ static void end_fetch(struct inheritance *inheritance, const struct node_state *
 }
 
 void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side) {
+    inheritance->has_found_voters |=
+        head_count_total(state->owners.groups[GROUP_VOTERS]) == inheritance->voters;
     if (inheritance_deadline(inheritance, state, side) > state->now_ns) {
         return;
     }
@@ -160,6 +163,7 @@ bool inheritance_take_page(struct inheritance *inheritance, const struct node_st
         return false;
     }
     inheritance->source = sender;
+    inheritance->has_found_voters &= page->voters <= inheritance->voters;
     inheritance->voters = max_of(inheritance->voters, page->voters);
     if (page->next_cursor > page->cursor && inheritance_is_open(inheritance, state)) {
         inheritance->cursor = page->next_cursor;

@@ -26,6 +26,7 @@ struct inheritance {
     uint32_t voters;        /* the most that a peer has stated */
     uint8_t tries;          /* for the current page */
     uint8_t fetched;        /* complete lists since met_ns; saturates */
+    bool has_found_voters;  /* this node has known as many, even if some have gone since */
     bool has_seen_majority; /* one of them, ever, was that of a settled majority */
 };
 
@@ -37,7 +38,7 @@ bool inheritance_is_open(const struct inheritance *inheritance, const struct nod
 /* True until a peer has answered that knew most of the voters that this node knows. */
 bool inheritance_is_uninformed(const struct inheritance *inheritance,
                                const struct node_state *state);
-/* True until a list has arrived. During a fault, one from a peer that knew little does not count. */
+/* True until a list has arrived. During a fault, its peer must have known most voters. */
 bool inheritance_is_still_asking(const struct inheritance *inheritance,
                                  const struct node_state *state);
 /* True while a peer knows of more voters than this node has found. */

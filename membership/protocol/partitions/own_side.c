@@ -1,5 +1,6 @@
 /* own_side.c - see own_side.h. */
 #include "membership/protocol/partitions/own_side.h"
+#include "base/mutant.h"
 #include "membership/state/owner_list.h"
 
 void own_side_init(struct own_side *side) {
@@ -60,7 +61,7 @@ static enum side update_standing(struct standing *standing, const struct node_st
 }
 
 /* If a partition leaks, refutations from the other side can make a minority's table show a majority
- * again. So while there are suspects, a node tells others of its majority only after a new check. */
+ * again. So while there are suspects, a node's notices claim one only after a new check. */
 static void verify_recovery(struct own_side *side, const struct node_state *state) {
     const struct quorum_check *check = &side->cluster.quorum_check;
     if (side->history.current != SIDE_MAJORITY) {
@@ -156,7 +157,8 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
         (state->isolation.failed > 0 || list->groups[electorate].suspect > 0) &&
         (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
          contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
-    const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked;
+    const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked &&
+                        !MUTANT(QUORUM_UNCHECKED);
     /* A few lucky answers must not overturn the result of a whole sample. */
     const bool may_screen = !is_still_needed && !side->presumes_minority &&
                             (side->unverified_ns == 0 || side->history.current != SIDE_MAJORITY);

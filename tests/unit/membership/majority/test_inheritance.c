@@ -565,3 +565,14 @@ Test(inheritance, a_fragment_of_a_minority_starts_over_when_it_sees_the_real_lis
         cr_assert_eq(membership_has_majority(node), row != FRAGMENT, "row %d", row);
     }
 }
+
+Test(inheritance, a_voter_that_is_evicted_leaves_no_seat_for_a_newcomer) {
+    start(7);
+    run(0);
+    deliver_owners(1, only_page, NULL, 0);
+    run(SECOND);
+    evict(6);
+    run(6 * SECOND);
+    boot(7);
+    cr_assert_not(is_voter(7));
+}
