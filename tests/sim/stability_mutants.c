@@ -88,8 +88,8 @@ static const struct rule {
      "nodes 22\n routers last 16\n duration 70\n at 10 mark\n"
      "at 10 cut first 6 from last 16 for 40\n"},
     {MUTANT_QUORUM_UNCHECKED, "a small minority does not take itself for the majority",
-     majority_is_unharmed,
-     "nodes 100\n duration 50\n at 10 mark\n at 10 cut last 8 from not last 8 for 10\n"},
+     absences_are_found,
+     "nodes 60\n duration 45\n at 10 mark\n at 10 cut last 2 from not last 2 for 20\n"},
     {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
     /* Faults in combination. */
@@ -129,10 +129,12 @@ static bool keeps_promise(const struct rule *rule, uint64_t seed) {
         fprintf(stderr, "%s\n", scenario.reason);
     }
     ASSERT(is_valid);
-    run_scenario(&scenario, &(struct run_options){.mask = 0}, &result);
+    /* The impact does not show which nodes claim a majority, but I25 does. */
+    const uint32_t mask = rule->mutant == MUTANT_QUORUM_UNCHECKED ? CHECKERS_BIT(25) : 0;
+    run_scenario(&scenario, &(struct run_options){.mask = mask}, &result);
     scenario_deinit(&scenario);
     ASSERT(result.is_done && result.figures.has_impact);
-    return rule->promise(&result.figures.impact);
+    return result.violations_count == 0 && rule->promise(&result.figures.impact);
 }
 
 /* Returns the first seed that breaks the promise, or 0. */
