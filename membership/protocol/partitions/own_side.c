@@ -75,20 +75,11 @@ static void verify_recovery(struct own_side *side, const struct node_state *stat
     }
 }
 
-/* After an outage, poor local health makes the probes too rare to reveal the next one in time. */
-static bool are_probes_slow(const struct node_state *state) {
-    enum { FAILED_PROBES_MIN = 4 }; /* of the last eight */
-    return state->isolation.failed >= FAILED_PROBES_MIN && state->table.live_count > 0 &&
-           side_in(state, GROUP_OWNERS, NULL) == SIDE_MAJORITY;
-}
-
 void own_side_update(struct own_side *side, const struct node_state *state) {
     const struct sample *sample = side->cluster.quorum_check.result;
     const struct sample *role_sample = side->role.quorum_check.result;
     verify_recovery(side, state);
-    const enum side before = side->history.current;
     side->history.current = update_standing(&side->cluster, state, deciding_group(state), sample);
-    side->wants_quorum_check |= before < side->history.current && are_probes_slow(state);
     (void)update_standing(&side->role, state, GROUP_ROLE,
                           role_sample != NULL ? role_sample : sample);
     if (side->presumes_minority) {
@@ -166,8 +157,8 @@ static void renew_quorum_checks(struct own_side *side, struct node_state *state)
         (state->isolation.failed > 0 || list->groups[electorate].suspect > 0) &&
         (contradicts_table(&side->cluster.quorum_check, state, electorate) ||
          contradicts_table(&side->role.quorum_check, state, GROUP_ROLE));
-    const bool starts = (side->wants_quorum_check || is_still_needed || are_probes_slow(state)) &&
-                        !state->is_udp_blocked && !MUTANT(QUORUM_UNCHECKED);
+    const bool starts = (side->wants_quorum_check || is_still_needed) && !state->is_udp_blocked &&
+                        !MUTANT(QUORUM_UNCHECKED);
     /* A few lucky answers must not overturn the result of a whole sample. */
     const bool may_screen = !is_still_needed && !side->presumes_minority &&
                             (side->unverified_ns == 0 || side->history.current != SIDE_MAJORITY);

@@ -269,16 +269,3 @@ Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
         cr_assert(has_had_majority_since(&node->own_side.history, returned_ns + NS_PER_S));
     }
 }
-
-Test(own_side, checks_continue_until_the_probes_have_recovered) {
-    form(9);
-    self->isolation.failed = 4;
-    node->own_side.wants_quorum_check = true;
-    run(5 * SECOND);
-    for_each(1, 8, silence);
-    run(8 * SECOND);
-    cr_assert_not(membership_has_majority(node));
-    for_each(1, 8, declare_dead);
-    run(5 * SECOND);
-    cr_assert_null(node->own_side.cluster.quorum_check.result);
-}
