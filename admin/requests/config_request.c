@@ -89,6 +89,16 @@ static void defaults_of(enum henge_preset preset, const struct admin_options *op
     }
 }
 
+static bool is_default_of_policy(const struct admin_options *options, const char *key,
+                                 const char *value) {
+    struct admin_options defaults;
+    char of_policy[OPTION_BYTES];
+    defaults_of(options->config.preset, options, &defaults);
+    defaults.config.ring_policy = options->config.ring_policy;
+    admin_option_get(&defaults, key, of_policy);
+    return strcmp(value, of_policy) == 0;
+}
+
 static bool can_reload(const struct admin_options *options, const char *key) {
     return options->is_embedded ? options->has_reload && henge_config_can_change(key)
                                 : admin_option_can_change(key);
@@ -116,6 +126,10 @@ static json_t *setting_json(const struct admin_options *options, size_t index,
         source = "preset";
         admin_option_get(options, "preset", of_default);
         snprintf(from, sizeof(from), "preset = %.16s", of_default);
+    } else if (strcmp(source, "default") == 0 && strcmp(value, of_default) != 0 &&
+               is_default_of_policy(options, key, value)) {
+        source = "preset";
+        snprintf(from, sizeof(from), "ring.policy = storage");
     } else if (strcmp(source, "default") == 0 && options->is_embedded &&
                strcmp(value, of_default) != 0) {
         source = "application";

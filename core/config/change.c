@@ -18,6 +18,8 @@ void config_change(struct henge_config *config, const struct henge_config *wante
         }
     }
     config->seeds_count = wanted->seeds_count; /* the second field of `join` */
+    config->ring_policy_overridden = wanted->ring_policy_overridden;
+    config->ring_policy_applied = wanted->ring_policy_applied;
 }
 
 static void report_secret(const struct henge_config *config, const struct henge_config *wanted,

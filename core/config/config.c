@@ -42,6 +42,7 @@ void config_copy(struct henge_config *own, const struct henge_config *caller) {
     if (own->size_bytes <= offsetof(struct henge_config, topology_steps)) {
         own->topology_steps = 0;
     }
+    config_apply_policy(own); /* the application may have assigned the field itself */
 }
 
 bool config_read(struct henge_config *own, const struct henge_config *caller,
@@ -85,7 +86,7 @@ static void report_unknown(const char *key, struct report *report) {
     }
 }
 
-/* `preset` and `key_file` also determine the values of other settings. */
+/* `preset`, `ring.policy` and `key_file` also determine the values of other settings. */
 static bool apply_dependents(struct henge_config *config, const struct setting *setting,
                              struct report *report) {
     if (setting->type == &type_preset) {
@@ -93,6 +94,8 @@ static bool apply_dependents(struct henge_config *config, const struct setting *
     } else if (setting->type == &type_key_file && config->key_file[0] != '\0') {
         return key_file_load(config, report);
     }
+    config_override_policy(config, setting);
+    config_apply_policy(config);
     return true;
 }
 

@@ -12,6 +12,7 @@
  *     own_addresses.c resolves bind and advertise
  *     config.c        the functions of henge/config.h, and the checks across settings
  *     key_file.c      loads a key file
+ *     policy.c        the defaults that ring.policy changes
  *     suggest.c       suggests a setting for an unknown key
  *     settings.c      the table; defaults and presets
  *     numbers.c       types: numbers, times, choices, yes or no
@@ -117,6 +118,11 @@ void setting_put_number(struct henge_config *config, const struct setting *setti
 void config_defaults(struct henge_config *config, enum henge_preset preset);
 /* Resets the settings that follow the preset to their defaults. The others keep their values. */
 void config_apply_preset(struct henge_config *config, enum henge_preset preset);
+
+/* Gives the settings that follow ring.policy its defaults, unless they have explicit values. */
+void config_apply_policy(struct henge_config *config);
+/* Records that a setting has just been given a value, which no policy changes from then on. */
+void config_override_policy(struct henge_config *config, const struct setting *setting);
 
 /* Like config_copy, but for a config that has not been validated. Fails, with a reason, if it was
  * not initialized by henge_config_init or uses a setting from a later version. */

@@ -202,7 +202,8 @@ static const struct setting settings[] = {
     TIME("suspicion.tolerance_ms", suspicion_tolerance_ms, 1, 0, 600000, CHANGES(ALWAYS(0)),
          "How long a member may stall without being declared dead; three probe periods are always "
          "tolerated. Raise it on all nodes if processes pause for longer. A failed host is then "
-         "declared dead later, and a member with heavy packet loss stays in the ring."),
+         "declared dead later, and a member with heavy packet loss stays in the ring. "
+         "ring.policy = storage makes the default 20000."),
     NUMBER("gossip.fanout", gossip_fanout, 1, 16, CHANGES(PRESET(4, 4, 4)),
            "Number of members that receive each round of gossip. Raise it to spread updates "
            "faster, at the cost of more packets."),
@@ -230,16 +231,21 @@ static const struct setting settings[] = {
     TIME("dead_shown_s", dead_shown_s, SECOND, 1, 86400, CHANGES(PRESET(120, 120, 120)),
          "How long DEAD and LEFT members remain in listings. Raise it to give operators "
          "more time to see them; they occupy the member table meanwhile."),
+    SETTING("ring.policy", ring_policy, choice, "cache | storage",
+            CHANGES(ALWAYS(HENGE_RING_POLICY_CACHE)),
+            "When a failed member loses its keys in gossip mode. Use storage, on all nodes, if "
+            "moving keys means copying data: it tolerates stalls of 20 s, and only a majority "
+            "removes a dead member, after ten minutes. Keys have fewer live replicas meanwhile."),
     TIME("ring.removal_delay_ms", ring_removal_delay_ms, 1, 0, 86400000, CHANGES(PRESET(0, 0, 0)),
          "How long a DEAD member keeps its ranges, so that it can return and catch up in "
          "place. Raise it above the duration of a reboot, on all nodes, to avoid moving "
          "data; its ranges have one fewer live replica meanwhile. Does not apply to a "
-         "graceful leave, which includes stopping henged with SIGTERM."),
+         "graceful leave. ring.policy = storage makes the default 600000."),
     TIME("ring.rejoin_hold_ms", ring_rejoin_hold_ms, 1, 0, 600000,
          CHANGES(PRESET(5000, 5000, 5000)),
          "How long a member that was wrongly declared DEAD and removed from the ring stays "
          "JOINING; doubles with each recurrence. Raise it if links flap; such members then "
-         "regain their keys later. 0 disables it."),
+         "regain their keys later. 0 disables it, and is the default with ring.policy = storage."),
     SETTING("ring.roles", ring_roles, roles, "up to 4 roles, comma separated", UNSET,
             "Roles that each get a dedicated ring of their members, in addition to the ring "
             "of all members. Each ring costs memory and build time."),
@@ -329,7 +335,8 @@ static const struct setting settings[] = {
          "`henge topology out`."),
     NUMBER("topology.replicas", topology_replicas, 1, 8, ALWAYS(3),
            "Owners per key, fixed when the topology is initialized. Raise it to 5 to tolerate two "
-           "failures per key, at the cost of more copies and larger quorums."),
+           "failures per key, at the cost of more copies and larger quorums. In gossip mode, "
+           "ring.policy = storage assumes at most this many."),
     SETTING("topology.placement", topology_placement, choice, "ring | partitions", UNSET,
             "How keys are assigned to members, chosen when the topology is initialized. Use "
             "partitions for a new cluster: the load is more even, and each member shares keys with "
@@ -361,6 +368,7 @@ enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 _Static_assert(sizeof(enum henge_preset) == sizeof(uint32_t), "choices are 32-bit fields");
 _Static_assert(sizeof(enum henge_transport) == sizeof(uint32_t), "choices are 32-bit fields");
 _Static_assert(sizeof(enum henge_profile) == sizeof(uint32_t), "choices are 32-bit fields");
+_Static_assert(sizeof(enum henge_ring_policy) == sizeof(uint32_t), "choices are 32-bit fields");
 _Static_assert(sizeof(enum henge_placement) == sizeof(uint32_t), "choices are 32-bit fields");
 
 const struct setting *setting_at(size_t index) {

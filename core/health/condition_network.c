@@ -133,7 +133,8 @@ static const char *const setting_names[SHARED_SETTINGS] = {
     [SHARED_PROFILE] = "profile",
     [SHARED_PROBE_PERIOD_MS] = "probe.period_ms",
     [SHARED_HEALTH_MEMBERS_PERCENT] = "health.members_percent",
-    [SHARED_TOLERANCE_MS] = "suspicion.tolerance_ms"};
+    [SHARED_TOLERANCE_MS] = "suspicion.tolerance_ms",
+    [SHARED_RING_POLICY] = "ring.policy"};
 
 enum { VALUE_BYTES = 12 };
 
@@ -143,6 +144,9 @@ static const char *value_text(uint32_t id, uint32_t value, char text[VALUE_BYTES
                                            [HENGE_PROFILE_CLASSIC] = "classic"};
     if (id == SHARED_PROFILE && value < sizeof(profiles) / sizeof(profiles[0])) {
         return profiles[value];
+    }
+    if (id == SHARED_RING_POLICY && value <= HENGE_RING_POLICY_STORAGE) {
+        return value == HENGE_RING_POLICY_STORAGE ? "storage" : "cache";
     }
     (void)snprintf(text, VALUE_BYTES, "%u", value);
     return text;

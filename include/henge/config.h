@@ -78,6 +78,12 @@ enum henge_placement {
     HENGE_PLACEMENT_PARTITIONS /* by a recorded table of equal partitions */
 };
 
+/* When a failed member loses its keys in gossip mode (docs/ownership.md). */
+enum henge_ring_policy {
+    HENGE_RING_POLICY_CACHE = 0, /* when each node sees it die, after any removal delay */
+    HENGE_RING_POLICY_STORAGE    /* late, and only if a majority finds that the rest can bear it */
+};
+
 /* All settings. Initialize the struct with henge_config_init, then assign fields or call
  * henge_config_set. It owns no memory and may be copied.
  *
@@ -184,7 +190,7 @@ struct henge_config {
     /* ring.removal_delay_ms: 0..86400000 (0). How long a DEAD member keeps its ranges. If it
      * returns in time from a restart, pause or partition, it stays ACTIVE with the same tokens and
      * catches up in place. Its ranges have one fewer live replica meanwhile. The delay does not
-     * apply to a leave or an eviction. Use the same value on all nodes. */
+     * apply to a leave or an eviction. Use the same value on all nodes. See also ring.policy. */
     uint32_t ring_removal_delay_ms;
     /* ring.rejoin_hold_ms: 0..600000 (5000). How long a member that was wrongly declared DEAD and
      * removed from the ring stays JOINING. It doubles with each recurrence; 0 disables it. */
@@ -328,6 +334,12 @@ struct henge_config {
     /* accept_label: a second label that is accepted while the cluster changes its label. "none"
      * stands for the empty label. See docs/daemon.md. */
     char accept_label[HENGE_LABEL_BYTES];
+    /* ring.policy: cache | storage (cache). With storage, suspicion.tolerance_ms defaults to 20000,
+     * ring.removal_delay_ms to 600000 and ring.rejoin_hold_ms to 0. Any other value that you assign
+     * to those fields overrides that. To keep a default of cache, use henge_config_set. */
+    enum henge_ring_policy ring_policy;
+    /* Private: which of those three henge_config_set has set, and which the policy has. */
+    uint16_t ring_policy_overridden, ring_policy_applied;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]
@@ -348,6 +360,8 @@ HENGE_PUBLIC void henge_config_init_sized(struct henge_config *config, size_t si
  * Some keys do more than replace a value:
  *
  *   preset    Resets all protocol settings to the preset's defaults.
+ *   ring.policy
+ *             Changes the defaults of three settings, but not their explicit values.
  *   join      Appends seeds, separated by commas, semicolons or whitespace. A seed is HOST[:PORT],
  *             which stands for every address of the host, or a source that is consulted whenever
  *             seeds are needed: "srv:_henge._udp.example.org" (DNS SRV records),

@@ -1,6 +1,6 @@
 henge_unit_test(test_config TIER quick
     SOURCES config_fixture.c test_config.c test_config_files.c test_config_load.c test_config_texts.c
-        test_config_validate.c
+        test_config_policy.c test_config_validate.c
     LINK config base)
 
 henge_unit_test(test_runtime TIER quick
