@@ -9,17 +9,23 @@ target_compile_options(sim PRIVATE ${HENGE_LTO_OPTIONS})
 # The invariant checkers.
 add_library(sim_checkers STATIC
     checkers/checkers.c
-    checkers/i01_monotone.c checkers/i02_tombstone.c checkers/i03_semilattice.c
-    checkers/i04_issued.c checkers/i05_ring.c checkers/i06_lookup.c checkers/i07_events.c
-    checkers/i08_verdicts.c checkers/i09_waking.c checkers/i10_bounds.c
-    checkers/i11_strangers.c checkers/i12_crashes.c checkers/i13_agreement.c
-    checkers/i15_quiescence.c checkers/i16_restarts.c
-    checkers/i17_broadcasts.c checkers/i18_installed.c checkers/watch.c checkers/watch_faults.c
-    checkers/i19_committed.c checkers/watch_columns.c checkers/watch_reach.c
-    checkers/i20_evidence.c checkers/i21_majority.c checkers/i22_batching.c checkers/i23_routers.c
-    checkers/i24_absences.c checkers/i25_claims.c checkers/i26_evictions.c
-    checkers/i27_requests.c checkers/i28_diversions.c checkers/i29_warnings.c checkers/routes.c
-    checkers/cuts.c checkers/incident.c checkers/incident_state.c checkers/sides.c)
+    checkers/truth/cuts.c checkers/truth/incident.c checkers/truth/incident_state.c
+    checkers/truth/sides.c checkers/truth/watch.c checkers/truth/watch_columns.c
+    checkers/truth/watch_faults.c checkers/truth/watch_reach.c
+    checkers/tables/i01_monotone.c checkers/tables/i02_tombstone.c checkers/tables/i03_semilattice.c
+    checkers/tables/i04_issued.c checkers/tables/i07_events.c checkers/tables/i11_strangers.c
+    checkers/tables/i13_agreement.c checkers/tables/i16_restarts.c
+    checkers/detection/i08_verdicts.c checkers/detection/i09_waking.c
+    checkers/detection/i12_crashes.c checkers/detection/i20_evidence.c
+    checkers/rings/i05_ring.c checkers/rings/i06_lookup.c checkers/rings/i18_installed.c
+    checkers/rings/i19_committed.c checkers/rings/i22_batching.c
+    checkers/majority/i21_majority.c checkers/majority/i23_routers.c
+    checkers/majority/i24_absences.c checkers/majority/i25_claims.c
+    checkers/majority/i26_evictions.c
+    checkers/routes/i27_requests.c checkers/routes/i28_diversions.c checkers/routes/i29_warnings.c
+    checkers/routes/routes.c
+    checkers/traffic/i10_bounds.c checkers/traffic/i15_quiescence.c
+    checkers/traffic/i17_broadcasts.c)
 target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 

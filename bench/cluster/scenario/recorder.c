@@ -4,7 +4,7 @@
 #include "bench/cluster/scenario/calls.h"
 #include "bench/cluster/scenario/faults.h"
 #include "bench/cluster/scenario/plan.h"
-#include "tools/sim/checkers/watch.h"
+#include "tools/sim/checkers/truth/watch.h"
 #include "tools/sim/engine/sim_memory.h"
 #include "tools/sim/report/detection.h"
 #include "tools/sim/scenario/scenario.h"

@@ -5,8 +5,8 @@
 #ifndef TOOLS_SIM_CHECKERS_CHECKER_H
 #define TOOLS_SIM_CHECKERS_CHECKER_H
 
-#include "tools/sim/checkers/incident.h"
-#include "tools/sim/checkers/watch.h"
+#include "tools/sim/checkers/truth/incident.h"
+#include "tools/sim/checkers/truth/watch.h"
 
 /* One change in one node's table, with the member as it is after it. */
 struct sight {

@@ -1,22 +1,15 @@
 /* tools/sim/checkers/checkers.c - passes what the simulator tells to the checkers that want it.
  *
- *     I1  checkers/i01_monotone.c      I9  checkers/i09_waking.c
- *     I2  checkers/i02_tombstone.c     I10 checkers/i10_bounds.c
- *     I3  checkers/i03_semilattice.c   I11 checkers/i11_strangers.c
- *     I4  checkers/i04_issued.c        I12 checkers/i12_crashes.c
- *     I5  checkers/i05_ring.c          I13 checkers/i13_agreement.c
- *     I6  checkers/i06_lookup.c        I14 checkers/i13_agreement.c
- *     I7  checkers/i07_events.c        I15 checkers/i15_quiescence.c
- *     I8  checkers/i08_verdicts.c      I16 checkers/i16_restarts.c
- *     I17 checkers/i17_broadcasts.c    I18 checkers/i18_installed.c
- *     I19 checkers/i19_committed.c     I20 checkers/i20_evidence.c
- *     I21 checkers/i21_majority.c      I22 checkers/i22_batching.c
- *     I23 checkers/i23_routers.c       I24 checkers/i24_absences.c
- *     I25 checkers/i25_claims.c        I26 checkers/i26_evictions.c
- *     I27 checkers/i27_requests.c      I28 checkers/i28_diversions.c
- *     I29 checkers/i29_warnings.c
+ * Each checker is a file named after its invariant, in the folder of what it judges:
  *
- * What they share is in checkers/watch.h. */
+ *     tables/     member tables and events     I1 to I4, I7, I11, I13, I14, I16
+ *     detection/  suspicions and deaths        I8, I9, I12, I20
+ *     rings/      rings and lookups            I5, I6, I18, I19, I22
+ *     majority/   the sides of a partition     I21, I23 to I26
+ *     routes/     the choice among owners      I27 to I29
+ *     traffic/    packets, queues and memory   I10, I15, I17
+ *
+ * truth/ tracks what really happened, which they all judge against. */
 #include "tools/sim/checkers/checkers.h"
 #include "base/hash.h"
 #include "tools/sim/checkers/checker.h"

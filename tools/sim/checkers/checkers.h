@@ -21,7 +21,7 @@
 #ifndef TOOLS_SIM_CHECKERS_CHECKERS_H
 #define TOOLS_SIM_CHECKERS_CHECKERS_H
 
-#include "tools/sim/checkers/findings.h"
+#include "tools/sim/checkers/truth/findings.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

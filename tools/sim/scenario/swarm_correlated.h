@@ -8,7 +8,7 @@
 #include "tools/sim/scenario/scenario.h"
 
 /* The scenario's other faults start between these two times. They may be postponed, so that one
- * correlated fault, or a sequence of them, runs its course alone (checkers/incident.h). */
+ * correlated fault, or a sequence of them, runs its course alone (checkers/truth/incident.h). */
 void swarm_correlate(struct scenario *scenario, uint64_t from_ns, uint64_t until_ns);
 
 #endif
