@@ -310,6 +310,15 @@ class Files(Case):
             self.assertNotIn("n=2", self.bench("--read a b --svg r.svg"))
             self.assertEqual(len(ElementTree.parse("r.svg").findall("{*}circle")), 2)
 
+    def test_a_panel_in_which_nothing_changes_is_one_line(self) -> None:
+        samples = [{"at_s": at, "failed": 0, "diverted": 0, "flagged": 2, "flagged_reachable": 0,
+                    "agreement": 1 - at / 10, "rings": 1} for at in range(3)]
+        save_runs("a", [1], timeline=[], scenario={"requests": {}, "timeline": samples})
+        self.bench("--read a --svg r.svg")
+        texts = [text.text for text in ElementTree.parse("r.svg").findall("{*}text")]
+        self.assertEqual([text for text in texts if "throughout" in text],
+                         ["Distinct rings: 1 throughout"])
+
     def test_old_runs_with_different_settings_are_not_averaged(self) -> None:
         for name, run in (("a", old_run(1)), ("b", old_run(9, loss=0.5)), ("c", old_run(3))):
             Path(name).write_text(json.dumps(run))

@@ -153,10 +153,45 @@ static bool sample_read(const struct timeline *timeline, const struct panel *pan
     return !isnan(point[1]) && point[0] >= 0 && point[0] <= timeline->plot.x_high;
 }
 
+static const json_t *panel_samples(const struct timeline *timeline, const struct panel *panel) {
+    return json_object_get(panel->is_from_scenario ? timeline->scenario : timeline->run,
+                           "timeline");
+}
+
+/* A scenario's panel in which nothing changes is drawn as one line of text. Returns its value, or
+ * NAN if it needs a plot. The first panel always does, because it carries the markers' labels. */
+static double panel_constant(const struct timeline *timeline, const struct panel *panel) {
+    double point[2], value = NAN;
+    json_t *sample;
+    size_t i;
+    if (!panel->is_from_scenario || panel == timeline->panels) {
+        return NAN;
+    }
+    for (size_t curve = 0; curve < 2 && panel->fields[curve] != NULL; curve++) {
+        json_array_foreach(panel_samples(timeline, panel), i, sample) {
+            if (!sample_read(timeline, panel, curve, sample, point)) {
+                continue;
+            }
+            if (islessgreater(point[1], value)) {
+                return NAN;
+            }
+            value = point[1];
+        }
+    }
+    return value;
+}
+
+static int panels_height(const struct timeline *timeline) {
+    int height = 0;
+    for (int i = 0; i < timeline->panels_count; i++) {
+        height += TITLE + (isnan(panel_constant(timeline, &timeline->panels[i])) ? PANEL : 0);
+    }
+    return height;
+}
+
 static void panel_draw(struct timeline *timeline, const struct panel *panel, double title_y) {
     struct plot *plot = &timeline->plot;
-    const json_t *samples =
-        json_object_get(panel->is_from_scenario ? timeline->scenario : timeline->run, "timeline");
+    const json_t *samples = panel_samples(timeline, panel);
     const bool has_second = panel->fields[1] != NULL &&
                             json_object_get(json_array_get(samples, 0), panel->fields[1]) != NULL;
     const size_t curves = has_second ? 2 : 1;
@@ -219,9 +254,7 @@ static double header_draw(const struct timeline *timeline) {
              json_text(timeline->scenario, "scenario", "Cluster benchmark"),
              run_parameter(run, "nodes"), json_flag(run, "failed") ? " (the run failed)" : "");
     chart_begin(out, WIDTH,
-                HEADER + (lines + timeline->lanes) * LINE +
-                    timeline->panels_count * (TITLE + PANEL) + FOOTER,
-                text);
+                HEADER + (lines + timeline->lanes) * LINE + panels_height(timeline) + FOOTER, text);
     chart_text(out, LEFT, y - 20, TEXT_HEADING, text);
     snprintf(text, sizeof(text), "henge %s; %s", json_text(run, "version", ""),
              json_text(run, "machine", ""));
@@ -268,6 +301,14 @@ void timeline_write(FILE *out, const json_t *run) {
     markers_place(&timeline);
     double y = header_draw(&timeline);
     for (int i = 0; i < timeline.panels_count; i++) {
+        const double constant = panel_constant(&timeline, &timeline.panels[i]);
+        if (!isnan(constant)) {
+            char text[LABEL_BYTES];
+            snprintf(text, sizeof(text), "%s: %g throughout", timeline.panels[i].title, constant);
+            y += TITLE;
+            chart_text(out, LEFT, y - 8, TEXT_TITLE, text);
+            continue;
+        }
         plot->top = y + TITLE;
         if (i == 0) {
             plot->top += timeline.lanes * LINE;
