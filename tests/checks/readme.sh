@@ -3,21 +3,13 @@
 # code_blocks/check.py covers the blocks of the other pages.
 . "$(dirname "$0")/common.sh"
 cd "$top"
-readme_block() { awk -v wanted="$1" '/^```c$/ { on = ++count == wanted; next } /^```$/ { on = 0 } on' README.md; }
-[ -z "$(readme_block 3)" ] || fail "the README's third C block is not compiled"
 {
     echo '#include <henge/henge.h>'
-    echo '#include <henge/server.h>'
-    readme_block 1
-    echo 'enum henge_status my_open(void *, const char *, struct henge_storage *);'
-    echo 'void my_close(void *);'
-    echo 'int main(void) {'
-    readme_block 2
-    printf 'return !is_durable;\n}\n'
+    awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' README.md
 } >"$scratch/readme.c"
 expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
     -fsyntax-only "$scratch/readme.c"
-grep -q henge_server_open "$scratch/readme.c" || fail "the README has no C block"
+grep -q henge_view_locate "$scratch/readme.c" || fail "the README has no C block"
 
 # The README's own commands are run by the test `demo` and by .ci/run.
 untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | grep -vE '^\./tools/(demo|test) +#') &&

@@ -5,7 +5,7 @@ one has a slow disk, one a hot key and one a nearly full disk. `henge load`, the
 dashboard's queries must each identify all three, and no other member.
 
 The faults begin halfway through SECONDS (40) of load. Pictures of the page are saved in DIRECTORY;
-with 200 seconds, page.png is that of the manual. OLD_PROGRAM, of an older release, runs the last
+200 seconds fill their charts. OLD_PROGRAM, of an older release, runs the last
 member. It needs HENGE_BIN, cc, chromedriver, prometheus and namespaces, and is not part of CI."""
 import contextlib
 import json
