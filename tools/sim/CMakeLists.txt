@@ -30,8 +30,8 @@ target_link_libraries(sim_checkers PUBLIC sim reach m)
 target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 
 # What faults cost a storage engine. It does not depend on the simulator.
-add_library(reach STATIC impact/reach.c impact/request_shares.c)
-target_link_libraries(reach PUBLIC base)
+add_library(reach STATIC impact/reach.c impact/request_shares.c impact/copies.c)
+target_link_libraries(reach PUBLIC base ring)
 add_library(impact STATIC impact/distinct.c impact/impact.c impact/impact_absences.c impact/impact_flags.c
     impact/impact_report.c impact/impact_rings.c impact/impact_snapshot.c impact/key_shares.c
     impact/impact_requests.c)
@@ -50,7 +50,7 @@ add_custom_command(OUTPUT ${catalog}
 add_library(sim_runs STATIC report/broadcast_measures.c report/impact_measures.c report/measures.c report/report.c report/run.c report/samples.c scenario/scenario.c
     scenario/scenario_hosts.c scenario/scenario_settings.c scenario/scenario_values.c scenario/scenario_verbs.c report/shrink.c report/summary.c scenario/swarm.c
     scenario/swarm_correlated.c scenario/swarm_sequence.c command_scenario.c report/detection.c
-    report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
+    report/copy_measures.c report/epoch_measures.c report/timeline_gather.c report/timeline_svg.c report/timeline_text.c ${catalog})
 target_link_libraries(sim_runs PUBLIC sim sim_checkers impact PkgConfig::JANSSON)
 
 add_executable(henge_sim command.c henge_sim.c signals.c)

@@ -150,6 +150,7 @@ Test(pictures, json_has_its_keys) {
                                        "broadcasts",
                                        "topology",
                                        "impact",
+                                       "copies",
                                        "requests",
                                        "packets_per_node_s",
                                        "bytes_per_node_s",

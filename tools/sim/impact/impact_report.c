@@ -59,6 +59,7 @@ json_t *impact_json(const struct impact_result *result) {
     json_object_set_new(object, "reachable", scope_json(&result->scopes[SCOPE_REACHABLE]));
     json_object_set_new(object, "absences", absences_json(&result->absences));
     json_object_set_new(object, "wrong_rings", json_integer(result->wrong_rings));
+    json_object_set_new(object, "minority_rings", json_integer(result->minority_rings));
     json_object_set_new(object, "settled_ms",
                         result->wrong_rings > 0
                             ? json_null()
@@ -95,6 +96,8 @@ void impact_print(const struct impact_result *result, const char *ms, FILE *out)
             "members that were absent", absences->real, absences->missed);
     fprintf(out, "    %-36s %10" PRIu32 " (in the majority: %" PRIu32 ")\n",
             "members with a false absence", absences->false_all, absences->false_majority);
+    fprintf(out, "    %-36s %10" PRIu32 "\n", "ring changes outside the majority",
+            result->minority_rings);
     if (result->wrong_rings > 0) {
         fprintf(out, "    %-36s %10" PRIu32 "\n", "nodes with a wrong ring at the end",
                 result->wrong_rings);

@@ -50,6 +50,8 @@ struct impact_result {
     /* Working members whose final ring is not exactly the owners on their side. Impaired owners may
      * be in it or not. */
     uint32_t wrong_rings;
+    /* Ring changes on working members outside the majority, summed over those members. */
+    uint32_t minority_rings;
     /* From the last change of the faults to the last new ring; UINT64_MAX if a ring is wrong. */
     uint64_t settled_ns;
 };

@@ -39,6 +39,8 @@ void impact_ring(struct impact *impact, uint32_t observer, const uint64_t *owner
         }
     }
     member->tally.rings++;
+    impact->result.minority_rings += reach_side(&impact->reach, observer) != REACH_NONE &&
+                                     !reach_in_majority(&impact->reach, observer);
     member->tally.keys_moved += key_share_moved(ring, owners, impact->words);
     impact_rings_replace(impact, observer, owners);
     for (uint32_t s = reach_scope_of(&impact->reach, observer, observer); s < SCOPES; s++) {

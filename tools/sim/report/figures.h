@@ -4,6 +4,7 @@
 
 #include "tools/sim/impact/impact_result.h"
 #include "tools/sim/report/broadcast_measures.h"
+#include "tools/sim/report/copy_measures.h"
 #include "tools/sim/report/epoch_measures.h"
 #include "tools/sim/report/samples.h"
 
@@ -51,6 +52,7 @@ struct figures {
     uint64_t failed_ppm, diverted_ppm; /* impact.requests, rounded up; UINT64_MAX without it */
     bool has_impact;
     struct impact_result impact;
+    struct copy_counts copies; /* measured together with `impact` */
 };
 
 #endif

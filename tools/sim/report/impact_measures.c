@@ -18,6 +18,7 @@ struct impact_measures {
     struct sim *sim;
     uint32_t count;
     struct impact *impact; /* NULL until measuring starts */
+    struct copy_measures *copies;
     struct observed_host *hosts;
     uint64_t changed_ns; /* when the faults changed; TIME_NEVER if `impact` knows them */
     bool have_links_changed;
@@ -112,6 +113,7 @@ static void start_host(struct impact_measures *measures, uint32_t host) {
     const struct table *table = membership_table(node->membership);
     measures->hosts[host] = (struct observed_host){.absences = node->views.absences};
     impact_start(measures->impact, host, owners_at(measures, host));
+    copy_measures_boot(measures->copies, host);
     for (uint32_t slot = 1; slot < table->count; slot++) {
         const struct member *member = table_member(table, slot);
         if (member->record != NULL && gossip_node_slot_state(node, slot) != SLOT_SERVING) {
@@ -150,6 +152,7 @@ static void on_gossip_step(void *context, struct sim *sim, uint32_t host) {
     if (node->rings.version != observed->ring_version) {
         impact_ring(measures->impact, host, owners_at(measures, host));
     }
+    copy_measures_step(measures->copies, host);
     if (node->views.absences != observed->absences) {
         observed->absences = node->views.absences;
         impact_absence(measures->impact, host);
@@ -161,7 +164,11 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     struct impact_measures *measures = context;
     const bool is_same =
         !change->is_new && !change->generation_changed && change->status == change->before_status;
-    if (measures->impact == NULL || is_same || change->is_forgotten) {
+    if (measures->impact == NULL || change->is_forgotten) {
+        return;
+    }
+    copy_measures_change(measures->copies, host, change);
+    if (is_same) {
         return;
     }
     if (change->slot == 0) { /* it has left, or joined again */
@@ -246,6 +253,7 @@ struct impact_measures *impact_measures_create(struct sim *sim) {
     *measures = (struct impact_measures){
         .sim = sim,
         .count = count,
+        .copies = copy_measures_create(sim),
         .hosts = sim_zeroed(count, sizeof(*measures->hosts)),
         .changed_ns = TIME_NEVER,
         .gathered = sim_zeroed(count + 1, sizeof(*measures->gathered)),
@@ -264,6 +272,7 @@ struct impact_measures *impact_measures_create(struct sim *sim) {
 
 void impact_measures_destroy(struct impact_measures *measures) {
     impact_destroy(measures->impact);
+    copy_measures_destroy(measures->copies);
     free(measures->hosts);
     free(measures->gathered);
     free(measures->owners);
@@ -275,6 +284,7 @@ void impact_measures_mark(struct impact_measures *measures) {
     if (measures->impact != NULL) {
         advance(measures);
         impact_mark(measures->impact);
+        copy_measures_mark(measures->copies);
     }
 }
 
@@ -286,11 +296,13 @@ struct request_shares impact_measures_take_worst(struct impact_measures *measure
     return impact_take_worst_requests(measures->impact);
 }
 
-bool impact_measures_get(struct impact_measures *measures, struct impact_result *result_out) {
+bool impact_measures_get(struct impact_measures *measures, struct impact_result *result_out,
+                         struct copy_counts *copies_out) {
     if (measures->impact == NULL) {
         return false;
     }
     advance(measures);
     impact_finish(measures->impact, result_out);
+    *copies_out = copy_measures_get(measures->copies);
     return true;
 }

@@ -287,7 +287,7 @@ void measures_get(struct measures *measures, struct figures *out) {
     out->update_bytes = out->updates > 0 ? update_bytes(measures, out->updates) : UINT64_MAX;
     out->views_at_end = views_of_now(measures);
     out->faulty_owners = faulty_owners(measures);
-    out->has_impact = impact_measures_get(measures->impact, &out->impact);
+    out->has_impact = impact_measures_get(measures->impact, &out->impact, &out->copies);
     out->failed_ppm = out->diverted_ppm = UINT64_MAX;
     if (out->has_impact) {
         out->failed_ppm = (uint64_t)ceil(out->impact.requests.failed.mean * SIM_MILLION);

@@ -110,6 +110,16 @@ static json_t *topology_json(const struct figures *figures) {
     return object;
 }
 
+static json_t *copies_json(const struct copy_counts *copies) {
+    return json_pack("{s:f, s:f, s:f, s:f, s:f}", "moved", copies->moved, "moved_max",
+                     copies->moved_max, "reshuffled_max", copies->reshuffled_max, "load_max",
+                     copies->load_max, "next_load_max", copies->next_load_max);
+}
+
+static bool has_copies(const struct sim_settings *settings, const struct figures *figures) {
+    return figures->has_impact && settings->topology_stores == 0;
+}
+
 json_t *report_json(const struct report_head *head, const struct run_result *result) {
     const struct sim_settings *settings = head->settings;
     const struct figures *figures = &result->figures;
@@ -153,6 +163,9 @@ json_t *report_json(const struct report_head *head, const struct run_result *res
                                   "max", (json_int_t)figures->bytes_per_node_s_max));
     json_object_set_new(object, "impact",
                         figures->has_impact ? impact_json(&figures->impact) : json_null());
+    json_object_set_new(object, "copies",
+                        has_copies(settings, figures) ? copies_json(&figures->copies)
+                                                      : json_null());
     return object;
 }
 
@@ -257,6 +270,13 @@ static void text_results(const struct figures *figures, FILE *out) {
     row(out, "memory per member per node, bytes", figures->bytes_per_member);
 }
 
+static void text_copies(const struct copy_counts *copies, FILE *out) {
+    fprintf(out, "  %-34s %13.2f%% (max: %.2f%%)\n", "copies moved, 100% = one per key",
+            100 * copies->moved, 100 * copies->moved_max);
+    fprintf(out, "  %-34s %13.2fx (next ring: %.2fx)\n", "max load, relative to its share",
+            copies->load_max, copies->next_load_max);
+}
+
 void report_text(const struct report_head *head, const struct run_result *result, FILE *out) {
     const struct sim_settings *settings = head->settings;
     if (result->violations_count > 0) {
@@ -292,6 +312,9 @@ void report_text(const struct report_head *head, const struct run_result *result
     }
     if (result->figures.has_impact) {
         impact_print(&result->figures.impact, "ms", out);
+    }
+    if (has_copies(settings, &result->figures)) {
+        text_copies(&result->figures.copies, out);
     }
     row(out, "violations", result->violations_count);
 }

@@ -73,6 +73,8 @@ struct report_head {
  *                             bytes of encryption overhead per datagram, but no IP or UDP headers
  *   impact                    what a storage engine sees (docs/simulator.md); null if the run has
  *                             only a bootstrap
+ *   copies                    moved copies and the highest load (docs/simulator.md); null if
+ *                             `impact` is, and with a managed topology
  *   stream_bytes              of all nodes
  *   memory_bytes              tables, rings and records of all nodes at the end
  *   bytes_per_member          the same, divided by the square of the number of live nodes */
