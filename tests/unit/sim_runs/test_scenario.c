@@ -340,6 +340,11 @@ static void expect_config_reads_back(void) {
     free(written);
 }
 
+Test(scenario, a_setting_that_overrides_the_policy_reads_back) {
+    reading_whole("duration 1\nset ring.policy storage\nset suspicion.tolerance_ms 0\n");
+    expect_config_reads_back();
+}
+
 Test(scenario, two_pairs_of_metadata_read_back) {
     reading_whole("duration 1\nset meta a=1\nset meta b=\xb2'\xff\n");
     expect_config_reads_back();

@@ -304,14 +304,25 @@ bool scenario_setting(struct scenario *scenario, char **words, uint32_t count) {
     return scenario_fail(scenario, "\"%s\" is not a setting; actions start with \"at\"", key);
 }
 
-/* Writes what differs from the defaults. `fresh` takes each line as its reader will, because a
- * preset changes the defaults of the settings after it. */
-static void write_settings(struct sim_settings settings, FILE *out) {
-    static const char *const units[] = {[NUMBER] = "", [TIME] = "ns", [SHARE] = "ppm"};
-    struct sim_settings fresh;
+/* `fresh` takes each line as its reader will, because a preset changes other settings too. */
+static void write_config(const struct henge_config *config, struct henge_config *fresh, FILE *out) {
     char value[SCENARIO_LINE_BYTES];
     char default_value[SCENARIO_LINE_BYTES];
     const struct henge_config_key *key;
+    for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
+        if (henge_config_get(config, key->key, value, sizeof(value)) == HENGE_OK &&
+            henge_config_get(fresh, key->key, default_value, sizeof(default_value)) == HENGE_OK &&
+            strcmp(value, default_value) != 0) {
+            write_set(key->key, value, out);
+            (void)!henge_config_set(fresh, key->key, value, NULL, 0);
+        }
+    }
+}
+
+/* Writes what differs from the defaults. */
+static void write_settings(struct sim_settings settings, FILE *out) {
+    static const char *const units[] = {[NUMBER] = "", [TIME] = "ns", [SHARE] = "ppm"};
+    struct sim_settings fresh;
     sim_settings_init(&fresh, settings.hosts, settings.seed);
     for (size_t i = 0; i < PLAINS; i++) {
         uint64_t number = *field_of(&settings, &plains[i]);
@@ -327,15 +338,9 @@ static void write_settings(struct sim_settings settings, FILE *out) {
         scenario_hosts_write(&settings.routers, out);
         fputc('\n', out);
     }
-    for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
-        if (henge_config_get(&settings.config, key->key, value, sizeof(value)) == HENGE_OK &&
-            henge_config_get(&fresh.config, key->key, default_value, sizeof(default_value)) ==
-                HENGE_OK &&
-            strcmp(value, default_value) != 0) {
-            write_set(key->key, value, out);
-            (void)!henge_config_set(&fresh.config, key->key, value, NULL, 0);
-        }
-    }
+    write_config(&settings.config, &fresh.config, out);
+    /* ring.policy may have changed a setting that precedes it. */
+    write_config(&settings.config, &fresh.config, out);
 }
 
 void scenario_write(const struct scenario *scenario, FILE *out) {
