@@ -25,6 +25,19 @@ uint64_t cluster_rings(const struct henge_view *view) {
            henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
 }
 
+/* The ring may keep members that are dead, so only henge can tell whether most owners are within
+ * reach. But it counts only those that it knows of, and MEMBERS covers the rest: processes that
+ * start on their own, without a data_dir, must not take themselves for the whole cluster.
+ *
+ * henge_transfers_sees_majority would also count every crashed member that has been replaced, until
+ * it is evicted, which kv does not ask of its operator. */
+static bool has_majority(const struct cluster *cluster, size_t ring_members) {
+    if (cluster->members_wanted == 1 && ring_members == 1) {
+        return true; /* it is the whole cluster, even if its seeds do not answer */
+    }
+    return henge_node_has_majority(cluster->node) && 2 * ring_members > cluster->members_wanted;
+}
+
 struct place cluster_find(struct cluster *cluster, uint64_t hash) {
     const struct henge_view *view;
     struct henge_member self;
@@ -32,6 +45,7 @@ struct place cluster_find(struct cluster *cluster, uint64_t hash) {
     henge_reader_begin(cluster->reader, &view);
     place.rings = cluster_rings(view);
     place.members_count = henge_ring_members_count(henge_view_ring(view, HENGE_RING_CURRENT));
+    place.has_majority = has_majority(cluster, place.members_count);
     if (henge_members_by_slot(view, cluster->self, &self) == HENGE_OK) {
         place.state = self.ring_state;
     }
@@ -85,8 +99,30 @@ bool cluster_is_settled(struct cluster *cluster) {
     return cluster->is_managed && status.is_settled && status.is_ready;
 }
 
+/* The storage policy keeps owners that are down in the ring, possibly for a whole outage, and the
+ * cluster cannot settle until they are back. The majority serves what it can meanwhile. */
+static bool is_in_outage(struct cluster *cluster) {
+    const struct place place = cluster_find(cluster, 0);
+    const struct henge_view *view;
+    bool has_down_owner = false;
+    if (!cluster->has_storage_policy || !place.has_majority || place.state != HENGE_RING_ACTIVE) {
+        return false;
+    }
+    henge_reader_begin(cluster->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
+        if (henge_ring_name(ring, slot) != NULL) {
+            has_down_owner |= !henge_view_is_up(view, slot);
+            left--;
+        }
+    }
+    henge_reader_end(cluster->reader);
+    return has_down_owner;
+}
+
 bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
-    if (!cluster_is_settled(cluster)) {
+    if (!cluster_is_settled(cluster) && (cluster->transfers == NULL || !is_in_outage(cluster))) {
         return false;
     }
     /* Without its volume, a member of a managed cluster looks like a new one. */
@@ -108,6 +144,11 @@ bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
 bool cluster_may_drain(struct cluster *cluster) {
     return cluster->transfers != NULL && cluster->members_wanted > 1 &&
            cluster_find(cluster, 0).state != HENGE_RING_JOINING;
+}
+
+/* Leaving would move the keys away, and a restart would move them back. */
+bool cluster_stays_in_ring(struct cluster *cluster) {
+    return cluster->has_storage_policy && cluster_find(cluster, 0).state == HENGE_RING_ACTIVE;
 }
 
 /* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
@@ -223,6 +264,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     }
     config->ring_await_data = gossips; /* stay JOINING until the keys have been fetched */
     quorum_open(cluster);
+    cluster->has_storage_policy = config->ring_policy == HENGE_RING_POLICY_STORAGE;
     cluster->members_wanted = members;
     cluster->copies = members < COPIES_MAX ? members : COPIES_MAX;
     cluster->quorum = cluster->copies / 2 + 1;

@@ -117,8 +117,13 @@ static bool may_drain(void *self) {
     return cluster_may_drain(cluster_of(self));
 }
 
+static bool stays_in_ring(void *self) {
+    return cluster_stays_in_ring(cluster_of(self));
+}
+
 int main(int argc, char **argv) {
-    static const struct backend_gossip_mode gossip_mode = {is_in_gossip_mode, may_serve, may_drain};
+    static const struct backend_gossip_mode gossip_mode = {is_in_gossip_mode, may_serve, may_drain,
+                                                           stays_in_ring};
     static const struct backend kv = {.kind = SERVER_KV,
                                       .check = check,
                                       .descriptors = descriptors,

@@ -264,7 +264,7 @@ struct answer {
     enum {
         DONE = 0,
         DONE_INCOMPLETE, /* done, but this member may lack earlier writes */
-        REJECTED,        /* not executed: the two members disagree about the topology */
+        REJECTED,        /* not executed: the rings differ, or this member has no majority */
         STORE_FULL /* the store is full or its commit has failed; READ: no memory for the value */
     } status;
     /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or
@@ -326,6 +326,7 @@ struct cluster {
     enum henge_status failure; /* what henge returned, if that is the reason */
     /* Gossip mode: */
     bool allows_gossip_mode;     /* the setting `mode` */
+    bool has_storage_policy;     /* the setting `ring.policy` */
     uint64_t store_deadline_ns;  /* when an empty member stops waiting for the topology store */
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
@@ -353,7 +354,8 @@ struct cluster {
 struct place {
     uint64_t rings;
     enum henge_ring_state state; /* this member's ring state */
-    size_t members_count;        /* number of members that own keys */
+    size_t members_count;        /* number of members that own keys, including dead ones */
+    bool has_majority;           /* this member may take part in reads and writes */
     struct henge_route route;
 };
 
@@ -370,6 +372,7 @@ bool cluster_is_settled(struct cluster *cluster); /* every member has all the ke
 /* In gossip mode: */
 bool cluster_may_serve(struct cluster *cluster, uint64_t now);
 bool cluster_may_drain(struct cluster *cluster);
+bool cluster_stays_in_ring(struct cluster *cluster);
 /* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
 void cluster_follow_mode(struct cluster *cluster);
 uint64_t cluster_rings(const struct henge_view *view); /* a fingerprint of both rings */

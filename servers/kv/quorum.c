@@ -12,10 +12,10 @@
  * therefore runs only one at a time. So that a busy key is not limited to one operation per round
  * trip, the one that runs is the last of a *batch*, and its result also answers the others.
  *
- * Of the rules under "With quorums" in docs/transfers.md, kv implements 1 to 3, and leaves 4 to its
- * operator. It recognizes a majority by MEMBERS, and sets no removal delay. If two or more
- * processes are on the minority side of a partition, writes that only they hold are not visible
- * until it heals. DEL counts the keys that existed just before it deleted them. */
+ * Of the rules under "With quorums" in docs/transfers.md, kv implements 1, 2, 3 and 5, and leaves 4
+ * and 6 to its operator. If two or more processes are on the minority side of a partition, they can
+ * acknowledge writes until they notice it, and those are not visible until it heals. DEL counts the
+ * keys that existed just before it deleted them. */
 #include "servers/kv/kv.h"
 
 #include <stdlib.h>
@@ -314,9 +314,9 @@ static void ask(struct operation *operation, uint32_t slot, bool owns_now, bool 
 static void round_begin(struct operation *operation) {
     struct cluster *cluster = operation->cluster;
     const struct place place = cluster_find(cluster, operation->hash);
-    const struct henge_route *route = &place.route;
+    /* A minority asks no owner, so the round fails without changing anything. */
+    const struct henge_route *route = place.has_majority ? &place.route : &(struct henge_route){0};
     const size_t quorum = cluster->quorum;
-    const bool is_majority = 2 * place.members_count > cluster->members_wanted;
     request_in(&operation->message)->rings = place.rings;
     buffer_free(&operation->found);
     operation->read = operation->agreed = operation->newer_time = operation->unread_size = 0;
@@ -337,7 +337,7 @@ static void round_begin(struct operation *operation) {
     }
     operation->is_asking = false;
     /* NOLINTEND(clang-analyzer-unix.Malloc) */
-    operation->needed[CURRENT] = is_majority ? quorum : SIZE_MAX;
+    operation->needed[CURRENT] = quorum;
     operation->needed[NEXT] = next_count < quorum ? next_count : quorum;
     round_check(operation);
 }
@@ -497,8 +497,9 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
     const struct record *found = NULL;
     struct answer answer = {.status = REJECTED};
     bool omits_value = false;
-    if (record != NULL && cluster->transfers != NULL &&
-        request->rings == cluster_find(cluster, 0).rings) {
+    const struct place place = cluster_find(cluster, 0);
+    if (record != NULL && cluster->transfers != NULL && request->rings == place.rings &&
+        place.has_majority) {
         const uint64_t hash = record_hash(record);
         found = store_find(&cluster->store, hash, record_key(record));
         if (request->kind == READ) {

@@ -373,30 +373,58 @@ static int open_silent_seed(char *seed_out, size_t room) {
     return fd;
 }
 
-/* It owns no keys that others would have to take over. */
-Test(kv, a_process_that_cannot_join_yet_keeps_trying_until_it_is_ended) {
-    char seed[32];
+/* Returns its output, once it has stopped waiting for the seed. */
+static FILE *start_unjoined(const char *seed, const char *members, pid_t *pid_out) {
     char line[64] = "";
     int ends[2];
-    int status = -1;
-    const int silent = open_silent_seed(seed, sizeof(seed));
     cr_assert_eq(pipe(ends), 0);
-    const pid_t pid = fork();
-    if (pid == 0) {
+    *pid_out = fork();
+    if (*pid_out == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDOUT_FILENO);
         setenv("HENGE_NAME", "alone", 1);
         setenv("HENGE_JOIN", seed, 1);
         setenv("HENGE_INSECURE", "yes", 1);
-        execl(KV_PROGRAM, KV_PROGRAM, "0", "3", (char *)NULL);
+        execl(KV_PROGRAM, KV_PROGRAM, "0", members, (char *)NULL);
         _exit(127);
     }
     close(ends[1]);
     FILE *output = fdopen(ends[0], "r");
     cr_expect(fgets(line, sizeof(line), output) != NULL, "it has given up");
+    return output;
+}
+
+static void terminate(pid_t pid) {
+    int status = -1;
     kill(pid, SIGTERM);
     cr_assert_eq(waitpid(pid, &status, 0), pid);
     cr_expect_eq(status, 0);
+}
+
+/* It owns no keys that others would have to take over. */
+Test(kv, a_process_that_cannot_join_yet_keeps_trying_until_it_is_ended) {
+    char seed[32];
+    pid_t pid;
+    const int silent = open_silent_seed(seed, sizeof(seed));
+    FILE *output = start_unjoined(seed, "3", &pid);
+    terminate(pid);
+    fclose(output);
+    close(silent);
+}
+
+Test(kv, a_cluster_of_one_serves_although_its_seed_is_silent) {
+    char seed[32];
+    char line[64] = "";
+    pid_t pid;
+    unsigned port;
+    const int silent = open_silent_seed(seed, sizeof(seed));
+    FILE *output = start_unjoined(seed, "1", &pid);
+    cr_assert(fgets(line, sizeof(line), output) != NULL);
+    cr_assert_eq(sscanf(line, "pid %*d port %u\n", &port), 1, "it said: %s", line);
+    FILE *link = dial(port);
+    cr_expect_str_eq(ask(link, "set key value"), "+OK");
+    fclose(link);
+    terminate(pid);
     fclose(output);
     close(silent);
 }

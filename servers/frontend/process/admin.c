@@ -1,4 +1,5 @@
-/* admin.c - see admin.h. `henge leave` acts like SIGINT, and `henge drain` hands off the keys. */
+/* admin.c - see admin.h. `henge leave` stops like SIGINT, but always leaves the cluster. `henge
+ * drain` hands off the keys. */
 #include "servers/frontend/process/admin.h"
 
 #include "admin/replica_server/ring_state.h"

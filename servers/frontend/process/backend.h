@@ -28,7 +28,8 @@ struct backend_worker {
 struct backend_gossip_mode {
     bool (*is_active)(void *self); /* once it is false, it stays false */
     bool (*may_serve)(void *self, uint64_t now);
-    bool (*may_drain)(void *self); /* it has keys, and other members can take them */
+    bool (*may_drain)(void *self);     /* it has keys, and other members can take them */
+    bool (*stays_in_ring)(void *self); /* it keeps its keys while it is stopped */
 };
 
 struct backend {

@@ -349,6 +349,14 @@ static void close_workers(const struct process *process, const struct timespec *
     }
 }
 
+/* A member leaves gracefully, so that the others need not detect a crash. In gossip mode that also
+ * gives up its keys, so one that should keep them leaves only if the operator has asked for it. */
+static enum henge_status leave_cluster(const struct process *process) {
+    const bool stays = is_in_gossip_mode(process) && !process->admin.is_leaving &&
+                       process->backend->gossip_mode->stays_in_ring(process->self);
+    return stays ? HENGE_OK : henge_node_leave(process->member.node, LEAVE_MS);
+}
+
 /* Takes the result of run_worker_0, and returns the exit code. */
 static int shut_down(struct process *process, enum henge_status status) {
     const struct backend_member *member = &process->member;
@@ -364,8 +372,7 @@ static int shut_down(struct process *process, enum henge_status status) {
     if (waits) {
         await_shards(process, &deadline);
     }
-    /* Leave gracefully, so that the others need not detect a crash. */
-    const enum henge_status left = henge_node_leave(member->node, LEAVE_MS);
+    const enum henge_status left = leave_cluster(process);
     if (waits) {
         close_workers(process, &deadline);
     }

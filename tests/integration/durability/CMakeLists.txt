@@ -19,6 +19,8 @@ henge_durability_test(partition_3_2 ci run.py partition $<TARGET_FILE:file_store
 henge_durability_test(cold_start ci run.py cold-start $<TARGET_FILE:file_store>)
 henge_durability_test(cold_start_data_dir ci run.py cold-start $<TARGET_FILE:file_store> data-dir)
 henge_durability_test(black_hole ci black_hole.py $<TARGET_FILE:example_kv>)
+henge_durability_test(kv_minority ci storage_policy.py minority $<TARGET_FILE:example_kv>)
+henge_durability_test(kv_storage_policy long storage_policy.py faults $<TARGET_FILE:example_kv>)
 # Like tests/compat, this needs a build of the release, which has no sanitizers.
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_durability_test(upgrade long upgrade.sh ${PROJECT_BINARY_DIR} $<TARGET_FILE:file_store>)
