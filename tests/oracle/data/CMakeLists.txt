@@ -29,6 +29,9 @@ endforeach()
 
 henge_seeds(seeds 100)
 henge_sim_test(data_oracle TIER ci PROGRAM data_oracle ARGUMENTS --seeds ${seeds})
+henge_seeds(seeds 20)
+henge_sim_test(data_oracle_storage_policy TIER ci
+    PROGRAM data_oracle ARGUMENTS --policy storage --seeds ${seeds})
 
 henge_seeds(seeds 60)
 henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})

@@ -31,6 +31,7 @@ static const char usage[] =
     "  --replica      test henge/replica.h on a managed topology\n"
     "  --directed S   run scenario S of handoffs.c or replica/{directed,leases,lists,pages}.c\n"
     "                 instead of random faults\n"
+    "  --policy P     in gossip mode, without --directed: ring.policy, cache (default) or storage\n"
     "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "                 (the default for even seeds, without --directed, --only or --older)\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
@@ -92,23 +93,16 @@ static bool enable_mutant(const char *text) {
 }
 #endif
 
-static const struct option known[] = {{"seed", required_argument, NULL, 's'},
-                                      {"seeds", required_argument, NULL, 'n'},
-                                      {"stop", no_argument, NULL, 'x'},
-                                      {"verbose", no_argument, NULL, 'v'},
-                                      {"key", required_argument, NULL, 'k'},
-                                      {"debug", no_argument, NULL, 'd'},
-                                      {"mutant", required_argument, NULL, 'm'},
-                                      {"managed", no_argument, NULL, 't'},
-                                      {"replica", no_argument, NULL, 'r'},
-                                      {"directed", required_argument, NULL, 'e'},
-                                      {"only", required_argument, NULL, 'o'},
-                                      {"partitions", no_argument, NULL, 'p'},
-                                      {"leases", no_argument, NULL, 'l'},
-                                      {"damage", no_argument, NULL, 'g'},
-                                      {"older", required_argument, NULL, 'u'},
-                                      {"postpone", no_argument, NULL, 'w'},
-                                      {NULL, 0, NULL, 0}};
+static const struct option known[] = {
+    {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+    {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
+    {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
+    {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
+    {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
+    {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
+    {"leases", no_argument, NULL, 'l'},       {"damage", no_argument, NULL, 'g'},
+    {"older", required_argument, NULL, 'u'},  {"postpone", no_argument, NULL, 'w'},
+    {"policy", required_argument, NULL, 'y'}, {NULL, 0, NULL, 0}};
 
 static bool parse_options(int argc, char **argv, struct options *options) {
     bool is_valid = true, has_seed = false;
@@ -139,6 +133,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --older %s", optarg);
             is_valid = older_load(optarg);
+        } else if (option == 'y') {
+            text_append(&options->mode, " --policy %s", optarg);
+            is_valid = scenario_set_policy(optarg);
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);
@@ -160,8 +157,11 @@ static bool parse_options(int argc, char **argv, struct options *options) {
     if (options->seeds == 0 && !has_seed) {
         options->seeds = 100;
     }
-    options->is_mixed = options->run != scenario_run && !only_is_set() && !older_is_loaded() &&
-                        strstr(options->mode.chars, "--directed") == NULL;
+    const bool is_directed = strstr(options->mode.chars, "--directed") != NULL;
+    options->is_mixed =
+        options->run != scenario_run && !only_is_set() && !older_is_loaded() && !is_directed;
+    is_valid &=
+        !world.parameters.has_storage_policy || (options->run == scenario_run && !is_directed);
     return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
 }
 
@@ -223,9 +223,7 @@ static bool run_seeds(const struct options *options, const char *program, struct
             printf("    %-14s %" PRIu64 "\n", failure_names[kind], by_kind[kind]);
         }
     }
-    if (options->run != scenario_run) {
-        tally_print();
-    }
+    tally_print();
     return failed == 0;
 }
 

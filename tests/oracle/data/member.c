@@ -64,6 +64,12 @@ static void set(struct henge_config *config, const char *key, const char *value)
     require(henge_config_set(config, key, value, NULL, 0), key);
 }
 
+static void set_number(struct henge_config *config, const char *key, uint32_t number) {
+    struct text value = {""};
+    text_append(&value, "%u", number);
+    set(config, key, value.chars);
+}
+
 static struct text address_text(uint32_t index) {
     struct text text = {""};
     text_append(&text, "127.0.0.1:%u", NETWORK_FIRST_PORT + index);
@@ -106,6 +112,13 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->ring_salt[0] = member->has_other_salt;
     config->dead_shown_s = parameters->dead_shown_s;
     config->ring_removal_delay_ms = parameters->removal_delay_ms;
+    if (parameters->has_storage_policy) {
+        set(config, "ring.policy", "storage");
+        set_number(config, "ring.removal_delay_ms", parameters->removal_delay_ms);
+        set_number(config, "suspicion.tolerance_ms", parameters->tolerance_ms);
+        set_number(config, "ring.rejoin_hold_ms", 0);
+        set_number(config, "topology.replicas", parameters->replicas);
+    }
     config->ring_token_choices = is_client(member) ? 1 : parameters->token_choices;
     config->ring_await_data = parameters->awaits_data && !is_client(member);
 }

@@ -6,15 +6,25 @@
 #include "tests/oracle/data/liveness.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/safety.h"
+#include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
 #include "tests/oracle/data/writes.h"
+#include <string.h>
 
 enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
+enum { STORAGE_DELAY_MS = 600000, STORAGE_TOLERANCE_MS = 20000 }; /* the policy's defaults */
 
 static const struct directed *directed;
+static uint32_t rounds_done;
 
 bool scenario_direct(const char *name) {
     directed = directed_find(handoff_scenarios, name);
     return directed != NULL;
+}
+
+bool scenario_set_policy(const char *name) {
+    world.parameters.has_storage_policy = strcmp(name, "storage") == 0;
+    return world.parameters.has_storage_policy || strcmp(name, "cache") == 0;
 }
 
 static uint32_t between(uint32_t low, uint32_t high) {
@@ -45,6 +55,11 @@ static void choose_parameters(struct parameters *chosen) {
     chosen->is_naive = chance(20);
     chosen->clients = chance(92) ? 0 : 1 + chance(25); /* they make a run several times slower */
     chosen->has_lone_writes = chance(50);
+    if (chosen->has_storage_policy) { /* with the defaults, few faults would last long enough */
+        chosen->removal_delay_ms = chance(15) ? STORAGE_DELAY_MS : between(0, 10000);
+        chosen->tolerance_ms = chance(20) ? STORAGE_TOLERANCE_MS : between(0, 5000);
+        chosen->stores = chance(50) ? chosen->stores : between(8, STORES_AT_ONCE_MAX);
+    }
 }
 
 static void trace_parameters(const struct parameters *chosen) {
@@ -52,6 +67,9 @@ static void trace_parameters(const struct parameters *chosen) {
           chosen->stores, chosen->replicas, chosen->zones, chosen->vnodes, chosen->token_choices);
     trace(NULL, "ring.await_data %d, ring.removal_delay_ms %u, dead_shown_s %u",
           chosen->awaits_data, chosen->removal_delay_ms, chosen->dead_shown_s);
+    if (chosen->has_storage_policy) {
+        trace(NULL, "ring.policy storage, suspicion.tolerance_ms %u", chosen->tolerance_ms);
+    }
     trace(NULL, "fetches_max %u, settle_ms %u, keep_ms %u, copies take up to %u ms",
           chosen->fetches_max, chosen->settle_ms, chosen->keep_ms, chosen->copy_ms);
     trace(NULL, "%s application, acknowledged by %s%s%s%s", chosen->is_naive ? "naive" : "careful",
@@ -88,18 +106,47 @@ static bool form_cluster(void) {
     return true;
 }
 
+/* The storage policy may keep a dead owner to protect the others. It has no reason to among four or
+ * more owners without zones, whose weights are equal as long as there has been no fault. */
+static bool removes_one_dead_owner(void) {
+    const struct parameters *parameters = &world.parameters;
+    return !parameters->has_storage_policy ||
+           (parameters->removal_delay_ms < STORAGE_DELAY_MS && parameters->zones == 0 &&
+            parameters->stores >= 4 && rounds_done == 0);
+}
+
 /* An installed ring keeps a dead member, and a single replica leaves nothing to copy from. */
 static bool survives_one_death(void) {
     struct member *victim = faults_pick_member();
     if (!chance(15) || victim == NULL || world.parameters.replicas == 1 ||
-        world.installed_version > 0) {
+        world.installed_version > 0 || !removes_one_dead_owner()) {
         return true;
     }
+    tally("faults", "death until re-replication");
     trace(victim, "FAULT power loss until the others have restored its ranges");
     member_stop(victim, STOP_POWER_LOSS, NEVER);
     const bool is_restored = liveness_rereplicate(victim);
     victim->start_ms = world.now_ms + between(0, 20000);
     return is_restored;
+}
+
+/* Shows that a sweep covers both outcomes of a death. */
+static void tally_dead_owners(void) {
+    member_set kept = 0, removed = 0;
+    for (uint32_t i = 0; i < world.stores_used && world.installed_version == 0; i++) {
+        if (world.members[i].state == MEMBER_SERVING) {
+            const member_set dead = view_statuses(&world.members[i]).dead & world_roster();
+            const member_set in_ring = view_ring_members(&world.members[i]);
+            kept |= dead & in_ring;
+            removed |= dead & ~in_ring;
+        }
+    }
+    if (kept != 0) {
+        tally("rounds that end with a dead member", "in a ring");
+    }
+    if (removed != 0) {
+        tally("rounds that end with a dead member", "outside a ring");
+    }
 }
 
 static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
@@ -113,7 +160,9 @@ static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
         world_run(between(0, longest_gap_ms[between(0, 3)]));
     }
     world_run(between(0, 15000));
+    tally_dead_owners();
     faults_end();
+    rounds_done++;
     return liveness_converge(quiet_ms);
 }
 

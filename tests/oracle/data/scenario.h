@@ -7,6 +7,8 @@
 
 /* Selects a scenario of handoffs.c instead. Returns false if there is none of this name. */
 bool scenario_direct(const char *name);
+/* Selects the ring.policy of the random scenarios. Returns false if there is none of this name. */
+bool scenario_set_policy(const char *name);
 /* Records what fails in `failures` (trace.h). */
 void scenario_run(void);
 

@@ -102,3 +102,20 @@ size_t view_ring_size(const struct member *member) {
     henge_reader_end(member->reader);
     return size;
 }
+
+member_set view_ring_members(const struct member *member) {
+    const struct henge_view *view;
+    member_set members = 0;
+    henge_reader_begin(member->reader, &view);
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    size_t left = henge_ring_members_count(ring);
+    for (uint32_t slot = 0; left > 0 && slot < HENGE_NO_SLOT; slot++) {
+        const char *name = henge_ring_name(ring, slot);
+        if (name != NULL) {
+            members |= strcmp(name, ABSENT_NAME) == 0 ? 0 : set_of(view_index_of(name));
+            left--;
+        }
+    }
+    henge_reader_end(member->reader);
+    return members;
+}

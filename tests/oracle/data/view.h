@@ -31,5 +31,7 @@ struct member *view_member(const struct member *member, uint32_t slot);
 /* Combines the fingerprints of both rings. */
 uint64_t view_rings(const struct member *member);
 size_t view_ring_size(const struct member *member);
+/* The members of the current ring, whatever their status. */
+member_set view_ring_members(const struct member *member);
 
 #endif

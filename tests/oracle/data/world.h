@@ -47,6 +47,8 @@ static inline uint32_t set_count(member_set set) {
 struct parameters {
     uint32_t stores, clients, replicas, zones, vnodes, token_choices;
     uint32_t removal_delay_ms, dead_shown_s;
+    bool has_storage_policy;
+    uint32_t tolerance_ms; /* with that policy */
     uint32_t fetches_max, settle_ms, keep_ms, copy_ms;
     uint32_t data_dir_percent; /* of the members have a data_dir */
     uint32_t wipe_percent;     /* of the restarts find it empty */

@@ -16,10 +16,10 @@ bool writes_can_ask(const struct member *from, const struct member *to) {
            (!world.parameters.is_fenced || view_rings(from) == view_rings(to));
 }
 
-/* Rule 5 of docs/transfers.md: with quorums, only a member whose ring holds a majority serves. */
+/* Rule 5 of docs/transfers.md: with quorums, only a member that sees a majority serves. */
 static bool accepts(const struct member *member, uint32_t key) {
-    return view_is_replica(member, key) && (!world.parameters.uses_quorums ||
-                                            2 * view_ring_size(member) > set_count(world_roster()));
+    return view_is_replica(member, key) &&
+           (!world.parameters.uses_quorums || henge_transfers_sees_majority(member->transfers));
 }
 
 static bool is_acknowledged(const struct owners *owners, member_set accepted) {
