@@ -8,9 +8,6 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/include/henge DESTINATION ${CMAKE_INSTAL
 install(TARGETS henge_shared henge_static EXPORT hengeTargets
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library NAMELINK_COMPONENT development
     ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
-install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
-    LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
-    ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/tsan.supp DESTINATION ${CMAKE_INSTALL_DATADIR}/henge
     COMPONENT development)
 
@@ -19,9 +16,16 @@ file(RELATIVE_PATH HENGE_PREFIX_FROM_PC
     /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
 string(REGEX REPLACE "/$" "" HENGE_PREFIX_FROM_PC "${HENGE_PREFIX_FROM_PC}")
 configure_file(${PROJECT_SOURCE_DIR}/cmake/henge.pc.in ${PROJECT_BINARY_DIR}/henge.pc @ONLY)
-configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
-install(FILES ${PROJECT_BINARY_DIR}/henge.pc ${PROJECT_BINARY_DIR}/henge-stores.pc
-    DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+install(FILES ${PROJECT_BINARY_DIR}/henge.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+
+if(HENGE_REPLICATION)
+    install(TARGETS henge_stores_shared henge_stores_static EXPORT hengeTargets
+        LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT stores NAMELINK_COMPONENT development
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+    configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-stores.pc.in ${PROJECT_BINARY_DIR}/henge-stores.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/henge-stores.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+endif()
 
 if(TARGET henge_jemalloc)
     # Not in the export: hengeConfig.cmake describes it, with jemalloc found on the user's machine.

@@ -5,8 +5,9 @@
 #
 # Runs at the end of configuring; a forbidden link stops it.
 set(HENGE_ROOMS base ring membership io config record node runtime messenger sessions connections transfers)
-list(APPEND HENGE_ROOMS stores)
-list(APPEND HENGE_ROOMS coordinator topology simulation replica)
+if(HENGE_REPLICATION)
+    list(APPEND HENGE_ROOMS stores coordinator topology simulation replica)
+endif()
 set(HENGE_LINKS_simulation base)
 set(HENGE_LINKS_coordinator base ring record)
 set(HENGE_LINKS_base "")

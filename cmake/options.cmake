@@ -29,6 +29,18 @@ else()
     set(is_embedded ON)
 endif()
 option(HENGE_LIBRARY_ONLY "build no programs, examples or tests" ${is_embedded})
+option(HENGE_ADMIN "with HENGE_LIBRARY_ONLY, also build libhenge-admin, which needs jansson" OFF)
+option(HENGE_REPLICATION "build the managed topology and replication; OFF implies HENGE_LIBRARY_ONLY" ON)
+
+# The operator interface controls the managed topology, and the programs are built on that interface.
+if(NOT HENGE_REPLICATION)
+    if(HENGE_ADMIN)
+        message(FATAL_ERROR "libhenge-admin needs the managed topology. "
+            "Set HENGE_REPLICATION=ON or HENGE_ADMIN=OFF.")
+    endif()
+    message(STATUS "henge: building only libhenge, without the managed topology and replication")
+    set(HENGE_LIBRARY_ONLY ON)
+endif()
 
 if(HENGE_LIBRARY_ONLY)
     set(HENGE_PROGRAMS OFF)

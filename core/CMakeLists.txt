@@ -33,3 +33,9 @@ henge_room(runtime
         threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c
         threads/process_cpus.c threads/waker.c
     LINK config node io membership record ring base)
+
+if(HENGE_REPLICATION)
+    target_sources(${HENGE_TARGET_PREFIX}runtime PRIVATE api/replication_present.c)
+else()
+    target_sources(${HENGE_TARGET_PREFIX}runtime PRIVATE api/replication_absent.c)
+endif()

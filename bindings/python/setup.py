@@ -1,6 +1,8 @@
 """Builds libhenge with CMake from the enclosing repository, and bundles it next to the package.
 
 With HENGE_USE_SYSTEM=1, or without the C sources, the package uses an installed libhenge instead.
+HENGE_REPLICATION=OFF builds a smaller library. It is not the default, because an installed
+libhenge-admin, which henge_admin loads, calls the managed topology in the bundled library.
 """
 import os
 import shutil
@@ -30,6 +32,7 @@ class BuildLibrary(build_ext):
 
     def build_extension(self, extension: Extension) -> None:
         options = ["-DHENGE_LIBRARY_ONLY=ON",
+                   "-DHENGE_REPLICATION=" + (os.environ.get("HENGE_REPLICATION") or "ON"),
                    "-DCMAKE_BUILD_TYPE=" + os.environ.get("CMAKE_BUILD_TYPE", "Release")]
         if "CMAKE_GENERATOR" not in os.environ and shutil.which("ninja"):
             options.append("-GNinja")

@@ -2,6 +2,9 @@
 //!
 //! Links an installed libhenge instead if HENGE_USE_SYSTEM=1, if the C sources are absent, as they
 //! are after `cargo vendor`, or with the feature `admin` but not `replica`.
+//!
+//! Cargo enables the union of the features that all dependents ask for, so `no-replication` yields
+//! to every feature that needs what it omits.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -27,8 +30,8 @@ fn link() -> Result<(), String> {
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let has_sources = root.join("include/henge/henge.h").exists();
-    let has_admin = env::var_os("CARGO_FEATURE_ADMIN").is_some();
-    let has_replica = env::var_os("CARGO_FEATURE_REPLICA").is_some();
+    let has_admin = has_feature("ADMIN");
+    let has_replica = has_feature("REPLICA");
     let packages: &[&str] = match (has_replica, has_admin) {
         (true, _) => &["henge-admin", "henge-stores"],
         (false, true) => &["henge-admin"],
@@ -59,16 +62,16 @@ fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("OUT_DIR is not set")?);
     let build = out.join("build");
-    let build_type = match env::var("OPT_LEVEL").as_deref() {
-        Ok("0") => "Debug",
-        _ => "RelWithDebInfo",
-    };
+    let has_replication =
+        has_replica || has_feature("REPLICATION") || !has_feature("NO_REPLICATION");
 
     let mut configure = Command::new("cmake");
     configure.arg("-S").arg(root).arg("-B").arg(&build);
     configure.args(["-DHENGE_LIBRARY_ONLY=ON", "-DCMAKE_INSTALL_LIBDIR=lib"]);
     configure.arg(format!("-DHENGE_ADMIN={has_replica}"));
-    configure.arg(format!("-DCMAKE_BUILD_TYPE={build_type}"));
+    configure.arg(format!("-DHENGE_NETWORK_STORES={has_replica}"));
+    configure.arg(format!("-DHENGE_REPLICATION={has_replication}"));
+    configure.args(profile_options());
     if env::var_os("CMAKE_GENERATOR").is_none()
         && !build.join("CMakeCache.txt").exists()
         && run(Command::new("ninja").arg("--version")).is_ok()
@@ -94,6 +97,23 @@ fn link_from_source(root: &Path, packages: &[&str], has_replica: bool) -> Result
     }
     emit_link_flags(&flags, "static");
     Ok(())
+}
+
+/// Optimizes, and generates debug information, only if Cargo's profile does.
+fn profile_options() -> [String; 2] {
+    let (build_type, optimization) = match env::var("OPT_LEVEL").as_deref() {
+        Ok("0") => ("Debug", ""),
+        _ => ("RelWithDebInfo", "-O2 -DNDEBUG"),
+    };
+    let debug = if env::var("DEBUG").as_deref() == Ok("false") { "" } else { "-g" };
+    [
+        format!("-DCMAKE_BUILD_TYPE={build_type}"),
+        format!("-DCMAKE_C_FLAGS_{}={optimization} {debug}", build_type.to_uppercase()),
+    ]
+}
+
+fn has_feature(name: &str) -> bool {
+    env::var_os(format!("CARGO_FEATURE_{name}")).is_some()
 }
 
 /// Reruns this script when anything changes in the repository, except where builds write.

@@ -2,6 +2,7 @@
 #include "core/api/node_check.h"
 #include "base/address.h"
 #include "base/log.h"
+#include "core/api/replication_check.h"
 #include "core/config/config.h"
 #include "core/config/host_port.h"
 #include "core/node/node_halves.h"
@@ -104,7 +105,8 @@ static void warn_of_malformed_seeds(const struct henge_runtime *runtime,
 enum henge_status node_check(const struct henge_runtime *runtime, const struct henge_config *config,
                              struct own_addresses *addresses_out, char *reason,
                              size_t reason_bytes) {
-    if (!own_addresses_resolve(config, addresses_out, reason, reason_bytes) ||
+    if (!replication_check(&runtime->log, config, reason, reason_bytes) ||
+        !own_addresses_resolve(config, addresses_out, reason, reason_bytes) ||
         !check_record(config, &addresses_out->advertised, reason, reason_bytes) ||
         !check_paths(config, reason, reason_bytes)) {
         return HENGE_INVALID;

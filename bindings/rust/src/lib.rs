@@ -42,6 +42,8 @@ mod routing;
 ///
 /// libhenge is always linked. The feature `admin` adds libhenge-admin, and `replica` also
 /// libhenge-stores. The functions of `jemalloc.h` need libhenge_jemalloc, which you link yourself.
+/// With the feature `no-replication`, those of the managed topology and of replication do not link,
+/// so a crate that calls them should enable `replication`.
 #[allow(non_camel_case_types, non_upper_case_globals, clippy::all)]
 #[rustfmt::skip]
 pub mod sys;
