@@ -170,18 +170,6 @@ if(TARGET example_rocks) # for store/bare and store/preload.py
         target_link_libraries(bench_rocks PRIVATE PkgConfig::JEMALLOC)
     endif()
 endif()
-henge_bench(daemon/daemons LINK daemons)
-henge_bench(daemon/metrics LINK crowd henge_static Threads::Threads)
 henge_bench(daemon/daemon LINK control_client tools_common crowd henge_static Threads::Threads)
 target_sources(bench_daemon PRIVATE daemon/daemon_henged.c daemon/daemon_serf.c)
 add_dependencies(bench_daemon henged)
-# `bench/peers/messages/run` builds it, if tools/setup --peers was run.
-find_library(ZEROMQ zmq)
-find_library(NNG nng)
-if(ZEROMQ AND NNG AND URING_FOUND)
-    add_executable(bench_messages_peers EXCLUDE_FROM_ALL
-        messenger/messages.c messenger/messages_bare.c messenger/messages_henge.c
-        peers/messages/nng.c peers/messages/subjects.c peers/messages/zeromq.c)
-    target_link_libraries(bench_messages_peers PRIVATE
-        bench_report henge_static PkgConfig::URING PkgConfig::SODIUM ${ZEROMQ} ${NNG})
-endif()

@@ -74,6 +74,6 @@ expect 1 "cmake 3.22 or later" without_apt --runtime
 
 expect 0 "libcriterion-dev" without_apt --list
 expect 0 "cppcheck" without_apt --list --checks
-expect 0 "tarantool" without_apt --list --peers
+expect 0 "golang-github-hashicorp-memberlist-dev" without_apt --list --peers
 expect 2 "unknown option" without_apt --everything
 finish
