@@ -26,6 +26,8 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_check_test(check_headers TIER ci SCRIPT headers.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_old_glibc TIER ci SCRIPT old_glibc.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_old_liburing TIER ci SCRIPT old_liburing.sh ARGUMENTS ${PROJECT_BINARY_DIR})
+    henge_check_test(check_without_replication TIER ci
+        SCRIPT without_replication.sh ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
     henge_check_test(check_packaging TIER ci SCRIPT packaging.sh)
     henge_check_test(check_documented TIER ci SCRIPT documented.sh ARGUMENTS ${HENGE_TEST_PREFIX})
     henge_needs_installed_tree(check_documented)

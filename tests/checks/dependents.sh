@@ -17,6 +17,7 @@ git -C "$repository" add -A
 git -C "$repository" -c user.name=test -c user.email=test@henge.example -c commit.gpgsign=false \
     commit -q -m snapshot
 url=file://$repository
+commit=$(git -C "$repository" rev-parse HEAD)
 mkdir "$scratch/application"
 cd "$scratch/application" || exit 1
 
@@ -34,7 +35,7 @@ if(VENDORED)
     add_subdirectory(build/_deps/henge-src _deps/henge-build)
 else()
     include(FetchContent)
-    FetchContent_Declare(henge GIT_REPOSITORY $url GIT_TAG main)
+    FetchContent_Declare(henge GIT_REPOSITORY $url GIT_TAG $commit)
     FetchContent_MakeAvailable(henge)
 endif()
 foreach(kind henge static)
@@ -99,7 +100,7 @@ version = "0.0.0"
 edition = "2021"
 
 [dependencies]
-henge = { git = "$url", branch = "main", features = [$2] }
+henge = { git = "$url", rev = "$commit", default-features = false, features = [$2] }
 END
 }
 
@@ -107,10 +108,16 @@ with_cargo() {
     create_crate owners ""
     expect 0 'cart:9 belongs to ["a", "b"]' cargo run
     [[ $(ldd target/debug/application) != *libhenge* ]] || fail "libhenge is not linked statically"
+    expect 0 " T henge_replica_create" nm target/debug/build/henge-*/out/lib/libhenge.a
+    expect 1 "" grep network/etcd.c target/debug/build/henge-*/out/build/compile_commands.json
+
+    rm -r target
+    expect 0 'cart:9 belongs to ["a", "b"]' cargo run --features henge/no-replication
+    expect 1 "" grep services/replica/ target/debug/build/henge-*/out/build/compile_commands.json
 }
 
 with_cargo_replica() {
-    create_crate store '"replica"'
+    create_crate store '"replica", "no-replication"' # as if another crate had enabled the latter
     expect 0 "" cargo build
     local store=$PWD/target/debug/application
     [[ $(ldd "$store") != *libhenge* ]] || fail "libhenge is not linked statically"
@@ -125,7 +132,7 @@ with_pip() {
     # The distribution's Python has setuptools and wheel, so nothing needs to be downloaded.
     expect 0 "" /usr/bin/python3 -m venv --system-site-packages --without-pip venv
     expect 0 "Successfully installed henge" env CMAKE_BUILD_TYPE=None venv/bin/python -m pip install \
-        --no-build-isolation --no-index --no-cache-dir "git+$url#subdirectory=bindings/python"
+        --no-build-isolation --no-index --no-cache-dir "git+$url@$commit#subdirectory=bindings/python"
     rm -rf "$repository"
     cp "$top/bindings/python/example.py" .
     expect 0 "cart:9 belongs to ['a', 'b']" venv/bin/python example.py
