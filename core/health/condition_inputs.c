@@ -1,7 +1,10 @@
 /* core/health/condition_inputs.c - see condition_inputs.h. */
 #include "core/health/condition_inputs.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "core/health/down_members.h"
+#include "core/node/gossip_drivers.h"
+#include "core/node/rings/ring_policy.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/health/zone_balance.h"
 #include "membership/state/record_marks.h"
@@ -86,26 +89,32 @@ static void sample_recent(struct recent_count *recent, uint64_t count, uint64_t 
     }
 }
 
-/* The pass is O(members), so the pause after it grows with the cluster: 80 s at 5,000 members. */
-static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
-    struct condition_inputs *inputs = &node->conditions.inputs;
-    const struct membership *membership = node->gossip->membership;
-    if (!inputs->is_zone_load_stale || now_ns < inputs->zone_load_due_ns) {
-        return;
-    }
+static uint32_t zone_load_percent(const struct ring_source *source, enum henge_ring_which which) {
     struct zone_balance balance = {0};
-    const uint32_t slots = membership_slots(membership);
-    for (uint32_t slot = 0; slot < slots; slot++) {
-        const struct member *member = membership_member(membership, slot);
-        const struct record *record = member->record;
-        if (record != NULL && member->status < HENGE_DEAD) {
+    for (uint32_t slot = 0; slot < source->table->count; slot++) {
+        const struct record *record = table_member(source->table, slot)->record;
+        if (ring_policy_has_member(source->table, slot, source->removal_delay_ns, source->now_ns) &&
+            ring_has_state(which, record->ring_state)) {
             zone_balance_add(&balance, record_zone(record),
                              (uint64_t)record->vnodes * record->weight, record->choices_bytes > 0);
         }
     }
-    inputs->zone_load_percent = zone_balance_load_percent(&balance);
-    inputs->is_zone_load_stale = false;
-    inputs->zone_load_due_ns = now_ns + 16 * NS_PER_MS * slots;
+    return zone_balance_load_percent(&balance);
+}
+
+/* A member receives the writes of both rings, so the worse one counts. The pass is O(members), so
+ * the pause after it grows with the cluster: 80 s at 5,000 members. */
+static void sample_zone_load(struct henge_node *node, uint64_t now_ns) {
+    struct condition_inputs *inputs = &node->conditions.inputs;
+    if (!inputs->is_zone_load_stale || now_ns < inputs->zone_load_due_ns) {
+        return;
+    }
+    const struct ring_source source = gossip_node_ring_source(node->gossip, now_ns);
+    inputs->zone_load_percent = max_of(zone_load_percent(&source, HENGE_RING_CURRENT),
+                                       zone_load_percent(&source, HENGE_RING_NEXT));
+    /* A dead member can drop out of the ring without a change to the member itself. */
+    inputs->is_zone_load_stale = inputs->counters.dead > 0;
+    inputs->zone_load_due_ns = now_ns + 16 * NS_PER_MS * source.table->count;
 }
 
 void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {

@@ -34,6 +34,9 @@ henge_unit_test(test_gray_failures TIER quick
 henge_unit_test(test_serving TIER ci
     SOURCES test_serving.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
+henge_unit_test(test_small_zones TIER ci
+    SOURCES test_small_zones.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger simulation)
 henge_unit_test(test_labels TIER ci
     SOURCES test_labels.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger simulation)
