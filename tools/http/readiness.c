@@ -6,6 +6,9 @@
 #include <henge/conditions.h>
 #include <string.h>
 
+/* For `include`. Unlike the condition members_not_serving, it concerns only this node. */
+static const char NOT_SERVING[] = "not_serving";
+
 /* Finds the next item of a comma-separated list and advances *list past it. Returns its length; 0
  * at the end. */
 static size_t next_item(const char **list, const char **item_out) {
@@ -43,7 +46,8 @@ static bool is_condition(const json_t *info, const char *item, size_t length) {
             return true;
         }
     }
-    return is_item(item, length, HEALTH_APPLICATION_NOT_READY);
+    return is_item(item, length, HEALTH_APPLICATION_NOT_READY) ||
+           is_item(item, length, NOT_SERVING);
 }
 
 /* A misspelled name would silently weaken the probe. */
@@ -93,6 +97,12 @@ enum readiness readiness_of(const json_t *info, const char *include, const char 
     if (strcmp(json_text(info, "ring_state", ""), "draining") == 0) {
         is_ready = false;
         fputs("this node is draining: it is handing off its keys and will leave\n", out);
+    }
+    if (is_listed(include, NOT_SERVING) && !is_listed(exclude, NOT_SERVING) &&
+        json_is_false(json_object_get(info, "is_serving"))) {
+        is_ready = false;
+        fprintf(out, "%s: this node reports that it is not serving, so routes skip it\n",
+                NOT_SERVING);
     }
     if (is_ready) {
         fputs("ready\n", out);

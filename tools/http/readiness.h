@@ -9,7 +9,8 @@
 enum readiness { READINESS_READY, READINESS_UNREADY, READINESS_BAD_QUERY };
 
 /* `include` names further conditions that make the node unready, and `exclude` names conditions
- * that do not. Both are comma-separated lists, or NULL. Writes the response body to `out`. */
+ * that do not. Both are comma-separated lists, or NULL. The name not_serving stands for this node's
+ * own serving state. Writes the response body to `out`. */
 enum readiness readiness_of(const json_t *info, const char *include, const char *exclude,
                             FILE *out);
 

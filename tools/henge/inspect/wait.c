@@ -19,6 +19,7 @@ enum {
     OPTION_RING_READY = 256, /* no short forms */
     OPTION_STABLE,
     OPTION_SETTLED,
+    OPTION_SERVING,
     OPTION_UP,
     OPTION_DRAINED
 };
@@ -26,7 +27,7 @@ enum {
 struct wait_options {
     long alive; /* 0: not asked for */
     long timeout_s;
-    bool ring_ready, stable, settled, up, drained;
+    bool ring_ready, stable, settled, serving, up, drained;
     char **names; /* for `up` or `drained` */
     int names_count;
 };
@@ -37,9 +38,9 @@ static error_t options_check(const struct wait_options *options, struct argp_sta
         return EINVAL;
     }
     if (options->alive == 0 && !options->ring_ready && !options->stable && !options->settled &&
-        options->names_count == 0) {
-        argp_error(state, "missing condition: --alive N, --ring-ready, --stable, --settled, --up "
-                          "or --drained");
+        !options->serving && options->names_count == 0) {
+        argp_error(state, "missing condition: --alive N, --ring-ready, --stable, --settled, "
+                          "--serving, --up or --drained");
         return EINVAL;
     }
     return 0;
@@ -62,6 +63,9 @@ static error_t wait_parse(int key, char *argument, struct argp_state *state) {
         return 0;
     case OPTION_SETTLED:
         options->settled = true;
+        return 0;
+    case OPTION_SERVING:
+        options->serving = true;
         return 0;
     case OPTION_UP:
         options->up = true;
@@ -242,6 +246,12 @@ static const char *missing(const struct wait_options *options, const json_t *inf
         snprintf(text, sizeof(text), "%" PRId64 " of %ld members are alive", alive, options->alive);
         return text;
     }
+    const int64_t not_serving = json_number(info, "members_not_serving", 0);
+    if (options->serving && not_serving > 0) {
+        snprintf(text, sizeof(text), "%" PRId64 " %s not serving; see 'henge status'", not_serving,
+                 not_serving == 1 ? "member is" : "members are");
+        return text;
+    }
     if (options->ring_ready && json_flag(info, "ring_pending")) {
         return "the ring has not caught up with the membership";
     }
@@ -326,6 +336,10 @@ int verb_wait(int argc, char **argv) {
         {"s", OPTION_STABLE, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
         {"settled", OPTION_SETTLED, NULL, 0,
          "Like --stable, and all members of the managed topology are up and its store is available",
+         0},
+        {"se", OPTION_SETTLED, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
+        {"serving", OPTION_SERVING, NULL, 0,
+         "Every live member is serving. Add --alive N to also wait for members that are stopped",
          0},
         {"up", OPTION_UP, NULL, 0,
          "The named members have joined and caught up, and have been up for 2 s, whatever the others do",
