@@ -19,6 +19,18 @@ enum henge_status henge_node_leave(struct henge_node *node, unsigned timeout_ms)
     return status;
 }
 
+enum henge_status henge_node_prepare_restart(struct henge_node *node, unsigned timeout_ms) {
+    struct control control = {.kind = CONTROL_PREPARE_RESTART};
+    if (!node_enter(node)) {
+        return HENGE_STOPPED;
+    }
+    atomic_store_explicit(&node->is_restarting, true, memory_order_relaxed);
+    control.deadline_ns = runtime_now_ns(node->runtime) + timeout_ms * NS_PER_MS;
+    const enum henge_status status = node_control(node, &control);
+    node_exit(node);
+    return status;
+}
+
 enum henge_status henge_node_set_metadata(struct henge_node *node, const char *key,
                                           const char *value) {
     if (key == NULL || strlen(key) >= CONTROL_KEY_BYTES) {

@@ -299,7 +299,7 @@ void henge_close(struct henge_node *node, unsigned leave_timeout_ms) {
     struct henge_runtime *runtime = node->runtime;
     node_exit(node);
     require_owner(runtime, "henge_close"); /* before the leave, which would wait for the owner */
-    if (leave_timeout_ms > 0) {
+    if (leave_timeout_ms > 0 && !atomic_load_explicit(&node->is_restarting, memory_order_relaxed)) {
         enum henge_status status = henge_node_leave(node, leave_timeout_ms);
         (void)status; /* if no member heard the leave, it is detected as a failure */
     }

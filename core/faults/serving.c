@@ -16,8 +16,9 @@ void serving_init(struct henge_node *node, uint64_t now_ns) {
 
 /* The state changes only if it could be advertised. */
 static enum henge_status advertise(struct henge_node *node, struct serving next, uint64_t now_ns) {
-    const bool is_serving =
-        !next.is_starting && !next.is_withdrawn && !next.is_check_failing && !next.is_stalled;
+    const bool is_serving = !next.is_starting && !next.is_withdrawn && !next.is_check_failing &&
+                            !next.is_stalled &&
+                            !atomic_load_explicit(&node->is_restarting, memory_order_relaxed);
     node->gossip->now_ns = now_ns;
     const enum henge_status status =
         membership_set_serving(node->gossip->membership, is_serving, now_ns);
@@ -32,6 +33,18 @@ enum henge_status serving_set(struct henge_node *node, bool is_wanted, uint64_t 
     next.is_starting = false;
     next.is_withdrawn = !is_wanted;
     return advertise(node, next, now_ns);
+}
+
+enum henge_status serving_prepare_restart(struct henge_node *node, uint64_t *deadline_ns,
+                                          uint64_t now_ns) {
+    const enum henge_status status = advertise(node, node->serving, now_ns);
+    const uint64_t wait_ns =
+        status == HENGE_OK ? membership_dissemination_bound_ns(node->gossip->membership) : 0;
+    if (status == HENGE_OK && now_ns + wait_ns > *deadline_ns) {
+        return HENGE_TIMEOUT;
+    }
+    *deadline_ns = now_ns + wait_ns;
+    return status;
 }
 
 enum henge_status serving_report_check(struct henge_node *node, bool has_passed, uint32_t ttl_ms,

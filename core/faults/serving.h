@@ -1,7 +1,7 @@
 /* core/faults/serving.h - decides whether this node advertises that it is serving.
  *
- * It does unless the application has withdrawn it, a health check has failed or expired, or a
- * watchdog has been stalled for health.stall_ms. None of the three overrides another's report.
+ * It does unless the application has withdrawn it, a health check has failed or expired, a watchdog
+ * has been stalled for health.stall_ms, or it is about to restart. None of these overrides another.
  * Gossip thread only, which keeps working when the application's threads hang. */
 #ifndef CORE_FAULTS_SERVING_H
 #define CORE_FAULTS_SERVING_H
@@ -11,6 +11,10 @@
 void serving_init(struct henge_node *node, uint64_t now_ns);
 /* Implements henge_node_set_serving. */
 enum henge_status serving_set(struct henge_node *node, bool is_wanted, uint64_t now_ns);
+/* Implements henge_node_prepare_restart, and returns its result. The caller waits until
+ * *deadline_ns, which this brings forward to when all members will have the update. */
+enum henge_status serving_prepare_restart(struct henge_node *node, uint64_t *deadline_ns,
+                                          uint64_t now_ns);
 /* Implements henge_node_report_check. */
 enum henge_status serving_report_check(struct henge_node *node, bool has_passed, uint32_t ttl_ms,
                                        uint64_t now_ns);

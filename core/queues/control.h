@@ -34,6 +34,7 @@ enum control_kind {
     CONTROL_SET_WEIGHT,
     CONTROL_SET_RING_STATE,
     CONTROL_SET_HEALTH,
+    CONTROL_PREPARE_RESTART,
     CONTROL_SET_SERVING,
     CONTROL_REPORT_CHECK,
     CONTROL_STORE,         /* store_link.h */
@@ -63,7 +64,7 @@ enum { CONTROL_KEY_BYTES = 256 };
  * completion. */
 struct control {
     enum control_kind kind;
-    /* JOIN, LEAVE, DETACH, KEYS and AWAIT_READERS complete by this time. */
+    /* JOIN, LEAVE, PREPARE_RESTART, DETACH, KEYS and AWAIT_READERS complete by this time. */
     uint64_t deadline_ns;
     const struct henge_address *seeds;
     size_t seeds_count;

@@ -457,6 +457,23 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     return status;
 }
 
+static bool prepare_restart(struct gossip_role *role, struct control *control, uint64_t now_ns) {
+    if (!control->has_begun) {
+        control->has_begun = true;
+        control->result = serving_prepare_restart(control->node, &control->deadline_ns, now_ns);
+        role_loop_touch(&role->loop, control->node->id);
+        gossip_node_publish_ordered(control->node->gossip, now_ns);
+    }
+    recheck_at(role, control->deadline_ns);
+    return now_ns >= control->deadline_ns;
+}
+
+static bool spread_keys(struct gossip_role *role, struct control *control, uint64_t now_ns) {
+    const bool is_over = key_spread_round(&role->keys, control, now_ns);
+    recheck_at(role, time_earlier(control->round->ask_ns, control->deadline_ns));
+    return is_over;
+}
+
 static enum henge_status broadcast(const struct control *control, uint64_t now_ns) {
     const struct henge_node *node = control->node;
     return membership_broadcast(node->gossip->membership, control->payload, control->payload_bytes,
@@ -534,10 +551,11 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
         control->result = HENGE_CONFLICT;
         return true;
     }
+    if (control->kind == CONTROL_PREPARE_RESTART) {
+        return prepare_restart(role, control, now_ns);
+    }
     if (control->kind == CONTROL_KEYS) {
-        const bool is_over = key_spread_round(&role->keys, control, now_ns);
-        recheck_at(role, time_earlier(control->round->ask_ns, control->deadline_ns));
-        return is_over;
+        return spread_keys(role, control, now_ns);
     }
     if (control->kind == CONTROL_JOIN || control->kind == CONTROL_LEAVE) {
         const bool is_over = control->kind == CONTROL_JOIN ? join(role, control, now_ns)

@@ -243,9 +243,10 @@ struct henge_node {
     struct service_env env;           /* any thread */
     struct service_counters services; /* any thread */
 
-    uint32_t calls;         /* in progress; under the registry's lock */
-    bool is_created;        /* under the same lock: henge_node_create has succeeded */
-    _Atomic bool is_ending; /* henge_node_destroy has begun */
+    uint32_t calls;             /* in progress; under the registry's lock */
+    bool is_created;            /* under the same lock: henge_node_create has succeeded */
+    _Atomic bool is_ending;     /* henge_node_destroy has begun */
+    _Atomic bool is_restarting; /* henge_node_prepare_restart has been called */
 
     /* Set before the threads know the node. reconfigure.c changes parts of it, under the lock of
      * `seeds`. It comes last, so that the fields used for each packet span at most two pages. */

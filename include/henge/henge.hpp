@@ -153,7 +153,8 @@ class runtime {
 
 } // namespace detail
 
-/* A cluster node. The destructor leaves the cluster; destroy the node's readers first. */
+/* A cluster node. The destructor leaves the cluster, unless prepare_restart was called. Destroy the
+ * node's readers first. */
 class node {
   public:
     /* A join timeout does not throw: the node keeps retrying in the background. */
@@ -178,6 +179,15 @@ class node {
 
     henge_node *get() const {
         return self;
+    }
+    /* Has routes skip this node, which then stops without leaving: see henge_node_prepare_restart.
+     * Returns false if timeout_ms was too short to notify all members. Throws henge::error. */
+    bool prepare_restart(unsigned timeout_ms = 5000) const {
+        const henge_status status = henge_node_prepare_restart(self, timeout_ms);
+        if (status != HENGE_TIMEOUT) {
+            require(status, "henge_node_prepare_restart");
+        }
+        return status == HENGE_OK;
     }
     /* Reports a member that has reset a connection or is not answering, so that it is probed
      * immediately. Any thread; never blocks. */

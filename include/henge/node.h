@@ -111,6 +111,23 @@ henge_node_join_report(struct henge_node *node, char *text_out, size_t text_byte
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_leave(struct henge_node *node,
                                                                  unsigned timeout_ms);
 
+/* Prepares to stop a node that will return, so that no request fails and no key moves. The node
+ * stops serving (henge/health.h), and the call waits for as long as gossip needs to reach all
+ * members. Keep answering requests until it returns. From then on, henge_close does not leave:
+ *
+ *     if (henge_node_prepare_restart(node, 5000) != HENGE_OK) { ... requests may still arrive ... }
+ *     ... finish the requests in flight ...
+ *     henge_close(node, 1000);
+ *
+ * The other members declare the stopped node dead, and it keeps its keys for the removal delay. So
+ * use this with `ring.policy = storage`, or with an installed ring. The node never serves again,
+ * but the next one with its name does. It can still leave, with henge_node_leave.
+ *
+ * Returns HENGE_TIMEOUT if timeout_ms is too short for the wait. The call has still taken effect,
+ * so an event loop can pass 0 and wait by itself. [may block, timeout_ms] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_prepare_restart(struct henge_node *node,
+                                                                           unsigned timeout_ms);
+
 /* Closes the node's sockets and frees it. Unless the node has left, the cluster sees a crash. Calls
  * in progress on other threads return HENGE_STOPPED, and this function waits for them.
  *
@@ -252,9 +269,9 @@ henge_open(const struct henge_config *config, const struct henge_runtime_options
            size_t reason_bytes);
 
 /* Leaves the cluster, then stops and frees a node created by henge_open along with its runtime.
- * Waits at most leave_timeout_ms for the leave; 0 skips it, so that the cluster sees a crash. Calls
- * in progress on other threads are terminated, and those threads must not start new ones.
- * [may block] */
+ * Waits at most leave_timeout_ms for the leave. With 0, or after henge_node_prepare_restart, the
+ * node does not leave, and the cluster sees a crash. Calls in progress on other threads are
+ * terminated, and those threads must not start new ones. [may block] */
 HENGE_PUBLIC void henge_close(struct henge_node *node, unsigned leave_timeout_ms);
 
 #ifdef __cplusplus

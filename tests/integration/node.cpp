@@ -19,6 +19,9 @@ int main() try {
     if (!await_majority(node, true) || node.absences() != 0) {
         throw std::runtime_error("the only member has no majority, or has been absent");
     }
+    if (node.prepare_restart(0) || !node.prepare_restart(60000)) {
+        throw std::runtime_error("prepare_restart does not report whether it has waited");
+    }
     henge::require(henge_node_leave(node.get(), 60000), "cannot leave");
     if (!await_majority(node, false)) {
         throw std::runtime_error("the node still has a majority after it has left");

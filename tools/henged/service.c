@@ -138,7 +138,7 @@ enum service_order service_order_take(int signal_fd) {
         return SERVICE_RELOAD;
     }
     second_signal_allow();
-    admin_log(HENGE_LOG_INFO, "%s: leaving the cluster; send SIGTERM again to exit immediately",
+    admin_log(HENGE_LOG_INFO, "%s: stopping; send SIGTERM again to exit immediately",
               info.ssi_signo == SIGHUP   ? "the terminal was closed"
               : info.ssi_signo == SIGINT ? "SIGINT"
                                          : "SIGTERM");

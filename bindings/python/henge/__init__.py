@@ -400,8 +400,20 @@ class Node(Lookups):
             _check("leave", status)
         return status == OK
 
+    def prepare_restart(self, timeout: float = 5.0) -> bool:
+        """Has routes skip this node, and makes `close` stop it without leaving, so that it keeps its keys.
+
+        Keep answering requests until this returns. The result is False if `timeout` seconds were too
+        few to notify all members.
+        """
+        status = self._call(_henge.henge_node_prepare_restart, max(0, int(timeout * 1000)))
+        if status != TIMEOUT:
+            _check("prepare the restart", status)
+        return status == OK
+
     def close(self, leave_timeout=1.0):
-        """Leaves the cluster and frees the node. If calls are in progress, the last of them does so.
+        """Leaves the cluster, except after `prepare_restart`, and frees the node. If calls are in
+        progress, the last of them does so.
 
         In a forked child, which closes the inherited sockets automatically, this does not affect
         the parent's node.

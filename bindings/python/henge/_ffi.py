@@ -90,6 +90,7 @@ _RELEASING_GIL: dict[str, tuple[Any, ...]] = {
     "henge_condition_raise": (c_uint32, c_void_p, c_char_p, c_char_p, c_char_p),
     "henge_condition_clear": (c_uint32, c_void_p, c_char_p),
     "henge_node_leave": (c_uint32, c_void_p, c_uint32),
+    "henge_node_prepare_restart": (c_uint32, c_void_p, c_uint32),
     "henge_events_subscribe": (c_uint32, c_void_p, c_uint32, c_size_t, POINTER(c_void_p)),
     "henge_events_unsubscribe": (None, c_void_p),
     "henge_node_set_health": (c_uint32, c_void_p, c_uint32),

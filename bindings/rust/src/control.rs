@@ -1,8 +1,8 @@
 //! Calls that change this node: metadata, hints, health conditions, draining and leaving. Any
 //! thread may make them.
 
-use crate::sys::henge_node_hint_failure;
 use crate::sys::{henge_condition_clear, henge_condition_define, henge_condition_raise};
+use crate::sys::{henge_node_hint_failure, henge_node_prepare_restart};
 use crate::sys::{henge_node_leave, henge_node_set_metadata, henge_node_set_ring_state};
 use crate::{c_text, explained, Error, Member, Node, OK, TIMEOUT};
 use std::os::raw::c_char;
@@ -125,6 +125,17 @@ impl Node {
         match unsafe { henge_node_leave(self.0, timeout_ms) } {
             TIMEOUT => Ok(false),
             status => check("leave", status).map(|()| true),
+        }
+    }
+
+    /// Has routes skip this node, and makes dropping it stop it without leaving, so that it keeps its
+    /// keys. Keep answering requests until this returns. The result is `false` if `timeout_ms` was too
+    /// short to notify all members.
+    pub fn prepare_restart(&self, timeout_ms: u32) -> Result<bool, Error> {
+        // SAFETY: the node is open.
+        match unsafe { henge_node_prepare_restart(self.0, timeout_ms) } {
+            TIMEOUT => Ok(false),
+            status => check("prepare the restart", status).map(|()| true),
         }
     }
 }

@@ -137,7 +137,8 @@ impl Config {
     }
 }
 
-/// A member of the cluster in this process. It leaves when it is dropped.
+/// A member of the cluster in this process. It leaves when it is dropped, except after
+/// [`Node::prepare_restart`].
 pub struct Node(*mut henge_node, Option<logging::Log>);
 
 // SAFETY: any thread may call the functions of a node (henge/node.h). Only `drop` uses the log.

@@ -120,6 +120,18 @@ fn changes_reach_another_member() -> Result<(), Error> {
 }
 
 #[test]
+fn a_node_that_has_prepared_its_restart_does_not_leave() -> Result<(), Error> {
+    let a = open("a", None)?;
+    let mut events = a.events(1024)?;
+    let b = open("b", Some(&a))?;
+    assert!(!b.prepare_restart(0)? && b.prepare_restart(60_000)?);
+    drop(b);
+    let end = expect(&mut events, |event| [EventKind::MemberSuspected, EventKind::MemberLeft].contains(&event.kind));
+    assert_eq!(end.kind, EventKind::MemberSuspected);
+    Ok(())
+}
+
+#[test]
 fn the_application_raises_a_condition() -> Result<(), Error> {
     let node = open("a", None)?;
     assert!(node.define_condition("down", henge::Severity::Critical, true).is_err());

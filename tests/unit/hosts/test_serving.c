@@ -215,3 +215,24 @@ Test(serving, a_check_expires_and_is_independent_of_the_operator) {
     set_serving(1, true);
     cr_assert(serves_after_check(true, 5000, 2000));
 }
+
+Test(serving, all_routes_skip_a_node_once_it_has_prepared_its_restart) {
+    begin();
+    cr_assert_eq(henge_node_prepare_restart(hosts[1].node, HOSTS_WAIT_MS), HENGE_OK);
+    for (int i = 0; i < COUNT; i++) {
+        cr_assert_eq(host_stats(i).members_not_serving, 1);
+    }
+    set_serving(1, true);
+    cr_assert_not(serves_after_check(true, 0, SPREAD_MS));
+    expect_routes(1U << 1);
+
+    host_stop(1);
+    start(1);
+    hosts_run(SETTLED_MS);
+    expect_routes(0);
+
+    cr_assert_eq(henge_node_prepare_restart(hosts[2].node, 0), HENGE_TIMEOUT);
+    hosts_run(SPREAD_MS);
+    expect_routes(1U << 2);
+    cr_assert_eq(henge_node_leave(hosts[2].node, HOSTS_WAIT_MS), HENGE_OK);
+}

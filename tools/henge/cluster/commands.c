@@ -46,8 +46,9 @@ static const struct cluster_command {
             "the \"agreed\" field."},
     {"kill", signal_run, true, SIGKILL, "killed",
      .doc = "Kills one daemon with SIGKILL to simulate a crash."},
-    {"stop", signal_run, true, SIGTERM, "left the cluster and exited",
-     .doc = "Stops one daemon with SIGTERM, so that it leaves the cluster gracefully."},
+    {"stop", signal_run, true, SIGTERM, "stopped",
+     .doc = "Stops one daemon with SIGTERM. It leaves the cluster, unless ring.policy = storage "
+            "lets it keep its keys."},
     {"start", start_run, true,
      .doc = "Restarts a stopped or killed daemon with the same name and data directory, on a "
             "new port, and waits for the cluster to converge."},
