@@ -8,6 +8,7 @@
 #
 # The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
 # A running cluster must adopt a label in steps: see docs/daemon.md.
+# Each pod drains and leaves when it stops. For a storage engine, use kubernetes-storage.yaml instead.
 apiVersion: v1
 kind: Service
 metadata: {name: henge}

@@ -3,6 +3,7 @@
 
     containers.py BUILD      replays the Dockerfiles with the programs in BUILD
     containers.py --buildah  uses the real images; see tests/shipping/images"""
+import json
 import os
 import re
 import sys
@@ -144,6 +145,21 @@ def kubernetes(project, path, name, size):
     check_cluster(path, kubernetes_apply(project, path), f"{name}-", size)
 
 
+def kubernetes_storage(project, path):
+    """A stopped pod keeps its keys, unless it was drained as the manifest describes."""
+    create_key(project, "henge")
+    pods = kubernetes_apply(project, path)
+    check_cluster(path, pods, "henge-", 6)
+    pods["henge-4"].await_success("henge", "drain")
+    pods["henge-4"].terminate()
+
+    def owners():
+        ring = json.loads(pods["henge-0"].execute("henge", "ring", "--json").stdout)
+        return sorted(member["name"] for member in ring["members"])
+
+    until(lambda: (names := owners()) != [f"henge-{i}" for i in (0, 1, 2, 3, 5)] and names)
+
+
 SCENARIOS = [
     (daemon,),
     *((scenario, image) for image in ("kv", "rocks")
@@ -152,6 +168,7 @@ SCENARIOS = [
     (compose, DAEMON / "compose-etcd.yaml", "n", 5),
     (compose, DEPLOY / "compose.yaml", "kv", 3),
     (kubernetes, DAEMON / "kubernetes.yaml", "henge", 5),
+    (kubernetes_storage, DAEMON / "kubernetes-storage.yaml"),
     (kubernetes, DAEMON / "kubernetes-managed.yaml", "henge", 5),
     (kubernetes, DEPLOY / "kubernetes.yaml", "kv", 6),
 ]

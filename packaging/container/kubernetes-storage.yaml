@@ -1,0 +1,99 @@
+# Six nodes for a storage engine in gossip mode. Unlike in kubernetes.yaml, a pod that stops does not
+# drain, and keeps its keys. Push the image to your registry, set `image` below, and run:
+#
+#     henge keygen cluster.key
+#     kubectl create secret generic henge --from-file=cluster.key
+#     kubectl create configmap henge-settings --from-literal=HENGE_LABEL=$(cat /proc/sys/kernel/random/uuid)
+#     kubectl apply -f packaging/container/kubernetes-storage.yaml
+#     kubectl exec henge-0 -- henge wait --alive 6 --serving
+#
+# The label keeps installations apart when pod addresses are reused, so do not copy it to another one.
+# "Kubernetes" in docs/daemon.md explains how to add your server to the pod.
+#
+# To scale down, drain the last pod first. Otherwise it would not leave, and would be reported as down.
+#
+#     1. On henge-5, run `henge drain`, and wait until your engine has handed off its data.
+#     2. kubectl scale statefulset henge --replicas=5
+#     3. kubectl delete pvc data-henge-5, because a new pod with that volume would still be draining.
+apiVersion: v1
+kind: Service
+metadata: {name: henge}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # pods must discover each other before they can become ready
+  selector: {app: henge}
+  ports:
+    - {name: datagrams, port: 7946, protocol: UDP}
+    - {name: streams, port: 7946, protocol: TCP}
+    - {name: http, port: 7980}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: henge}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: henge}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: henge}
+spec:
+  serviceName: henge
+  replicas: 6
+  minReadySeconds: 5 # lets all routes use a restarted pod before the next one stops
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: henge}}
+  template:
+    metadata: {labels: {app: henge}}
+    spec:
+      enableServiceLinks: false # service variables would share the HENGE_ prefix with settings
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 7946
+        seccompProfile: {type: RuntimeDefault}
+      affinity: # two members on one machine would fail together
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: henge}}}
+      topologySpreadConstraints: # a small zone would get more than its share
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway # the nodes may have no zones
+          labelSelector: {matchLabels: {app: henge}}
+      containers:
+        - name: henged
+          image: henge
+          imagePullPolicy: IfNotPresent
+          args: [--join, "henge:7946", --http, "0.0.0.0:7980", --ring-policy, storage]
+          envFrom: [{configMapRef: {name: henge-settings, optional: true}}]
+          env:
+            # Not the machine's name, because a pod that restarts in another zone moves keys.
+            # Kubernetes 1.35 copies this label from the node. Without it, the zone is empty.
+            - name: HENGE_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+          readinessProbe:
+            httpGet: {path: "/readyz?include=not_serving", port: 7980}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: 7980}
+            timeoutSeconds: 3
+          resources: # no CPU limit, because a throttled node answers probes late
+            requests: {cpu: 20m, memory: 32Mi}
+            limits: {memory: 128Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: key, mountPath: /etc/henge, readOnly: true}
+            - {name: data, mountPath: /var/lib/henge}
+      volumes:
+        - name: key
+          secret: {secretName: henge, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 100Mi}}
