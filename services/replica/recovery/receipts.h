@@ -3,7 +3,16 @@
  *
  * Invariant: a disk that has stored a deletion has either its tombstone, or a receipt (history.h)
  * from each co-owner that no copy without the deletion can honor. witness.c presents the receipts
- * after a restart. Only the shard's thread may call these functions. */
+ * after a restart. A shard holds only the latest receipt of each co-owner.
+ *
+ * One receipt covers all tombstones of a period (ledger.h), which lasts 1/900 of tombstone_age_s
+ * but at least a second. So a copy may be refused although it has the deletion, if it was made
+ * within that time, plus the difference between the members' clocks, after the disk last stored the
+ * tombstone or its process started. Releases up to 0.4 issue no receipts. Next to one, or on a disk
+ * that only they have written, a noticed rollback is refused if any tombstone may have been
+ * collected.
+ *
+ * Only the shard's thread may call these functions. */
 #ifndef SERVICES_REPLICA_RECOVERY_RECEIPTS_H
 #define SERVICES_REPLICA_RECOVERY_RECEIPTS_H
 
