@@ -25,17 +25,16 @@ uint64_t cluster_rings(const struct henge_view *view) {
            henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
 }
 
-/* The ring may keep members that are dead, so only henge can tell whether most owners are within
- * reach. But it counts only those that it knows of, and MEMBERS covers the rest: processes that
- * start on their own, without a data_dir, must not take themselves for the whole cluster.
+/* With the cache policy, dead members leave the ring, so its size shows whether most of MEMBERS are
+ * within reach. With the storage policy, a minority's ring never shrinks, and only henge can tell.
+ * The size still matters then: processes that start on their own, without a data_dir, must not take
+ * themselves for the whole cluster.
  *
- * henge_transfers_sees_majority would also count every crashed member that has been replaced, until
- * it is evicted, which kv does not ask of its operator. */
+ * henge counts a dead owner until it has been evicted or replaced. An operator who replaces members
+ * in quick succession would have to evict them, so the cache policy does without henge's answer. */
 static bool has_majority(const struct cluster *cluster, size_t ring_members) {
-    if (cluster->members_wanted == 1 && ring_members == 1) {
-        return true; /* it is the whole cluster, even if its seeds do not answer */
-    }
-    return henge_node_has_majority(cluster->node) && 2 * ring_members > cluster->members_wanted;
+    return 2 * ring_members > cluster->members_wanted &&
+           (!cluster->has_storage_policy || henge_node_has_majority(cluster->node));
 }
 
 struct place cluster_find(struct cluster *cluster, uint64_t hash) {

@@ -71,6 +71,9 @@ henge_integration_test(kv_settings TIER ci SANITIZED long
 henge_integration_test(kv_volumes TIER ci SANITIZED long
     SCRIPT volumes.py ARGUMENTS $<TARGET_FILE:example_kv>)
 henge_waits(25 kv_volumes)
+henge_integration_test(kv_gossip_replacement TIER ci SANITIZED long
+    SCRIPT gossip_replacement.py ARGUMENTS $<TARGET_FILE:example_kv>)
+henge_waits(10 kv_gossip_replacement)
 henge_integration_test(kv_deployment TIER ci SANITIZED long
     SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
