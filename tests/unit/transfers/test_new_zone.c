@@ -108,3 +108,27 @@ Test(new_zone, an_installed_ring_adds_all_of_its_members_in_one_step) {
         cr_assert(stores[i][0].fetches == 0 && stores_complete_share(i) == 1, "h%d", i);
     }
 }
+
+Test(new_zone, an_installed_ring_removes_all_of_its_members_in_one_step) {
+    const uint64_t before = watch();
+    install(1, ALL, HENGE_RING_ACTIVE);
+    for (int i = OLD; i < ALL; i++) {
+        stores_start(i, 0);
+    }
+    stores_settle();
+    install(2, ALL, HENGE_RING_DRAINING);
+    (void)watch();
+    stores_settle();
+    install(3, OLD, HENGE_RING_ACTIVE);
+    stores_settle();
+    for (int i = OLD; i < ALL; i++) {
+        cr_assert_eq(henge_node_leave(hosts[i].node, HOSTS_WAIT_MS), HENGE_OK);
+        stores_stop(i);
+    }
+    install(4, 0, HENGE_RING_ACTIVE);
+    cr_assert_eq(watch(), before);
+    cr_assert_lt(most_keys, KEYS / 2);
+    for (int i = 0; i < OLD; i++) {
+        cr_assert(stores_complete_share(i) == 1, "h%d", i);
+    }
+}
