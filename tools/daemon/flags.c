@@ -432,6 +432,7 @@ void daemon_flags_parse(const struct program *program, int argc, char **argv,
     abbreviations_preserve("exit-code-on-conflict");
     abbreviations_preserve("http-keys");
     abbreviations_preserve("topology-");
+    abbreviations_preserve("ring-policy");
     help_arrange(is_short);
     const struct argp argp = {.options = table->options,
                               .parser = option_parse,
