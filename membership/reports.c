@@ -120,6 +120,11 @@ static bool may_indicate_partition(const struct node_state *state, const struct 
            state->suspicions.count >= CORRELATED_SUSPECTS;
 }
 
+/* Spot checks stand in for the probes that an unhealthy node does not send (path_sweep.c). */
+static bool fails_spot_check(const struct member *target, const struct detector_report *report) {
+    return report->flag && report->number == PATH_UNREACHABLE && target->status == HENGE_ALIVE;
+}
+
 static void note_displaced(struct membership *membership, const struct member *member,
                            uint32_t slot) {
     struct node_state *state = &membership->state;
@@ -151,6 +156,9 @@ bool membership_report(struct membership *membership, const struct detector_repo
             suspect(membership, member, slot);
             suspicion_probed(state, slot, report->flag, report->is_port_closed);
         }
+        return true;
+    case REPORT_PATH:
+        membership->own_side.wants_quorum_check |= is_current && fails_spot_check(member, report);
         return true;
     case REPORT_PEER_ALIVE:
         state->isolation.received_ns = now_ns;

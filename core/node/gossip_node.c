@@ -229,7 +229,6 @@ bool gossip_node_message(struct gossip_node *node, const struct role_message *me
         }
         if (message->as.report.kind == REPORT_PATH) {
             gossip_slots_path_changed(node, &message->as.report);
-            return true;
         }
         return membership_report(membership, &message->as.report, now_ns);
     case ROLE_STREAM_PAYLOAD_DONE:

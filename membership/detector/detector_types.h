@@ -51,7 +51,8 @@ enum report_kind {
     REPORT_PEERS_WANTED,
     /* `flag` is set if probes are answered over streams but no member replies by datagram. */
     REPORT_UDP_BLOCKED,
-    /* `number` has the enum path_flags of this generation of the peer in `slot`. */
+    /* `number` has the enum path_flags of this generation of the peer in `slot`. `flag` is set
+     * if poor local health has made the periodic probes rare. */
     REPORT_PATH,
 
     /* The remaining reports may be dropped. */

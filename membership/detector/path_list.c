@@ -27,6 +27,7 @@ static void set_flags(struct detector *detector, uint32_t slot, unsigned flags) 
     const struct peer *peer = peers_at(&detector->peers, slot);
     const struct detector_report report = {
         .kind = REPORT_PATH,
+        .flag = local_health_is_poor(&detector->health),
         .slot = slot,
         .number = flags & (PATH_UNREACHABLE | PATH_BROKEN),
         .generation = peer != NULL ? peers_generation(&detector->peers, peer) : 0};

@@ -269,3 +269,26 @@ Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
         cr_assert(has_had_majority_since(&node->own_side.history, returned_ns + NS_PER_S));
     }
 }
+
+Test(own_side, a_failed_spot_check_starts_a_quorum_check) {
+    const struct {
+        bool are_probes_slow;
+        uint32_t flags;
+        bool notices;
+    } rows[] = {{true, PATH_UNREACHABLE, true},
+                {false, PATH_UNREACHABLE, false},
+                {true, PATH_UNREACHABLE | PATH_BROKEN, false}};
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form(9);
+        for_each(1, 8, silence);
+        const struct detector_report report = {.kind = REPORT_PATH,
+                                               .flag = rows[i].are_probes_slow,
+                                               .slot = slot_of(1),
+                                               .number = rows[i].flags,
+                                               .generation = peers[1].generation};
+        (void)membership_report(node, &report, self->now_ns);
+        self->isolation.failed = 1;
+        run(8 * SECOND);
+        cr_assert_eq(membership_has_majority(node), !rows[i].notices, "row %zu", i);
+    }
+}
