@@ -12,7 +12,7 @@ henge_room(runtime
         roles/messenger_io.c roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
         health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/application_conditions.c health/condition_readers.c health/condition_view_file.c
-        health/condition_paths.c
+        health/condition_ownership.c health/condition_paths.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
         faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
@@ -29,7 +29,7 @@ henge_room(runtime
         diagnostics/address_watch.c diagnostics/node_log.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
-        storage/node_files.c storage/ring_tally.c
+        storage/node_files.c storage/owners_file.c storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/starvation.c threads/thread.c
         threads/process_cpus.c threads/waker.c
     LINK config node io membership record ring base)

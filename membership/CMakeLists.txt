@@ -1,8 +1,8 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        diagnosis.c majority.c membership.c messages.c own_record.c reactions.c
-        reports.c returns.c step.c topology.c
+        diagnosis.c majority.c membership.c messages.c own_record.c owner_saving.c
+        ownership.c reactions.c reports.c returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/indirect.c detector/late_answers.c
         detector/path_checks.c detector/path_connections.c detector/path_list.c
         detector/path_pacing.c detector/path_retries.c detector/path_sweep.c
@@ -26,6 +26,8 @@ henge_room(membership
         protocol/liveness/refutation.c
         protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
         protocol/liveness/suspicion_check.c
+        protocol/ownership/owner_sync.c protocol/ownership/removal_plan.c
+        protocol/ownership/owner_removals.c
         protocol/partitions/absence.c protocol/partitions/departures.c
         protocol/partitions/inheritance.c
         protocol/partitions/older_peers.c protocol/partitions/own_side.c
@@ -34,9 +36,9 @@ henge_room(membership
         protocol/placement/census.c protocol/placement/cluster_vote.c
         protocol/placement/ring_spread.c protocol/placement/topology_log.c
         protocol/placement/topology_spread.c
-        rules/majority.c rules/profile.c
-        state/change.c state/cluster_merge.c state/dissemination_bound.c state/forgetting.c
-        state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
+        rules/majority.c rules/profile.c rules/removal_limits.c
+        state/change.c state/cluster_merge.c state/dead_owners.c state/dissemination_bound.c
+        state/forgetting.c state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/missing.c state/node_state.c state/owner_list.c
         state/precedence.c state/record.c state/record_marks.c
         state/record_store.c state/replacements.c state/reporter_limits.c state/suspicion.c

@@ -234,6 +234,7 @@ void majority_receive(struct membership *membership, struct incoming_message *in
 void membership_owners_changed(struct membership *membership, bool is_placed) {
     struct node_state *state = &membership->state;
     state->owners.is_placed = is_placed;
+    state->forget_ns = state->now_ns; /* dead owners are listed only in a gossip ring */
     owner_list_recount(state);
     /* A ring that names its owners has the authority that confirmations provide otherwise. */
     if (is_placed) {

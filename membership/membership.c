@@ -53,6 +53,7 @@ void membership_destroy(struct membership *membership) {
     struct node_state *state = &membership->state;
     return_notices_deinit(&membership->return_notices, state);
     own_side_deinit(&membership->own_side, state);
+    owner_sync_deinit(&membership->owner_sync, state);
     challenges_deinit(&membership->challenges, state);
     comparison_deinit(&membership->comparison, state);
     slow_reports_deinit(&membership->slow_reports, state);
@@ -74,6 +75,9 @@ void membership_reconfigure(struct membership *membership,
                             const struct membership_settings *settings, uint64_t now_ns) {
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
+    if (settings->keeps_dead_owners && !state->settings.keeps_dead_owners) {
+        ownership_adopt_policy(membership);
+    }
     node_state_reconfigure(state, settings);
     token_bucket_change(&membership->gossip.bucket, settings->packets_per_s,
                         settings->packets_burst, now_ns);
@@ -265,7 +269,8 @@ void membership_leave(struct membership *membership, uint64_t now_ns, uint64_t d
         membership->leave.state = LEAVE_DONE;
         return;
     }
-    struct liveness liveness = {member_generation(member_own(state)), VERSION_OF_LEAVE, HENGE_LEFT};
+    struct liveness liveness = {member_generation(member_own(state)), VERSION_OF_LEAVE,
+                                .status = HENGE_LEFT};
     state->own_proof = leave_proof_own(state);
     merge_self(state, &liveness, NULL);
     gossip_enqueue_own(&membership->gossip, state);

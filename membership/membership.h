@@ -20,6 +20,7 @@
 #include "henge/members.h"
 #include "membership/detector/detector_types.h"
 #include "membership/rules/majority.h"
+#include "membership/rules/removal_limits.h"
 #include "membership/state/diagnosis.h"
 #include "membership/state/installed_ring.h"
 #include "membership/state/member.h"
@@ -204,6 +205,22 @@ bool membership_is_choosing_tokens(const struct membership *membership);
 void membership_ring_changed(struct membership *membership, uint64_t fingerprint, uint64_t now_ns);
 /* A hash of the cluster-wide settings. */
 uint64_t membership_shared_settings(const struct membership *membership);
+
+/* The storage policy. */
+
+struct saved_owners;
+
+/* What keeps dead owners in the ring beyond their delay. */
+enum removal_limit membership_removal_limit(const struct membership *membership);
+/* Changes when the saved owners would give another ring, and is 0 if there are none. O(members). */
+uint64_t membership_owners_digest(const struct membership *membership);
+/* Returns NULL if out of memory. */
+struct saved_owners *membership_save_owners(const struct membership *membership,
+                                            struct memory *memory);
+/* Call this before joining. Returns HENGE_CORRUPT or, for another cluster's ring, HENGE_CONFLICT,
+ * and then restores nothing. Returns HENGE_FULL if some owners do not fit. */
+enum henge_status membership_restore_owners(struct membership *membership,
+                                            const struct saved_owners *saved, uint64_t now_ns);
 
 /* Installs a ring on all members, under a version chosen by the application. The bytes are copied.
  * See ring_spread.h for the return values. */

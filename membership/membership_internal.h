@@ -8,6 +8,8 @@
  *     reports.c      detector report handlers
  *     returns.c      handles the return of a member that was considered dead
  *     majority.c     the list of owners, and this node's side of a partition
+ *     ownership.c    the storage policy: which dead members stay in the ring
+ *     owner_saving.c saves and restores the ring's owners
  *     diagnosis.c    network faults, and differences between members
  *     topology.c     topology records and the census
  *     own_record.c   this node's own record
@@ -34,6 +36,8 @@
 #include "membership/protocol/lifecycle/partition_healing.h"
 #include "membership/protocol/liveness/refutation.h"
 #include "membership/protocol/lifecycle/resumption.h"
+#include "membership/protocol/ownership/owner_sync.h"
+#include "membership/protocol/ownership/owner_removals.h"
 #include "membership/protocol/partitions/absence.h"
 #include "membership/protocol/partitions/departures.h"
 #include "membership/protocol/partitions/inheritance.h"
@@ -65,7 +69,8 @@ struct membership {
     bool is_generation_of_clock;
     bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
     bool is_not_serving;
-    uint64_t review_ns; /* the earliest time for the next review of the list of owners */
+    uint64_t review_ns;      /* the earliest time for the next review of the list of owners */
+    uint64_t outnumbered_ns; /* the last step without a majority, for the storage policy */
 
     struct absence absence;
     struct anti_entropy anti_entropy;
@@ -84,9 +89,11 @@ struct membership {
     struct load_shedding load_shedding;
     struct name_conflict name_conflict;
     struct own_side own_side;
+    struct owner_sync owner_sync;
     struct partition_healing partition_healing;
     struct recent_returns recent_returns;
     struct refutation refutation;
+    struct owner_removals removals;
     struct return_notices return_notices;
     struct ring_spread ring_spread;
     struct seed_locator seed_locator;
@@ -136,6 +143,13 @@ void returns_receive_notice(struct membership *membership, const struct update *
 void majority_receive(struct membership *membership, struct incoming_message *incoming);
 void majority_step(struct membership *membership, uint64_t watermark_ns);
 uint64_t majority_deadline(const struct membership *membership);
+
+/* ownership.c */
+
+void ownership_step(struct membership *membership);
+uint64_t ownership_deadline(const struct membership *membership);
+/* Call this just before a running node switches to the storage policy. */
+void ownership_adopt_policy(struct membership *membership);
 
 /* messages.c */
 

@@ -130,11 +130,13 @@ static void receive_records(struct membership *membership, struct incoming_messa
 }
 
 static void receive_compare(struct membership *membership, struct incoming_message *incoming) {
-    bool is_other = false;
+    struct compared compared;
     const uint32_t slot =
-        comparison_receive(&membership->comparison, &membership->state, incoming, &is_other);
+        comparison_receive(&membership->comparison, &membership->state, incoming, &compared);
     if (slot != NO_SLOT) {
-        (void)anti_entropy_peer_ring(&membership->anti_entropy, slot, is_other);
+        (void)anti_entropy_peer_ring(&membership->anti_entropy, slot, compared.has_other_ring);
+        owner_sync_compared(&membership->owner_sync, &membership->state,
+                            &membership->anti_entropy.pulls, slot, &compared);
     }
 }
 

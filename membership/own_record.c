@@ -31,11 +31,11 @@ bool own_record_create(struct membership *membership, const struct record_fields
     if (fields.generation == 0) {
         fields.generation = 1;
     }
-    const bool may_resume =
-        state->settings.removal_delay_ns > 0 &&
+    const bool is_provisional =
+        node_state_delays_removals(state) &&
         (fields.ring_state == HENGE_RING_JOINING || state->settings.has_token_choices);
     membership->is_not_serving = state->settings.starts_not_serving;
-    fields.payload_version = (may_resume ? PAYLOAD_VERSION_PROVISIONAL : 0) |
+    fields.payload_version = (is_provisional ? PAYLOAD_VERSION_PROVISIONAL : 0) |
                              (membership->is_not_serving ? MARK_NOT_SERVING : 0U);
     leave_proof_commitment(state, fields.generation, fields.leave_commitment);
     if (record_fields_check(&fields) != NULL ||
@@ -56,7 +56,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
     /* The observer is not called here, because it has no pointer to the membership yet. */
     struct membership_observer observer = state->observer;
     state->observer = (struct membership_observer){0};
-    struct liveness liveness = {record->generation, 0, HENGE_ALIVE};
+    struct liveness liveness = {record->generation, 0, .status = HENGE_ALIVE};
     merge_self(state, &liveness, record);
     state->observer = observer;
     return true;
@@ -102,7 +102,7 @@ bool own_record_begin_generation(struct membership *membership, uint64_t generat
     }
     absence_new_generation(&membership->absence);
     state->own_proof.kind = PROOF_NONE;
-    struct liveness liveness = {generation, 0, HENGE_ALIVE};
+    struct liveness liveness = {generation, 0, .status = HENGE_ALIVE};
     merge_self(state, &liveness, record);
     if (state->observer.on_generation != NULL) {
         state->observer.on_generation(state->observer.context, generation);
@@ -135,7 +135,7 @@ void own_record_set_version(struct membership *membership, uint64_t generation, 
         (void)own_record_raise_generation(membership, member_generation(own));
         return;
     }
-    struct liveness liveness = {generation, version, own->status};
+    struct liveness liveness = {generation, version, .status = own->status};
     /* The detector raises the version after a suspicion or a pause. Both restart a hold. */
     flap_damping_restart_hold(&membership->flap_damping, state);
     merge_self(state, &liveness, NULL);
@@ -191,7 +191,7 @@ static enum henge_status put_payload(struct membership *membership,
     membership->load_shedding.weight = checked.weight;
     membership->load_shedding.vnodes = checked.vnodes;
     membership->is_health_dirty = false;
-    struct liveness liveness = {member_generation(own), own->version, own->status};
+    struct liveness liveness = {member_generation(own), own->version, .status = own->status};
     merge_self(&membership->state, &liveness, record);
     gossip_enqueue_own(&membership->gossip, &membership->state);
     return HENGE_OK;
@@ -240,6 +240,17 @@ void own_record_keep_choices(struct membership *membership, const uint8_t *choic
     (void)own_record_set(membership, &fields); /* on failure, the node chooses new tokens */
 }
 
+/* Once the cluster has had time to remove the predecessor, an offer can only come from a stale
+ * table. With the storage policy, that time does not pass while this node is alone. */
+static bool may_resume(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    if (node_state_keeps_dead_owners(state)) {
+        const uint64_t met_ns = time_earlier(membership->inheritance.met_ns, state->now_ns);
+        return state->now_ns - met_ns < owner_removals_authority_delay_ns(state);
+    }
+    return state->now_ns - state->created_ns < state->settings.removal_delay_ns;
+}
+
 void own_record_resume(struct membership *membership, const struct record_fields *former) {
     const struct node_state *state = &membership->state;
     const struct flap_damping before = membership->flap_damping;
@@ -248,8 +259,7 @@ void own_record_resume(struct membership *membership, const struct record_fields
     }
     struct record_fields fields;
     membership_own_fields(membership, &fields);
-    /* Once this process has outlived the delay, the offer can only come from a stale table. */
-    const bool is_in_time = state->now_ns - state->created_ns < state->settings.removal_delay_ns;
+    const bool is_in_time = may_resume(membership);
     const bool was_owner = former->ring_state != HENGE_RING_JOINING;
     if (is_in_time && state->settings.has_token_choices &&
         (was_owner || former->choices_bytes > 0)) {

@@ -27,7 +27,7 @@ static bool should_gossip(struct membership *membership, const struct merge_resu
      * reach every node that considers the member dead. */
     if (origin == MERGE_SYNC) {
         return membership->state.settings.profile->is_sync_full || result->is_downgraded ||
-               transition_revives_slot(transition);
+               (transition_revives_slot(transition) && !transition_ends_waiting(transition));
     }
     /* The members of a join burst are announced together, in an OFFER. */
     if (transition_admits(transition) && !transition_refutes_death(transition) &&
@@ -255,6 +255,11 @@ static struct merge_result merge_received(struct membership *membership,
     }
     if (update->notice.kind != NOTICE_NONE) {
         returns_receive_notice(membership, update, fields_of(update, scratch), incoming);
+        return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
+    }
+    if (origin == MERGE_SYNC &&
+        !owner_sync_receive(&membership->owner_sync, state, &membership->anti_entropy.pulls, update,
+                            incoming)) {
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
     const uint32_t repeated = merge_repeated_slot(state, update);

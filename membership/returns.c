@@ -80,6 +80,7 @@ static void apply_report(struct membership *membership, const struct death_repor
         const uint64_t delay_ns = 2 * dissemination_bound_ns(state);
         death_times_want(&membership->death_times, state, report->reporter, delay_ns);
         inheritance_begin(&membership->inheritance, state, delay_ns);
+        owner_sync_want(&membership->owner_sync, state->now_ns + delay_ns);
     }
     if (result.was_removed) {
         flap_damping_removed(&membership->flap_damping, state, result.is_new_death);
@@ -104,7 +105,8 @@ void returns_react(struct membership *membership, uint32_t slot,
                    const struct member_transition *transition) {
     struct node_state *state = &membership->state;
     const struct member *member = member_at(state, slot);
-    const bool has_returned = is_return(state, member, transition);
+    const bool has_returned =
+        is_return(state, member, transition) && !transition_ends_waiting(transition);
     stale_reports_follow(&membership->recent_returns, state, slot, transition,
                          has_returned || is_from_other_side(membership, member, transition));
     if (has_returned) {

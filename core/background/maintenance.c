@@ -39,7 +39,7 @@ static struct tokens tokens_of(const struct gossip_node *gossip) {
     return tokens;
 }
 
-void maintenance_install(struct henge_node *node, uint64_t now_ns) {
+static void restore_installed(struct henge_node *node, uint64_t now_ns) {
     const struct installed_ring *ring = node->files.installed;
     if (ring == NULL) {
         return;
@@ -51,6 +51,31 @@ void maintenance_install(struct henge_node *node, uint64_t now_ns) {
                   "%s: ignoring the installed ring in data_dir: %s", node->config.name,
                   henge_status_text(status));
     }
+}
+
+static void restore_owners(struct henge_node *node, uint64_t now_ns) {
+    struct node_files *files = &node->files;
+    if (files->owners == NULL) {
+        return;
+    }
+    const enum henge_status status =
+        gossip_node_restore_owners(node->gossip, files->owners, now_ns);
+    if (status != HENGE_OK) {
+        log_write(&node->runtime->log, HENGE_LOG_WARN,
+                  "%s: cannot restore the ring's owners from data_dir, because %s; the ring is "
+                  "incomplete until this node has joined",
+                  node->config.name,
+                  status == HENGE_CONFLICT  ? "they are those of another cluster"
+                  : status == HENGE_CORRUPT ? "the file is damaged"
+                                            : "they exceed members_max or the available memory");
+    }
+    saved_owners_destroy(files->memory, files->owners);
+    files->owners = NULL;
+}
+
+void maintenance_install(struct henge_node *node, uint64_t now_ns) {
+    restore_installed(node, now_ns);
+    restore_owners(node, now_ns);
 }
 
 static struct installed_ring *installed_copy(struct henge_node *node,
@@ -75,6 +100,10 @@ void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
     facts->peers_count =
         membership_former_addresses(gossip->membership, facts->peers, PEERS_FILE_MAX);
     facts->installed = installed_copy(node, facts->installed_written);
+    facts->owners_digest = membership_owners_digest(gossip->membership);
+    if (facts->owners_written != NULL && *facts->owners_written != facts->owners_digest) {
+        facts->owners = membership_save_owners(gossip->membership, node->files.memory);
+    }
 }
 
 /* Passes the resolved seeds to the gossip thread, and collects the state to save. */
@@ -99,11 +128,13 @@ static enum henge_status maintain(struct henge_node *node, bool is_last) {
     const struct ring_id written =
         files->installed != NULL ? files->installed->id : (struct ring_id){0};
     facts.installed_written = &written;
+    facts.owners_written = &files->owners_digest;
     enum henge_status status = ask(node, seeds, seeds_count, &facts);
     if (status == HENGE_OK) {
         status = node_files_write(files, &facts, is_last);
     }
     installed_ring_release(files->memory, facts.installed);
+    saved_owners_destroy(files->memory, facts.owners);
     pthread_mutex_unlock(&files->lock);
     return status;
 }

@@ -67,6 +67,7 @@
     NODE(DISKS_SLOW, disks_slow, WARNING) \
     NODE(MEMBERS_SUSPECT, members_suspect, WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS) \
     NODE(MEMBERS_DOWN, members_down, WARNING) \
+    NODE(REMOVALS_WITHHELD, removals_withheld, WARNING) \
     SERVICE(ZONE_MISMATCH, zone_mismatch, WARNING, BY_TOPOLOGY) \
     SERVICE(MEMBERS_OUTDATED, members_outdated, WARNING, BY_TOPOLOGY) \
     SERVICE(PLACEMENT_IGNORED, placement_ignored, WARNING, BY_TOPOLOGY) \

@@ -4,6 +4,7 @@
 #include "core/health/condition_inputs.h"
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
+#include "core/health/condition_ownership.h"
 #include "core/health/condition_paths.h"
 #include "core/health/condition_epochs.h"
 #include "core/health/condition_readers.h"

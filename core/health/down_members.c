@@ -23,6 +23,10 @@ bool down_members_are_awaited(const struct henge_node *node) {
     return list_of(node)->kinds[MISSING_AWAITED] > 0;
 }
 
+void down_members_await(struct henge_node *node, uint64_t now_ns) {
+    node->down.grace_end_ns = now_ns + HENGE_MISSING_GRACE_MS * NS_PER_MS;
+}
+
 bool down_member_counts(const struct henge_node *node, const struct missing_member *member) {
     return member->owns_keys || owner_list_electorate(list_of(node)) == GROUP_MEMBERS;
 }
@@ -121,7 +125,7 @@ enum henge_status down_members_restore(struct henge_node *node,
                                           .is_replaced = saved->owns_nothing != 0 && !is_awaited,
                                           .is_confirmed = saved->owns_nothing == 0};
     if (is_awaited) {
-        node->down.grace_end_ns = now_ns + HENGE_MISSING_GRACE_MS * NS_PER_MS;
+        down_members_await(node, now_ns);
     }
     return membership_restore_missing(node->gossip->membership, &member, now_ns) ? HENGE_OK
                                                                                  : HENGE_NO_MEMORY;

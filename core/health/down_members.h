@@ -26,6 +26,8 @@ enum henge_status down_members_restore(struct henge_node *node,
                                        const struct henge_down_member *saved, uint64_t now_ns);
 /* Returns whether restored members are still in their grace period. */
 bool down_members_are_awaited(const struct henge_node *node);
+/* Starts the time that the restored members have to show up before they count as dead. */
+void down_members_await(struct henge_node *node, uint64_t now_ns);
 
 /* Iterates from the oldest entry. Start with *index = 0. Returns NULL at the end. */
 const struct missing_member *down_members_next(const struct henge_node *node, uint32_t *index);

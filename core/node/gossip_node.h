@@ -48,7 +48,7 @@ struct gossip_node_settings {
     struct membership_settings membership;
     uint32_t id;
     uint8_t ring_salt[16];
-    uint64_t ring_removal_delay_ns;
+    uint64_t ring_removal_delay_ns; /* may be UNTIL_REMOVED */
     uint64_t publish_window_ns;
     uint64_t publish_window_max_ns;
     uint32_t live_views_max;
@@ -254,6 +254,10 @@ struct ring_source gossip_node_ring_source(const struct gossip_node *node, uint6
 /* Installs a ring from the application or from a file, like membership_install_ring. */
 enum henge_status gossip_node_install_ring(struct gossip_node *node, uint64_t version,
                                            const void *bytes, size_t size, uint64_t now_ns);
+/* Starts with the owners of the previous process, and publishes their ring. The results are those
+ * of membership_restore_owners. */
+enum henge_status gossip_node_restore_owners(struct gossip_node *node,
+                                             const struct saved_owners *saved, uint64_t now_ns);
 /* Adopts a topology record from the store or from a file, with the statuses of node_topology_adopt.
  * The next step publishes it. */
 enum henge_status gossip_node_adopt_topology(struct gossip_node *node, const void *bytes,

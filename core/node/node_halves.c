@@ -25,6 +25,7 @@ static uint64_t dead_shown_ns(const struct henge_config *config) {
 
 void node_settings_gossip(const struct henge_config *config, uint32_t packet_overhead,
                           struct gossip_node_settings *settings_out) {
+    const bool is_storage = config->ring_policy == HENGE_RING_POLICY_STORAGE;
     *settings_out = (struct gossip_node_settings){
         .membership =
             {
@@ -44,6 +45,9 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                 .tombstone_ns = config->tombstone_hours * UINT64_C(3600) * NS_PER_S,
                 .rejoin_hold_ns = config->ring_rejoin_hold_ms * NS_PER_MS,
                 .removal_delay_ns = config->ring_removal_delay_ms * NS_PER_MS,
+                .keeps_dead_owners = is_storage,
+                .has_even_zones = config->ring_even_zones != 0,
+                .replicas = (uint8_t)config->topology_replicas,
                 .dead_shown_ns = dead_shown_ns(config),
                 .dead_owner_ns = ring_policy_dead_owner_ns(config),
                 .ring_bytes_max = config->ring_installed_bytes_max,
@@ -68,7 +72,8 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                 .chooses_tokens_first = config->ring_token_choices > 1,
                 .has_token_choices = config->ring_token_choices > 1,
             },
-        .ring_removal_delay_ns = config->ring_removal_delay_ms * NS_PER_MS,
+        .ring_removal_delay_ns =
+            is_storage ? UNTIL_REMOVED : config->ring_removal_delay_ms * NS_PER_MS,
         .publish_window_ns = config->publish_window_ms * NS_PER_MS,
         .publish_window_max_ns = config->publish_window_max_ms * NS_PER_MS,
         .live_views_max = config->live_views_max,

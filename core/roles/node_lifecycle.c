@@ -203,6 +203,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
         address_watch_init(&node->address_watch, &node->bound, &node->address, node->link);
     }
     maintenance_install(node, now_ns);
+    down_members_await(node, now_ns);
     return HENGE_OK;
 }
 

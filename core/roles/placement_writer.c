@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "core/background/maintenance.h"
 #include "core/runtime/registry.h"
+#include "membership/state/table.h"
 #include <pthread.h>
 #include <sched.h>
 
@@ -69,8 +70,10 @@ static uint64_t placement_hash(const struct gossip_node *gossip) {
     uint8_t bytes;
     const uint64_t tokens =
         gossip_node_token_selection_of(gossip, &choices, &bytes) ? hash64(choices, bytes) : 0;
+    const uint64_t owners =
+        gossip->settings.ring_removal_delay_ns == UNTIL_REMOVED ? gossip->rings.fingerprint : 0;
     return ring != NULL ? hash64_pair(tokens, hash64_pair(ring->id.version, ring->id.hash))
-                        : tokens;
+                        : tokens + owners;
 }
 
 static bool has_writer(const struct henge_node *node) {

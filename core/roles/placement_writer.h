@@ -1,4 +1,4 @@
-/* core/roles/placement_writer.h - saves tokens, installed rings and keys as soon as they change.
+/* core/roles/placement_writer.h - saves tokens, rings and keys as soon as they change.
  *
  * All three can change without any call from the application. Tokens and rings determine ownership
  * after a restart, and a key rotation waits for the keys to be saved, so none of them can wait for

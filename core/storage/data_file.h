@@ -7,6 +7,7 @@
  *     NAME.peer_ids     which members those are
  *     NAME.ring         the weight and drain state set at run time
  *     NAME.installed    the last installed ring: installed_file.h
+ *     NAME.owners       the ring's other owners, with the storage policy: owners_file.h
  *     NAME.keys         the cluster keys, once they have been rotated: keys_file.h
  *
  * A file is replaced atomically: a temporary file is written, synced and renamed, and then the

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "core/storage/installed_file.h"
 #include "core/storage/keys_file.h"
+#include "core/storage/owners_file.h"
 #include "membership/rules/limits.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -31,6 +32,7 @@ static const struct {
     {"peers", "the node can rejoin only through its seeds after a restart"},
     {"ring", "a drain or weight change will not survive a restart"},
     {"installed", "a restarted node has no installed ring until another member sends it"},
+    {"owners", "keys may move if the whole cluster restarts"},
     {"keys", "key rotation cannot complete"},
 };
 
@@ -135,6 +137,16 @@ static void keys_take(struct node_files *files) {
         set_aside(files, "keys", status);
     }
     explicit_bzero(&copy, sizeof(copy));
+}
+
+static void owners_take(struct node_files *files) {
+    const struct data_file file = file_of(files, "owners");
+    const enum henge_status status = owners_file_read(files->memory, &file, &files->owners);
+    if (status != HENGE_OK) {
+        set_aside(files, "owners", status);
+    }
+    /* Any digest but 0 will do, so that the first write replaces or empties the file. */
+    files->owners_digest = files->owners != NULL && files->owners->size > 0;
 }
 
 static void generation_log(const struct node_files *files, uint64_t clock_ms) {
@@ -266,6 +278,15 @@ static void installed_put(struct node_files *files, struct node_facts *facts,
     }
 }
 
+static void owners_put(struct node_files *files, const struct node_facts *facts,
+                       struct failure *failure) {
+    const struct data_file file = file_of(files, "owners");
+    if (facts->owners != NULL &&
+        is_written("owners", owners_file_write(files->memory, &file, facts->owners), failure)) {
+        files->owners_digest = facts->owners_digest;
+    }
+}
+
 bool node_files_lack_keys(const struct node_files *files, struct key_set_id id) {
     return files->keys != NULL && id.version > 0 &&
            id.digest != atomic_load_explicit(&files->keys_digest, memory_order_relaxed);
@@ -312,6 +333,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
     if (status != HENGE_OK) {
         set_aside(files, "installed", status);
     }
+    owners_take(files);
     if (files->keys != NULL) {
         keys_take(files);
     }
@@ -345,6 +367,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);
         installed_put(files, facts, &failure);
+        owners_put(files, facts, &failure);
     }
     if (failure.suffix == NULL && is_early) {
         return files->is_failing ? HENGE_SYSTEM : HENGE_OK;
@@ -362,6 +385,8 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
 void node_files_close(struct node_files *files) {
     installed_ring_release(files->memory, files->installed);
     files->installed = NULL;
+    saved_owners_destroy(files->memory, files->owners);
+    files->owners = NULL;
 }
 
 enum henge_status node_files_keep_ring(struct node_files *files, const struct node_facts *facts) {

@@ -16,6 +16,7 @@
 #include "core/storage/data_file.h"
 #include "core/storage/key_set.h"
 #include "membership/state/installed_ring.h"
+#include "membership/state/saved_owners.h"
 #include "henge/runtime.h"
 #include <pthread.h>
 
@@ -40,6 +41,8 @@ struct node_files {
     struct ring_settings ring_written;
     struct tokens tokens;
     struct installed_ring *installed; /* NULL: none */
+    struct saved_owners *owners;      /* from node_files_open until the node has restored them */
+    uint64_t owners_digest;           /* membership_owners_digest; 0: the file has none */
     bool has_unusable_keys;           /* see key_set_relabel; the node must not start */
     uint64_t peers_hash;              /* independent of their order */
     uint64_t write_after_ns;
@@ -61,14 +64,18 @@ struct node_facts {
     const struct ring_id *installed_written;
     /* A copy of the installed ring if it differs, or else NULL. The caller releases it. */
     struct installed_ring *installed;
+    /* Likewise for the owners. The caller sets the digest of those in the file, if it wants any. */
+    const uint64_t *owners_written;
+    struct saved_owners *owners;
+    uint64_t owners_digest;
 };
 
 /* Called when a node starts. Reads all files except the peers, and writes the new generation, which
  * it stores in generations.latest. */
 void node_files_open(struct node_files *files, uint64_t wall_ms);
 uint32_t node_files_peers(struct node_files *files, struct former_peer peers_out[PEERS_FILE_MAX]);
-/* Writes what has changed: keys, tokens and the installed ring immediately, and the rest at most
- * every two seconds unless `is_last`. Returns HENGE_SYSTEM, and logs the cause, if a write
+/* Writes what has changed: keys, tokens, owners and the installed ring immediately, and the rest at
+ * most every two seconds unless `is_last`. Returns HENGE_SYSTEM, and logs the cause, if a write
  * fails. */
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last);

@@ -84,6 +84,8 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     const uint64_t fingerprint = table->fingerprint;
     struct member_change report = {.slot = slot,
                                    .is_new = is_new,
+                                   .was_removed = member->is_removed,
+                                   .is_removed = after->is_removed,
                                    .before_status = member->status,
                                    .status = after->status,
                                    .origin = (uint8_t)origin,
@@ -104,7 +106,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         table->slots[slot].status_since = table_tick(state->now_ns);
     }
     const struct member changed = {record != NULL ? record : member->record, after->version,
-                                   after->status};
+                                   after->status, after->is_removed};
     ASSERT(changed.record != NULL && changed.record->held_generation == after->generation);
     table_member_set(table, slot, &changed);
     record_release(state->store, record);

@@ -1,5 +1,6 @@
 /* membership/state/forgetting.c - see forgetting.h. */
 #include "membership/state/forgetting.h"
+#include "membership/state/dead_owners.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/node_state.h"
 
@@ -40,20 +41,24 @@ bool forgetting_has_spare_slots(const struct node_state *state) {
 }
 
 bool forgetting_can_free_slot(const struct node_state *state) {
-    const struct table *table = &state->table;
-    return absent_count(table) > 0 || free_slots(table) > 0;
+    uint32_t listed = 0;
+    for (uint32_t index = 0; dead_owners_next(state, &index) != NO_SLOT;) {
+        listed++;
+    }
+    return absent_count(&state->table) > listed || free_slots(&state->table) > 0;
 }
 
-static bool is_absent_member(const struct member *member) {
-    return member->record != NULL && member->status >= HENGE_DEAD;
+static bool may_forget(const struct node_state *state, uint32_t slot) {
+    const struct member *member = member_at(state, slot);
+    return slot != 0 && member->record != NULL && member->status >= HENGE_DEAD &&
+           !dead_owner_is_listed(state, slot);
 }
 
 /* The next member whose display time has expired. If there is none, schedules the next pass and
  * returns NO_SLOT. */
 static uint32_t next_expired(struct node_state *state, struct forgetting_walk *walk) {
     for (; walk->slot < state->table.count; walk->slot++) {
-        const struct member *member = member_at(state, walk->slot);
-        if (walk->slot == 0 || !is_absent_member(member)) {
+        if (!may_forget(state, walk->slot)) {
             continue;
         }
         const uint64_t age_ns = table_status_age_ns(&state->table, walk->slot, state->now_ns);
@@ -70,8 +75,7 @@ static uint32_t oldest_absent(const struct node_state *state) {
     uint32_t oldest = NO_SLOT;
     uint64_t oldest_ns = 0;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
-        const struct member *member = member_at(state, slot);
-        if (is_absent_member(member)) {
+        if (may_forget(state, slot)) {
             const uint64_t age_ns = table_status_age_ns(&state->table, slot, state->now_ns);
             if (oldest == NO_SLOT || age_ns > oldest_ns) {
                 oldest = slot;
@@ -97,6 +101,9 @@ static uint32_t next_early_removal(struct node_state *state, struct forgetting_w
     const uint64_t owner_ns = state->settings.dead_owner_ns;
     const uint64_t kept_ns = spread_ns > owner_ns ? spread_ns : owner_ns;
     const uint32_t slot = oldest_absent(state);
+    if (slot == NO_SLOT) {
+        return NO_SLOT;
+    }
     const uint64_t age_ns = table_status_age_ns(table, slot, state->now_ns);
     if (age_ns < kept_ns && free_slots(table) > 0) {
         plan_for(state, state->now_ns + kept_ns - age_ns);

@@ -4,7 +4,7 @@
  * Such a member stays visible to the operator for dead_shown_ns. The protocol needs only its
  * tombstone, which remains. When the table fills up, the oldest of these members are removed early,
  * so a new member finds a slot as long as fewer than members_max are alive, however many have come
- * and gone. */
+ * and gone. The dead owners that the storage policy lists (dead_owners.h) are never removed. */
 #ifndef MEMBERSHIP_STATE_FORGETTING_H
 #define MEMBERSHIP_STATE_FORGETTING_H
 

@@ -72,7 +72,8 @@ bool leave_proof_is_proven(const struct node_state *state, const struct update *
     uint32_t slot = table_find(&state->table, update->name_hash);
     if (slot != NO_SLOT) {
         const struct member *member = member_at(state, slot);
-        struct liveness held = {member_generation(member), member->version, member->status};
+        struct liveness held = {member_generation(member), member->version,
+                                .status = member->status};
         if (liveness_compare(&update->liveness, &held) <= 0) {
             return true; /* not newer than the local state, so it changes nothing */
         }

@@ -18,6 +18,8 @@ struct liveness {
     uint64_t generation;
     uint32_t version;
     uint8_t status; /* enum henge_member_status */
+    bool
+        is_removed; /* only with DEAD: a majority has taken it out of the ring (owner_removals.h) */
 };
 
 /* One member. `record` is NULL in an unused slot. */
@@ -25,6 +27,7 @@ struct member {
     struct record *record;
     uint32_t version;
     uint8_t status; /* enum henge_member_status */
+    bool is_removed;
 };
 
 /* The slot must be in use. */
@@ -33,7 +36,8 @@ static inline uint64_t member_generation(const struct member *member) {
 }
 
 static inline struct liveness member_liveness(const struct member *member) {
-    return (struct liveness){member_generation(member), member->version, member->status};
+    return (struct liveness){member_generation(member), member->version, member->status,
+                             member->is_removed};
 }
 
 /* The source of a change. */
@@ -58,6 +62,7 @@ struct member_change {
     bool generation_changed;
     bool is_redated; /* a DEAD member's time of death was corrected; nothing else changed */
     bool is_evicted; /* LEFT because an operator evicted it */
+    bool was_removed, is_removed; /* as in struct liveness */
     uint8_t before_status;
     uint8_t status;
     uint8_t origin; /* enum change_origin */

@@ -36,7 +36,9 @@ static uint32_t add(struct member_interning *members, const struct member *membe
 uint32_t member_intern(struct record_store *store, const struct member *member) {
     struct interned_member *all = store->members.all;
     for (uint32_t id = member->record->first_member; id != MEMBER_ID_NONE; id = all[id].next) {
-        if (all[id].member.version == member->version && all[id].member.status == member->status) {
+        const struct member *held = &all[id].member;
+        if (held->version == member->version && held->status == member->status &&
+            held->is_removed == member->is_removed) {
             all[id].references++;
             return id;
         }

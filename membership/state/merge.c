@@ -118,7 +118,7 @@ static struct member_transition transition_of_unknown(const struct node_state *s
     if (entry != NULL && entry->kind == MISSING_DEAD &&
         (tombstone == NULL || tombstone->is_second_hand)) {
         transition.from = HELD_AS_MISSING;
-        transition.before = (struct liveness){entry->id.generation, 0, HENGE_DEAD};
+        transition.before = (struct liveness){entry->id.generation, 0, .status = HENGE_DEAD};
         transition.before_age_ns = state->now_ns - entry->since_ns;
         transition.is_before_unconfirmed =
             entry->is_uncorroborated && state->now_ns - entry->noted_ns < suspicion_min_ns(state);
@@ -133,11 +133,21 @@ static struct member_transition transition_of_unknown(const struct node_state *s
     return transition;
 }
 
+/* True if the member is DEAD only because this node has not heard of it since a restart. */
+static bool is_awaited(const struct node_state *state, uint32_t slot) {
+    const struct missing_member *entry =
+        state->owners.kinds[MISSING_AWAITED] > 0
+            ? missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash)
+            : NULL;
+    return entry != NULL && entry->kind == MISSING_AWAITED;
+}
+
 /* The transition of the member in a slot. Call it before changing the member. */
 static struct member_transition transition_of_known(const struct node_state *state, uint32_t slot,
                                                     const struct liveness *after,
                                                     bool has_new_payload) {
     return (struct member_transition){.from = HELD_IN_TABLE,
+                                      .is_before_unconfirmed = is_awaited(state, slot),
                                       .to = HELD_IN_TABLE,
                                       .before = member_liveness(member_at(state, slot)),
                                       .after = *after,
@@ -225,13 +235,20 @@ static bool is_dead_owner(const struct node_state *state, const struct update *u
                           const struct record_fields *fields, const struct tombstone *tombstone) {
     const int order =
         tombstone != NULL ? liveness_compare(&update->liveness, &tombstone->liveness) : 1;
+    if (update->liveness.status != HENGE_DEAD || fields == NULL ||
+        !forgetting_has_spare_slots(state)) {
+        return false;
+    }
+    /* owner_sync.h has already decided to trust the sender. */
+    if (node_state_keeps_dead_owners(state)) {
+        return order >= 0 || tombstone->liveness.status == HENGE_DEAD;
+    }
     /* A peer that learned of the death late must not restart a delay that has ended here. */
     const bool is_over = order < 0 || (order == 0 && tombstone_age_ns(&state->tombstones, tombstone,
                                                                       state->now_ns) >=
                                                          state->settings.removal_delay_ns);
-    return update->liveness.status == HENGE_DEAD && fields != NULL && update->has_age &&
-           update->age_ms * NS_PER_MS < state->settings.removal_delay_ns && !is_over &&
-           forgetting_has_spare_slots(state);
+    return update->has_age && update->age_ms * NS_PER_MS < state->settings.removal_delay_ns &&
+           !is_over;
 }
 
 static struct merge_result merge_unknown(struct node_state *state, const struct update *update,
@@ -243,7 +260,11 @@ static struct merge_result merge_unknown(struct node_state *state, const struct 
     }
     const struct tombstone *tombstone = tombstones_find(&state->tombstones, update->name_hash);
     if (origin == MERGE_SYNC && is_dead_owner(state, update, fields, tombstone)) {
-        return admit(state, update, fields, origin);
+        struct update latest = *update;
+        if (tombstone != NULL && liveness_compare(&tombstone->liveness, &latest.liveness) > 0) {
+            latest.liveness = tombstone->liveness;
+        }
+        return admit(state, &latest, fields, origin);
     }
     /* Only an update above the tombstone may admit the member. */
     if (tombstone != NULL && !MUTANT(TOMBSTONE_IGNORED)) {
@@ -268,6 +289,7 @@ static bool downgrade_to_suspicion(const struct member *member, struct update *u
         return false;
     }
     update->liveness.status = HENGE_SUSPECT;
+    update->liveness.is_removed = false;
     update->reporters_count = 1;
     update->reporters[0] = sender;
     return true;

@@ -32,6 +32,7 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->tombstone_ns = wanted.tombstone_ns;
     settings->rejoin_hold_ns = wanted.rejoin_hold_ns;
     settings->removal_delay_ns = wanted.removal_delay_ns;
+    settings->keeps_dead_owners = wanted.keeps_dead_owners;
     settings->dead_shown_ns = wanted.dead_shown_ns;
     settings->dead_owner_ns = wanted.dead_owner_ns;
     settings->slow_percent = wanted.slow_percent;
@@ -62,6 +63,7 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .created_ns = now_ns,
                             .wall_ns = now_ns,
                             .forget_ns = TIME_NEVER,
+                            .authority_ns = TIME_NEVER,
                             .owners = {.is_forming = true, .first_proposal_ns = TIME_NEVER},
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),

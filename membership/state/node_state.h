@@ -125,6 +125,7 @@ struct node_state {
     uint64_t created_ns;
     uint64_t wall_ns;       /* the time at which settings.wall_ms was read */
     uint64_t forget_ns;     /* when the next pass of forgetting.h is due */
+    uint64_t authority_ns;  /* from when its dead owners prevail: owner_sync.h */
     uint64_t name_hash;     /* of this node */
     bool has_yielded;       /* this node has lost its name to another process, and stays silent */
     bool is_overloaded;     /* membership_overloaded */
@@ -171,12 +172,21 @@ static inline bool node_state_is_active(const struct node_state *state) {
     return member_own(state)->status != HENGE_LEFT && !state->has_yielded;
 }
 
-/* True if the member is live, or DEAD but still within the removal delay. */
+/* True if the storage policy decides who is in the ring (dead_owners.h). */
+static inline bool node_state_keeps_dead_owners(const struct node_state *state) {
+    return state->settings.keeps_dead_owners && !state->owners.is_placed;
+}
+
+/* False if a death removes a member from the ring immediately. */
+static inline bool node_state_delays_removals(const struct node_state *state) {
+    return state->settings.removal_delay_ns > 0 || node_state_keeps_dead_owners(state);
+}
+
+/* True if the member is live, or DEAD but still in the ring. */
 static inline bool node_state_is_owner(const struct node_state *state, uint32_t slot) {
-    const uint8_t status = member_at(state, slot)->status;
-    return status < HENGE_DEAD ||
-           (status == HENGE_DEAD && table_status_age_ns(&state->table, slot, state->now_ns) <
-                                        state->settings.removal_delay_ns);
+    const uint64_t delay_ns =
+        node_state_keeps_dead_owners(state) ? UNTIL_REMOVED : state->settings.removal_delay_ns;
+    return table_is_in_ring(&state->table, slot, delay_ns, state->now_ns);
 }
 
 /* Lengthens a wait that exists to save work, while the process is overloaded. */

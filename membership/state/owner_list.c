@@ -162,6 +162,13 @@ void owner_list_update(struct node_state *state, struct missing_member *entry,
     count_entry(state, entry, 1);
 }
 
+void owner_list_drop(struct node_state *state, uint64_t name_hash) {
+    struct missing_member *entry = missing_find(&state->owners.missing, name_hash);
+    if (entry != NULL) {
+        remove_entry(state, entry);
+    }
+}
+
 static bool has_departed(const struct node_state *state, const struct dead_member_id *id) {
     const struct tombstone *tombstone = tombstones_find(&state->tombstones, id->name_hash);
     return tombstone != NULL && tombstone->liveness.status == HENGE_LEFT &&

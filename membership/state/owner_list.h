@@ -50,6 +50,8 @@ bool owner_list_inherit(struct node_state *state, const struct missing_member *m
 /* Overwrites an entry with a modified copy of itself. */
 void owner_list_update(struct node_state *state, struct missing_member *entry,
                        const struct missing_member *changed);
+/* Removes the entry of a dead member that the cluster no longer lists, if there is one. */
+void owner_list_drop(struct node_state *state, uint64_t name_hash);
 /* Takes the vote from a live owner, which a peer knows to be a newcomer. */
 void owner_list_unconfirm(struct node_state *state, uint32_t slot);
 

@@ -11,7 +11,10 @@ int liveness_compare(const struct liveness *left, const struct liveness *right) 
     if (left->version != right->version) {
         return left->version < right->version && !MUTANT(LAST_HEARD_WINS) ? -1 : 1;
     }
-    return (left->status > right->status) - (left->status < right->status);
+    if (left->status != right->status) {
+        return left->status < right->status ? -1 : 1;
+    }
+    return left->is_removed - right->is_removed;
 }
 
 int payload_compare(const struct payload_key *left, const struct payload_key *right) {

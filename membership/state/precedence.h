@@ -1,6 +1,6 @@
 /* membership/state/precedence.h - decides which of two claims about a member takes precedence.
  *
- *     liveness   generation, then version, then status: ALIVE < SUSPECT < DEAD < LEFT
+ *     liveness   generation, then version, then status: ALIVE < SUSPECT < DEAD < removed < LEFT
  *     payload    generation, then payload version, then bytes
  *
  * A claim consists of these two parts. A merge takes the maximum of each, so it is commutative,

@@ -2,6 +2,7 @@
 #include "membership/state/replacements.h"
 #include "base/min_max.h"
 #include "base/mutant.h"
+#include "membership/state/forgetting.h"
 
 /* An owner that joined longer before a death has grown the cluster. */
 #define OVERLAP_MAX_NS (3600 * NS_PER_S)
@@ -100,16 +101,24 @@ void replacements_adopt(struct node_state *state, const struct dead_member_id *i
     }
 }
 
+static bool is_in_ring(const struct node_state *state, const struct missing_member *entry) {
+    if (node_state_keeps_dead_owners(state)) {
+        const uint32_t slot = table_find(&state->table, entry->id.name_hash);
+        return slot != NO_SLOT && node_state_is_owner(state, slot);
+    }
+    return state->now_ns - entry->since_ns < state->settings.removal_delay_ns &&
+           !MUTANT(REPLACED_DURING_DELAY);
+}
+
 void replacements_expire(struct node_state *state) {
-    const uint64_t delay_ns = MUTANT(REPLACED_DURING_DELAY) ? 0 : state->settings.removal_delay_ns;
     struct missing_member *entry;
     for (uint32_t index = 0; state->owners.replaced > 0 &&
                              (entry = missing_next(&state->owners.missing, &index)) != NULL;) {
-        if (entry->is_replaced && entry->has_weight &&
-            state->now_ns - entry->since_ns >= delay_ns) {
+        if (entry->is_replaced && entry->has_weight && !is_in_ring(state, entry)) {
             struct missing_member expired = *entry;
             expired.has_weight = false;
             owner_list_update(state, entry, &expired);
+            forgetting_plan(state, true); /* it may have been listed until now */
         }
     }
 }

@@ -55,6 +55,11 @@ struct membership_settings {
     uint64_t tombstone_ns;
     uint64_t rejoin_hold_ns;   /* flap_damping.h; 0 disables holds */
     uint64_t removal_delay_ns; /* how long a DEAD member stays in the ring */
+    /* ring.policy = storage: a DEAD owner stays until it is removed, which takes at least that
+     * delay. The next two describe the rings whose load a removal must bound. */
+    bool keeps_dead_owners;
+    bool has_even_zones;
+    uint8_t replicas;
     /* How long a DEAD or LEFT member stays in the table, space permitting. */
     uint64_t dead_shown_ns;
     /* How long it stays, if possible, when the table is nearly full, since it may still be in the

@@ -90,6 +90,21 @@ static inline uint64_t table_status_age_ns(const struct table *table, uint32_t s
     return now_ns - table_status_since_ns(table, slot, now_ns);
 }
 
+/* As a removal delay: a dead owner stays until a majority removes it (owner_removals.h). */
+#define UNTIL_REMOVED UINT64_MAX
+
+/* True if the member is live, or DEAD but still in the ring. */
+static inline bool table_is_in_ring(const struct table *table, uint32_t slot,
+                                    uint64_t removal_delay_ns, uint64_t now_ns) {
+    const struct member *member = table_member(table, slot);
+    if (member->status != HENGE_DEAD) {
+        return member->status < HENGE_DEAD;
+    }
+    return removal_delay_ns == UNTIL_REMOVED
+               ? table->slots[slot].owns_keys && !member->is_removed
+               : table_status_age_ns(table, slot, now_ns) < removal_delay_ns;
+}
+
 uint32_t table_find(const struct table *table, uint64_t name_hash); /* or NO_SLOT */
 /* A faster table_find, for the name of a record. */
 static inline uint32_t table_find_record(const struct table *table, const struct record *record) {

@@ -51,6 +51,11 @@ static inline bool transition_revives_slot(const struct member_transition *trans
            transition->after.status < HENGE_DEAD;
 }
 
+/* A restarted node has heard of an owner that it knew only from its saved list. */
+static inline bool transition_ends_waiting(const struct member_transition *transition) {
+    return transition->from == HELD_IN_TABLE && transition->is_before_unconfirmed;
+}
+
 /* A DEAD member is live again, whether or not it has restarted. */
 static inline bool transition_ends_death(const struct member_transition *transition) {
     return transition->before.status == HENGE_DEAD && transition->after.status < HENGE_DEAD;

@@ -21,6 +21,7 @@ enum {
     NOTICE_WAS_KEPT = 1,
     NOTICE_STATES_MAJORITY = 2,
     NOTICE_HAD_MAJORITY = 4,
+    DEATH_IS_REMOVED = 1,
     AGE_BYTES = 4,
     NOTICE_BYTES = 1 + 2 + 4 + 4,
     VOTERS_BYTES = 2 + 1,
@@ -45,6 +46,14 @@ static bool has_voters(const struct update *update) {
     return update->notice.kind != NOTICE_NONE && update->notice.has_voters;
 }
 
+static bool may_have_death_flags(const struct update *update) {
+    return update->liveness.status == HENGE_DEAD && update->notice.kind == NOTICE_NONE;
+}
+
+static bool has_death_flags(const struct update *update) {
+    return may_have_death_flags(update) && update->liveness.is_removed;
+}
+
 size_t wire_update_bytes(const struct update *update) {
     size_t subject = update->encoded != NULL ? 2 + (size_t)update->encoded_bytes : 16;
     size_t proof = update->proof.kind == PROOF_OWNER     ? RECORD_PROOF_BYTES
@@ -53,7 +62,7 @@ size_t wire_update_bytes(const struct update *update) {
     return UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + subject +
            8 * (size_t)update->reporters_count + proof + (update->has_age ? AGE_BYTES : 0) +
            (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES : 0) +
-           (has_voters(update) ? VOTERS_BYTES : 0);
+           (has_voters(update) ? VOTERS_BYTES : 0) + has_death_flags(update);
 }
 
 static void put_age_and_notice(struct bytes_writer *writer, const struct update *update) {
@@ -107,6 +116,9 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
         bytes_put_u64(writer, update->proof.evictor);
     }
     put_age_and_notice(writer, update);
+    if (has_death_flags(update)) {
+        bytes_put_u8(writer, DEATH_IS_REMOVED);
+    }
 }
 
 /* Decodes the fields only if the record is not in the store. */
@@ -210,6 +222,9 @@ static bool get_update(struct bytes_reader *reader, struct record_store *store,
     get_reporters(&item, update_out);
     get_proof(&item, kind, update_out);
     get_age_and_notice(&item, kind, update_out);
+    if (may_have_death_flags(update_out) && bytes_left(&item) > 0) {
+        update_out->liveness.is_removed = (bytes_get_u8(&item) & DEATH_IS_REMOVED) != 0;
+    }
     /* Generation 0 means "unknown" elsewhere, so no incarnation has it. */
     if (item.failed || update_out->liveness.generation == 0 ||
         update_out->liveness.version > VERSION_MAX) {

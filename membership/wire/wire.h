@@ -33,6 +33,7 @@
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
  *          bit 7 set:    u16 voters, u8 flags; only with bit 6. Flag 1: the sender's ring kept the
  *                        member; 2: the next flag is valid; 4: the sender had a majority
+ *     u8   only with DEAD and without bit 6, and absent if 0. Flag 1: the member is removed
  *
  * Trailing bytes belong to a later version and are skipped. */
 size_t wire_update_bytes(const struct update *update);

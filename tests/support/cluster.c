@@ -80,7 +80,7 @@ static void on_change(void *context, const struct member_change *change) {
         view->is_known = false;
         return;
     }
-    struct liveness now = {member_generation(member), member->version, member->status};
+    struct liveness now = {member_generation(member), member->version, .status = member->status};
     ASSERT(now.status == change->status);
     /* Only a generation that was too far ahead for anybody to accept is given up for a lower one.
      */
@@ -190,7 +190,8 @@ void cluster_start(struct cluster *cluster, uint32_t number, uint64_t generation
         membership_create(&settings, &observer, cluster->store, &cluster->memory, cluster->now_ns);
     ASSERT(node->membership != NULL);
     const struct member *self = membership_member(node->membership, 0);
-    node->views[0] = (struct cluster_view){{member_generation(self), 0, HENGE_ALIVE}, true};
+    node->views[0] =
+        (struct cluster_view){{member_generation(self), 0, .status = HENGE_ALIVE}, true};
     node->generation = member_generation(self);
     node->version = 0;
     node->has_accusation = false;

@@ -20,10 +20,9 @@ static uint64_t delay_left_ns(const struct table *table, uint32_t slot, uint64_t
 bool ring_policy_has_member(const struct table *table, uint32_t slot, uint64_t removal_delay_ns,
                             uint64_t now_ns) {
     const struct member *member = table_member(table, slot);
-    if (member->record == NULL || (member->status == HENGE_LEFT && !MUTANT(RING_KEEPS_THE_LEFT))) {
-        return false;
-    }
-    return member->status != HENGE_DEAD || delay_left_ns(table, slot, removal_delay_ns, now_ns) > 0;
+    return member->record != NULL &&
+           (table_is_in_ring(table, slot, removal_delay_ns, now_ns) ||
+            (member->status == HENGE_LEFT && MUTANT(RING_KEEPS_THE_LEFT)));
 }
 
 bool ring_policy_was_in(const struct member_change *change, uint64_t removal_delay_ns) {
@@ -39,7 +38,7 @@ bool ring_policy_is_in(const struct member_change *change) {
 uint64_t ring_policy_next_removal_ns(const struct table *table, uint64_t removal_delay_ns,
                                      uint64_t now_ns) {
     uint64_t next_ns = TIME_NEVER;
-    for (uint32_t slot = 0; slot < table->count; slot++) {
+    for (uint32_t slot = 0; removal_delay_ns != UNTIL_REMOVED && slot < table->count; slot++) {
         const struct member *member = table_member(table, slot);
         if (member->record != NULL && member->status == HENGE_DEAD) {
             const uint64_t left_ns = delay_left_ns(table, slot, removal_delay_ns, now_ns);

@@ -2,7 +2,8 @@
  *
  * A live member (ALIVE or SUSPECT) is in the ring. A DEAD member stays until the removal delay has
  * passed, and one that has LEFT is removed immediately. Which of the two rings has such a member
- * then depends on its ring state (ring_has_state). Pure functions. */
+ * then depends on its ring state (ring_has_state). With the storage policy the delay is
+ * UNTIL_REMOVED, and a dead owner stays until the membership says otherwise. Pure functions. */
 #ifndef CORE_NODE_RINGS_RING_POLICY_H
 #define CORE_NODE_RINGS_RING_POLICY_H
 

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "core/node/rings/ring_content.h"
 #include "core/node/rings/ring_policy.h"
+#include "membership/state/owner_list.h"
 
 /* How many minimum suspicion timeouts a ring waits for further deaths. One is too few: of ten
  * members that crashed together, the last is probed a few periods after the first. */
@@ -72,6 +73,18 @@ static bool has_new_ring_fields(const struct member_change *change, struct recor
                ring_hash_of_record(record, change->slot);
 }
 
+/* When a member that has just died or been removed leaves the ring. Removals that were decided
+ * together arrive in several packets, so the first waits for the others. */
+static uint64_t removal_due_ns(const struct publication_settings *settings,
+                               const struct member_change *change, const struct record *record,
+                               uint64_t now_ns) {
+    if (settings->removal_delay_ns != UNTIL_REMOVED) {
+        return now_ns + settings->removal_delay_ns;
+    }
+    return change->is_removed || !record_has_weight(record) ? now_ns + settings->probe_period_ns
+                                                            : TIME_NEVER;
+}
+
 void publication_ring_member_changed(struct publication *publication,
                                      const struct member_change *change, struct record *record,
                                      uint64_t now_ns) {
@@ -88,12 +101,13 @@ void publication_ring_member_changed(struct publication *publication,
     /* A dead member stays in the ring during the delay, so its updates must show there. A later
      * generation stays for the whole delay again, counted from its own death. */
     if (is_dead && delay_ns > 0) {
-        const bool is_updated = has_new_fields || change->generation_changed;
+        const bool is_updated = has_new_fields || change->generation_changed || change->was_removed;
         if (is_updated) {
             escalate_ring(publication, RING_BATCHING, now_ns);
         }
-        if (is_updated || was_in) {
-            publication->ring.removal_ns = min_of(publication->ring.removal_ns, now_ns + delay_ns);
+        if (is_updated || was_in || change->is_removed) {
+            const uint64_t due_ns = removal_due_ns(&publication->settings, change, record, now_ns);
+            publication->ring.removal_ns = min_of(publication->ring.removal_ns, due_ns);
         }
         return;
     }

@@ -1,10 +1,10 @@
 /* comparison.c - see comparison.h. */
 #include "membership/protocol/dissemination/comparison.h"
-#include "membership/state/node_state.h"
+#include "membership/state/dead_owners.h"
 #include "membership/wire/wire.h"
 #include <string.h>
 
-enum { COMPARE_IS_ANSWER = 1 };
+enum { COMPARE_IS_ANSWER = 1, COMPARE_HAS_DEAD_OWNERS = 2, COMPARE_IS_AUTHORITATIVE = 4 };
 
 void comparison_deinit(struct comparison *comparison, const struct node_state *state) {
     memory_release(state->memory, comparison->differences,
@@ -86,12 +86,19 @@ uint8_t comparison_settings_count(const struct node_state *state) {
 
 static void put(struct bytes_writer *writer, const struct comparison *comparison,
                 const struct node_state *state, uint8_t flags) {
+    if (node_state_keeps_dead_owners(state)) {
+        flags |= COMPARE_HAS_DEAD_OWNERS;
+        flags |= state->authority_ns <= state->now_ns ? COMPARE_IS_AUTHORITATIVE : 0;
+    }
     bytes_put_u8(writer, flags);
     bytes_put_u64(writer, comparison->ring);
     const uint8_t count = comparison_settings_count(state);
     bytes_put_u8(writer, count);
     for (uint32_t i = 0; i < count; i++) {
         bytes_put_u32(writer, state->settings.shared[i]);
+    }
+    if ((flags & COMPARE_HAS_DEAD_OWNERS) != 0) {
+        bytes_put_u64(writer, dead_owners_digest(state));
     }
 }
 
@@ -153,12 +160,18 @@ static void track(struct comparison *comparison, const struct node_state *state,
 }
 
 uint32_t comparison_receive(struct comparison *comparison, struct node_state *state,
-                            struct incoming_message *incoming, bool *has_other_ring_out) {
+                            struct incoming_message *incoming, struct compared *compared_out) {
     struct difference other = {.name_hash = incoming->header.source_name_hash,
                                .generation = incoming->header.source_generation,
                                .ring_ns = state->now_ns,
                                .heard_ns = state->now_ns};
     const uint8_t flags = get(&incoming->reader, state, &other);
+    *compared_out = (struct compared){.has_other_ring = other.ring != comparison->ring,
+                                      .lists_dead_owners = (flags & COMPARE_HAS_DEAD_OWNERS) != 0,
+                                      .is_authoritative = (flags & COMPARE_IS_AUTHORITATIVE) != 0};
+    if (compared_out->lists_dead_owners) {
+        compared_out->dead_owners = bytes_get_u64(&incoming->reader);
+    }
     /* Streams carry no COMPARE, and a node that has left has no ring worth comparing. */
     if (!incoming_validate(state, incoming, !incoming->reader.failed) ||
         incoming->source->stream != 0 || !node_state_is_active(state)) {
@@ -175,7 +188,6 @@ uint32_t comparison_receive(struct comparison *comparison, struct node_state *st
     if (slot != NO_SLOT) {
         track(comparison, state, &other);
     }
-    *has_other_ring_out = other.ring != comparison->ring;
     return slot;
 }
 
@@ -211,7 +223,11 @@ void comparison_step(struct comparison *comparison, struct node_state *state) {
         return;
     }
     comparison->next_ns = state->now_ns + node_state_scaled_ns(state, periods_ns(state, 1));
-    const struct member *member = member_at(state, next_slot(comparison, state));
+    comparison_ask(comparison, state, next_slot(comparison, state));
+}
+
+void comparison_ask(const struct comparison *comparison, struct node_state *state, uint32_t slot) {
+    const struct member *member = member_at(state, slot);
     if (member->record == NULL || member->status >= HENGE_DEAD || !node_state_is_active(state)) {
         return;
     }

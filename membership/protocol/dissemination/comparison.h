@@ -47,6 +47,13 @@ struct comparison {
     struct difference *differences; /* DIFFERENCES_MAX; NULL until a member differs */
 };
 
+/* What a peer's COMPARE says. The last three fields are for owner_sync.h. */
+struct compared {
+    bool has_other_ring;
+    bool lists_dead_owners, is_authoritative;
+    uint64_t dead_owners; /* dead_owners_digest */
+};
+
 void comparison_deinit(struct comparison *comparison, const struct node_state *state);
 /* True if the ring is old enough for a mismatch to be significant. */
 bool comparison_is_ring_settled(const struct comparison *comparison,
@@ -54,9 +61,11 @@ bool comparison_is_ring_settled(const struct comparison *comparison,
 /* A probe has shown that the ring or the settings of this member differ. */
 void comparison_mismatch(struct comparison *comparison, const struct node_state *state,
                          uint32_t slot, bool is_ring_mismatch);
+/* Sends a COMPARE to this member now, if it is live. */
+void comparison_ask(const struct comparison *comparison, struct node_state *state, uint32_t slot);
 /* Handles and answers a COMPARE. Returns the sender's slot, or NO_SLOT if it was ignored. */
 uint32_t comparison_receive(struct comparison *comparison, struct node_state *state,
-                            struct incoming_message *incoming, bool *has_other_ring_out);
+                            struct incoming_message *incoming, struct compared *compared_out);
 void comparison_step(struct comparison *comparison, struct node_state *state);
 uint64_t comparison_deadline(const struct comparison *comparison);
 

@@ -4,7 +4,10 @@
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 #include "membership/state/suspicion.h"
-#include <string.h>
+
+static bool are_needed(const struct node_state *state) {
+    return state->settings.removal_delay_ns > 0 && !node_state_keeps_dead_owners(state);
+}
 
 /* Ages are withheld for half of the tries only, because all members may be catching up. */
 static void tries_set(struct death_times *times, struct node_state *state, uint32_t tries) {
@@ -14,7 +17,7 @@ static void tries_set(struct death_times *times, struct node_state *state, uint3
 
 void death_times_want(struct death_times *times, struct node_state *state, uint64_t source_name,
                       uint64_t delay_ns) {
-    if (state->settings.removal_delay_ns == 0) {
+    if (!are_needed(state)) {
         return;
     }
     if (times->tries_left == 0) {
@@ -25,17 +28,10 @@ void death_times_want(struct death_times *times, struct node_state *state, uint6
     times->is_unsettled = true; /* so that a second member confirms the first answer */
 }
 
-static bool is_answer(const struct node_state *state, const struct pulls *pulls,
-                      enum pull_purpose purpose, const struct incoming_message *incoming) {
-    const struct packet_source *source = incoming->source;
-    return source->stream != 0 && pull_is_active(pulls, state, purpose) &&
-           memcmp(&pulls->streams[purpose].address, &source->address, sizeof(source->address)) == 0;
-}
-
 static bool is_join_table(const struct node_state *state, const struct pulls *pulls,
                           const struct incoming_message *incoming) {
     return incoming->header.type == MESSAGE_JOIN_REPLY ||
-           is_answer(state, pulls, PULL_FOR_JOIN, incoming);
+           pull_is_answer(pulls, state, PULL_FOR_JOIN, incoming);
 }
 
 /* True if this generation started early enough to have seen a death that this node has not. */
@@ -46,7 +42,7 @@ static bool is_senior(const struct node_state *state, uint64_t generation) {
 void death_times_discovered(struct death_times *times, struct node_state *state,
                             const struct pulls *pulls, uint32_t slot,
                             const struct incoming_message *incoming) {
-    if (state->settings.removal_delay_ns == 0 || times->tries_left > 0) {
+    if (!are_needed(state) || times->tries_left > 0) {
         return;
     }
     const struct member *member = member_at(state, slot);
@@ -60,7 +56,7 @@ void death_times_discovered(struct death_times *times, struct node_state *state,
 void death_times_receive(struct death_times *times, struct node_state *state,
                          const struct pulls *pulls, const struct update *update,
                          const struct incoming_message *incoming) {
-    const bool is_asked = is_answer(state, pulls, PULL_FOR_DEATHS, incoming);
+    const bool is_asked = pull_is_answer(pulls, state, PULL_FOR_DEATHS, incoming);
     /* The sender is catching up itself, or is an older release. Another member may know the age. */
     if (!update->has_age) {
         times->is_unsettled |= is_asked;
@@ -123,7 +119,8 @@ void death_times_step(struct death_times *times, struct node_state *state, struc
         times->source_name = 0;
         times->confirmed = 0;
     }
-    const uint32_t slot = times->tries_left > 0 ? source_slot(times, state) : NO_SLOT;
+    const uint32_t slot =
+        times->tries_left > 0 && are_needed(state) ? source_slot(times, state) : NO_SLOT;
     if (slot == NO_SLOT) {
         tries_set(times, state, 0);
         return;

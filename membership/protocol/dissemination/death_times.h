@@ -9,7 +9,8 @@
  * Meanwhile it omits the ages from the tables that it serves.
  *
  * Times from any other source are used only for members that this node does not know, because the
- * sender may have been partitioned itself. Idle without a removal delay. Gossip thread only. */
+ * sender may have been partitioned itself. Idle without a removal delay, and with the storage
+ * policy, which uses owner_sync.h instead. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_DISSEMINATION_DEATH_TIMES_H
 #define MEMBERSHIP_PROTOCOL_DISSEMINATION_DEATH_TIMES_H
 

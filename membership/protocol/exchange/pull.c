@@ -25,6 +25,13 @@ bool pull_is_active(const struct pulls *pulls, const struct node_state *state,
     return pull->is_active && state->now_ns < pull->timeout_ns;
 }
 
+bool pull_is_answer(const struct pulls *pulls, const struct node_state *state,
+                    enum pull_purpose purpose, const struct incoming_message *incoming) {
+    const struct packet_source *source = incoming->source;
+    return source->stream != 0 && pull_is_active(pulls, state, purpose) &&
+           memcmp(&pulls->streams[purpose].address, &source->address, sizeof(source->address)) == 0;
+}
+
 /* Prepares a request. Digests are included if they fit in `capacity` bytes. */
 static void new_request(struct pulls *pulls, struct node_state *state, uint64_t buckets,
                         bool has_sums, size_t capacity, struct wire_pull *request_out) {

@@ -54,6 +54,9 @@ struct pulls {
 void pulls_init(struct pulls *pulls, uint64_t name_hash, uint64_t generation);
 /* Releases the shared snapshot once it is obsolete. */
 void pulls_step(struct pulls *pulls, const struct node_state *state);
+/* True if the message is part of the reply to the active pull for this purpose. */
+bool pull_is_answer(const struct pulls *pulls, const struct node_state *state,
+                    enum pull_purpose purpose, const struct incoming_message *incoming);
 void pull_by_datagram(struct pulls *pulls, struct node_state *state,
                       const struct henge_address *address, uint64_t generation, uint64_t buckets);
 /* Starts a pull over a stream. Returns false if a pull for this purpose or from this member is

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "membership/protocol/exchange/message_io.h"
+#include "membership/state/dead_owners.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 #include <string.h>
@@ -109,14 +110,22 @@ static void set_next(struct snapshot *snapshot, const struct update *update) {
     snapshot->next_bytes = wire_update_bytes(&snapshot->next);
 }
 
+/* With the storage policy, a peer lists exactly those dead members that come with a record. */
+static struct update update_of(const struct node_state *state, uint32_t slot, uint8_t status) {
+    if (status != HENGE_DEAD || !node_state_keeps_dead_owners(state)) {
+        return merge_update_of(state, slot, status < HENGE_LEFT);
+    }
+    const struct update held = merge_update_of(state, slot, false);
+    return dead_owner_is_listed(state, slot) ? dead_owner_update(state, slot, held) : held;
+}
+
 static void set_next_member(struct snapshot *snapshot, uint32_t slot, const struct member *member) {
     if (slot != 0 && member->status == HENGE_ALIVE) {
         const struct update update = snapshot_alive_update(member);
         snapshot->next_id = snapshot->state->table.slots[slot].member;
         snapshot->next_bytes = wire_update_bytes(&update);
     } else {
-        const struct update update =
-            merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);
+        const struct update update = update_of(snapshot->state, slot, member->status);
         set_next(snapshot, &update);
     }
 }

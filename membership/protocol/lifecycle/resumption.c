@@ -14,7 +14,7 @@ static bool is_same_place(const struct record *former, const struct record_field
 bool resumption_holds_back(struct node_state *state, const struct update *update,
                            const struct record_fields *fields) {
     if (fields == NULL || !resumption_is_provisional(fields->payload_version) ||
-        state->settings.removal_delay_ns == 0 || update->liveness.status >= HENGE_DEAD) {
+        !node_state_delays_removals(state) || update->liveness.status >= HENGE_DEAD) {
         return false;
     }
     const uint32_t slot = table_find(&state->table, update->name_hash);

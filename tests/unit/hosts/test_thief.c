@@ -71,7 +71,8 @@ static void forge(enum forgery forgery, int to) {
     lie_update(about_victim(fields.generation, 0, HENGE_ALIVE), &fields, to);
     if (forgery == RESTART_AND_LEAVE) {
         leave.name_hash = victim()->name_hash;
-        leave.liveness = (struct liveness){fields.generation, VERSION_OF_LEAVE, HENGE_LEFT};
+        leave.liveness =
+            (struct liveness){fields.generation, VERSION_OF_LEAVE, .status = HENGE_LEFT};
         lie_update(leave, NULL, to);
     }
 }

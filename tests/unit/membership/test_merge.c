@@ -66,7 +66,7 @@ Test(merge, orders_are_total) {
 }
 
 Test(merge, rank_is_alive_suspect_dead_left) {
-    struct liveness base = {5, 5, HENGE_ALIVE};
+    struct liveness base = {5, 5, .status = HENGE_ALIVE};
     const uint8_t rising[] = {HENGE_ALIVE, HENGE_SUSPECT, HENGE_DEAD, HENGE_LEFT};
     for (size_t i = 0; i + 1 < 4; i++) {
         struct liveness low = base, high = base;
@@ -74,9 +74,9 @@ Test(merge, rank_is_alive_suspect_dead_left) {
         high.status = rising[i + 1];
         cr_assert_lt(liveness_compare(&low, &high), 0);
     }
-    struct liveness dead = {5, 5, HENGE_LEFT}, refuted = {5, 6, HENGE_ALIVE};
+    struct liveness dead = {5, 5, .status = HENGE_LEFT}, refuted = {5, 6, .status = HENGE_ALIVE};
     cr_assert_lt(liveness_compare(&dead, &refuted), 0);
-    struct liveness restarted = {6, 0, HENGE_ALIVE};
+    struct liveness restarted = {6, 0, .status = HENGE_ALIVE};
     cr_assert_lt(liveness_compare(&refuted, &restarted), 0);
 }
 
@@ -133,7 +133,8 @@ static struct liveness held_by(const struct cluster *cluster, uint32_t number) {
     uint32_t slot = table_find(&membership->state.table, stranger_hash());
     if (slot != NO_SLOT) {
         const struct member *member = member_at(&membership->state, slot);
-        return (struct liveness){member_generation(member), member->version, member->status};
+        return (struct liveness){member_generation(member), member->version,
+                                 .status = member->status};
     }
     const struct tombstone *tombstone =
         tombstones_find(&membership->state.tombstones, stranger_hash());
@@ -153,7 +154,7 @@ Test(merge, nodes_believe_the_same_in_whatever_order_they_heard) {
         for (uint32_t i = 0; i < UPDATES; i++) {
             updates[i] = (struct liveness){1000 + random_below(&cluster->random, 2),
                                            (uint32_t)random_below(&cluster->random, 3),
-                                           (uint8_t)random_below(&cluster->random, 4)};
+                                           .status = (uint8_t)random_below(&cluster->random, 4)};
             payloads[i] = (uint32_t)random_below(&cluster->random, 3);
             order[i] = i;
         }
@@ -186,13 +187,13 @@ static struct cluster *pair(uint64_t seed) {
 
 Test(merge, a_stranger_needs_a_record) {
     struct cluster *cluster = pair(300);
-    struct liveness alive = {1000, 4, HENGE_ALIVE};
+    struct liveness alive = {1000, 4, .status = HENGE_ALIVE};
     tell(cluster, 0, &alive, NULL);
     cr_assert_eq(held_by(cluster, 0).generation, 0);
     struct record_fields fields = stranger(1000, 0);
     tell(cluster, 0, &alive, &fields);
     cr_assert_eq(held_by(cluster, 0).generation, 1000);
-    struct liveness restarted = {1001, 0, HENGE_ALIVE};
+    struct liveness restarted = {1001, 0, .status = HENGE_ALIVE};
     tell(cluster, 0, &restarted, NULL);
     cr_assert_eq(held_by(cluster, 0).generation, 1000, "nor is a new generation taken without");
     fields = stranger(1001, 0);
@@ -203,17 +204,17 @@ Test(merge, a_stranger_needs_a_record) {
 
 Test(merge, a_dead_incarnation_does_not_return) {
     struct cluster *cluster = pair(301);
-    struct liveness dead = {1000, 3, HENGE_DEAD};
+    struct liveness dead = {1000, 3, .status = HENGE_DEAD};
     struct record_fields fields = stranger(1000, 0);
     tell(cluster, 0, &dead, NULL); /* about an unknown member: it becomes a tombstone */
     cr_assert_eq(cluster->nodes[0].membership->state.tombstones.count, 1);
     for (uint32_t version = 0; version <= 3; version++) {
-        struct liveness alive = {1000, version, HENGE_ALIVE};
+        struct liveness alive = {1000, version, .status = HENGE_ALIVE};
         tell(cluster, 0, &alive, &fields);
         cr_assert_eq(held_by(cluster, 0).status, HENGE_DEAD);
         cr_assert_eq(cluster_counters(cluster, 0).alive, 2);
     }
-    struct liveness refuted = {1000, 4, HENGE_ALIVE};
+    struct liveness refuted = {1000, 4, .status = HENGE_ALIVE};
     tell(cluster, 0, &refuted, &fields);
     cr_assert_eq(held_by(cluster, 0).status, HENGE_ALIVE);
     cr_assert_eq(cluster->nodes[0].membership->state.tombstones.count, 0);
@@ -225,7 +226,8 @@ Test(merge, a_dead_incarnation_does_not_return) {
 Test(merge, a_verdict_may_come_before_its_record) {
     struct cluster *cluster = pair(302);
     struct record_fields old = stranger(1000, 0), new = stranger(1005, 0);
-    struct liveness alive = {1000, 0, HENGE_ALIVE}, dead = {1005, 2, HENGE_DEAD};
+    struct liveness alive = {1000, 0, .status = HENGE_ALIVE},
+                    dead = {1005, 2, .status = HENGE_DEAD};
     tell(cluster, 0, &alive, &old);
     memory_fail_after(&cluster->memory, 0);
     tell(cluster, 0, &dead, NULL);
@@ -235,10 +237,10 @@ Test(merge, a_verdict_may_come_before_its_record) {
     tell(cluster, 0, &dead, NULL);
     cr_assert_eq(held_by(cluster, 0).status, HENGE_DEAD, "the old incarnation is over for certain");
     cr_assert_eq(held_by(cluster, 0).generation, 1005);
-    struct liveness late = {1005, 0, HENGE_ALIVE};
+    struct liveness late = {1005, 0, .status = HENGE_ALIVE};
     tell(cluster, 0, &late, &new);
     cr_assert_eq(held_by(cluster, 0).status, HENGE_DEAD);
-    struct liveness refuted = {1005, 3, HENGE_ALIVE};
+    struct liveness refuted = {1005, 3, .status = HENGE_ALIVE};
     tell(cluster, 0, &refuted, NULL);
     cr_assert_eq(held_by(cluster, 0).status, HENGE_ALIVE, "its record is known by now");
     cluster_destroy(cluster);
@@ -261,14 +263,15 @@ Test(merge, generations_of_the_far_future_are_not_believed) {
     uint64_t highest = cluster->nodes[0].membership->state.table.highest_generation;
     const uint64_t bad[] = {UINT64_MAX, UINT64_MAX - 1, highest + year_ms + 60000};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct liveness alive = {bad[i], 0, HENGE_ALIVE}, dead = {bad[i], 0, HENGE_DEAD};
+        struct liveness alive = {bad[i], 0, .status = HENGE_ALIVE},
+                        dead = {bad[i], 0, .status = HENGE_DEAD};
         struct record_fields fields = stranger(bad[i], 0);
         tell(cluster, 0, &alive, &fields);
         tell(cluster, 0, &dead, NULL);
         cr_assert_eq(held_by(cluster, 0).generation, 0);
     }
     cr_assert_eq(cluster_counters(cluster, 0).updates_refused, 6);
-    struct liveness alive = {highest + year_ms - 60000, 0, HENGE_ALIVE};
+    struct liveness alive = {highest + year_ms - 60000, 0, .status = HENGE_ALIVE};
     struct record_fields fields = stranger(alive.generation, 0);
     tell(cluster, 0, &alive, &fields);
     cr_assert_eq(held_by(cluster, 0).generation, alive.generation);
@@ -280,7 +283,7 @@ Test(merge, a_restart_after_years_of_uptime_is_believed) {
     struct membership *membership = cluster->nodes[0].membership;
     const uint64_t now_ms =
         membership->state.table.highest_generation + 3 * GENERATION_AHEAD_MAX_MS;
-    struct liveness alive = {now_ms, 0, HENGE_ALIVE};
+    struct liveness alive = {now_ms, 0, .status = HENGE_ALIVE};
     struct record_fields fields = stranger(now_ms, 0);
     membership_wall_set(membership, now_ms, cluster->now_ns);
     tell(cluster, 0, &alive, &fields);
@@ -290,15 +293,15 @@ Test(merge, a_restart_after_years_of_uptime_is_believed) {
 
 Test(merge, versions_at_their_end_change_nothing_for_others) {
     struct cluster *cluster = pair(304);
-    struct liveness beyond = {1000, VERSION_MAX + 1, HENGE_SUSPECT};
-    struct liveness last = {1000, VERSION_MAX, HENGE_SUSPECT};
+    struct liveness beyond = {1000, VERSION_MAX + 1, .status = HENGE_SUSPECT};
+    struct liveness last = {1000, VERSION_MAX, .status = HENGE_SUSPECT};
     struct record_fields fields = stranger(1000, 0);
     tell(cluster, 0, &beyond, &fields);
     cr_assert_eq(held_by(cluster, 0).generation, 0);
     cr_assert_eq(cluster_counters(cluster, 0).malformed, 1);
     tell(cluster, 0, &last, &fields);
     cr_assert_eq(held_by(cluster, 0).version, VERSION_MAX);
-    struct liveness next = {1001, 0, HENGE_ALIVE};
+    struct liveness next = {1001, 0, .status = HENGE_ALIVE};
     fields = stranger(1001, 0);
     tell(cluster, 0, &next, &fields);
     cr_assert_eq(held_by(cluster, 0).status, HENGE_ALIVE);
@@ -371,7 +374,7 @@ Test(merge, payload_versions_at_their_end_raise_the_generation) {
     struct record_fields fields;
     record_fields_of(membership_member(membership, 0)->record, &fields);
     fields.payload_version = VERSION_MAX;
-    struct liveness alive = {generation, 0, HENGE_ALIVE};
+    struct liveness alive = {generation, 0, .status = HENGE_ALIVE};
     struct record *forged = record_store_get(cluster->store, &fields);
     struct update update = {.name_hash = forged->name_hash,
                             .liveness = alive,

@@ -29,7 +29,7 @@ static const struct henge_address nowhere;
 
 static void put(struct tombstones *tombstones, uint64_t name, uint64_t now_ns,
                 const struct henge_address *address, struct former_peer *dropped) {
-    struct liveness dead = {name, 0, HENGE_DEAD};
+    struct liveness dead = {name, 0, .status = HENGE_DEAD};
     tombstones_put(tombstones, name, &dead, address, false, now_ns, dropped);
 }
 

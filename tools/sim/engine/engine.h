@@ -107,6 +107,7 @@ struct host {
     uint64_t generation_kept; /* persisted, 0 = none */
     uint32_t peers_kept_count;
     struct former_peer peers_kept[SIM_PEERS_KEPT]; /* likewise */
+    struct saved_owners *owners_kept;              /* likewise; NULL: none */
     struct installed_ring *ring_kept;              /* likewise; NULL: none */
     struct topology_blob *topology_kept;           /* likewise */
     uint64_t disk_id;                              /* likewise; 0: none */

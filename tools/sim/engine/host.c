@@ -5,6 +5,7 @@
 #include "core/node/own_record.h"
 #include "base/prefetch.h"
 #include "membership/state/record_marks.h"
+#include "membership/state/saved_owners.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <inttypes.h>
@@ -206,7 +207,7 @@ static void halves_create(struct host *host, const struct henge_config *config, 
     ASSERT(done); /* sim_memory.h */
 }
 
-/* The installed ring that a restart finds in its data_dir. */
+/* The installed ring and the owners that a restart finds in its data_dir. */
 static void ring_restore(struct host *host, uint64_t now_ns) {
     const struct installed_ring *ring = host->ring_kept;
     if (ring != NULL) {
@@ -214,11 +215,15 @@ static void ring_restore(struct host *host, uint64_t now_ns) {
                                                                   ring->bytes, ring->size, now_ns);
         ASSERT(status == HENGE_OK);
     }
+    if (host->owners_kept != NULL) {
+        (void)gossip_node_restore_owners(host->gossip, host->owners_kept, now_ns);
+    }
 }
 
 static void ring_keep(struct host *host) {
     const struct installed_ring *ring = membership_installed_ring(host->gossip->membership);
     host_ring_forget(host);
+    host->owners_kept = membership_save_owners(host->gossip->membership, &host->sim->memory);
     if (ring != NULL) {
         host->ring_kept =
             installed_ring_create(&host->sim->memory, ring->id.version, ring->bytes, ring->size);
@@ -228,6 +233,8 @@ static void ring_keep(struct host *host) {
 void host_ring_forget(struct host *host) {
     installed_ring_release(&host->sim->memory, host->ring_kept);
     host->ring_kept = NULL;
+    saved_owners_destroy(&host->sim->memory, host->owners_kept);
+    host->owners_kept = NULL;
 }
 
 void host_topology_forget(struct host *host) {

@@ -1,0 +1,124 @@
+/* owner_removals.c - see owner_removals.h. */
+#include "membership/protocol/ownership/owner_removals.h"
+#include "base/hash.h"
+#include "base/min_max.h"
+#include "base/mutant.h"
+#include "membership/protocol/ownership/removal_plan.h"
+#include "membership/state/dead_owners.h"
+#include "membership/state/suspicion.h"
+
+/* Deaths that are at most this many minimum suspicion timeouts apart belong to one fault. */
+enum { FAULT_SUSPICIONS = 2 };
+
+struct kept_owners {
+    uint32_t count;
+    uint64_t oldest_ns; /* the age of the first death */
+};
+
+static uint64_t age_of(const struct node_state *state, uint32_t slot) {
+    return table_status_age_ns(&state->table, slot, state->now_ns);
+}
+
+static struct kept_owners count_kept(const struct node_state *state) {
+    struct kept_owners kept = {0};
+    for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
+        if (!member_at(state, slot)->is_removed) {
+            kept.count++;
+            kept.oldest_ns = max_of(kept.oldest_ns, age_of(state, slot));
+        }
+    }
+    return kept;
+}
+
+/* One fault gives one ring, so the members that are due wait for those that died just after. */
+static bool awaits_same_fault(const struct node_state *state, const struct removal_plan *plan) {
+    const uint64_t delay_ns = state->settings.removal_delay_ns;
+    const uint64_t fault_ns = FAULT_SUSPICIONS * suspicion_min_ns(state);
+    uint64_t last_due_ns = TIME_NEVER, first_pending_ns = 0; /* both are ages */
+    for (uint32_t i = 0; i < plan->count; i++) {
+        const uint64_t age_ns = age_of(state, plan->candidates[i].slot);
+        if (plan->candidates[i].limit == REMOVAL_ALLOWED && age_ns >= delay_ns) {
+            last_due_ns = min_of(last_due_ns, age_ns);
+        } else if (plan->candidates[i].limit == REMOVAL_ALLOWED) {
+            first_pending_ns = max_of(first_pending_ns, age_ns + 1);
+        }
+    }
+    return first_pending_ns > 0 && last_due_ns < first_pending_ns + fault_ns;
+}
+
+static void carry_out(struct owner_removals *removals, struct node_state *state, bool may_remove,
+                      removal_function *remove, void *context) {
+    const uint64_t members = hash64_pair(state->table.fingerprint, state->owners.changes);
+    struct removal_plan plan;
+    if (members == removals->planned || !removal_plan_create(&plan, state)) {
+        return;
+    }
+    may_remove = may_remove && !awaits_same_fault(state, &plan);
+    bool is_final = true;
+    removals->limit = REMOVAL_ALLOWED;
+    for (uint32_t i = 0; i < plan.count; i++) {
+        const struct removal_candidate *candidate = &plan.candidates[i];
+        const bool is_due = age_of(state, candidate->slot) >= state->settings.removal_delay_ns;
+        is_final &= is_due && candidate->limit != REMOVAL_ALLOWED;
+        if (is_due && candidate->limit != REMOVAL_ALLOWED) {
+            removals->limit = candidate->limit;
+        } else if (is_due && may_remove) {
+            remove(context, candidate->slot);
+        }
+    }
+    /* The rest may be kept for days, and need no new plan until some member changes. */
+    removals->planned = is_final ? members : 0;
+    removal_plan_destroy(&plan, state);
+}
+
+static void withhold(struct owner_removals *removals, enum removal_limit limit) {
+    removals->limit = limit;
+    removals->planned = 0;
+}
+
+void owner_removals_step(struct owner_removals *removals, struct node_state *state,
+                         uint64_t majority_ns, removal_function *remove, void *context) {
+    if (!node_state_keeps_dead_owners(state) || state->table.statuses[HENGE_DEAD] == 0) {
+        withhold(removals, REMOVAL_ALLOWED);
+        return;
+    }
+    if (removals->review_ns > state->now_ns) {
+        return;
+    }
+    removals->review_ns = state->now_ns + state->settings.probe_period_ns;
+    const uint64_t delay_ns = state->settings.removal_delay_ns;
+    const struct kept_owners kept = count_kept(state);
+    const struct head_count live = state->owners.groups[GROUP_OWNERS];
+    const uint32_t owners = live.alive + live.suspect + kept.count;
+    const bool is_outage = are_too_many_down(kept.count, owners) && !MUTANT(REMOVALS_UNBOUNDED);
+    removals->outage_ns = is_outage ? state->now_ns : removals->outage_ns;
+    majority_ns = MUTANT(REMOVED_IN_MINORITY) ? 0 : majority_ns;
+    if (kept.count == 0 || kept.oldest_ns < delay_ns) {
+        withhold(removals, REMOVAL_ALLOWED);
+    } else if (majority_ns == TIME_NEVER) {
+        withhold(removals, REMOVAL_NO_MAJORITY);
+    } else if (is_outage && !MUTANT(REMOVED_IN_MINORITY)) {
+        withhold(removals, REMOVAL_TOO_MANY_DOWN);
+    } else {
+        /* A router may reach both sides of a partition, and suspects may be part of an outage. */
+        const bool may_remove =
+            state->now_ns - max_of(majority_ns, removals->outage_ns) >= delay_ns &&
+            state->table.slots[0].owns_keys &&
+            !are_too_many_down(kept.count + live.suspect, owners);
+        carry_out(removals, state,
+                  may_remove || MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED), remove,
+                  context);
+    }
+}
+
+uint64_t owner_removals_deadline(const struct owner_removals *removals,
+                                 const struct node_state *state) {
+    return node_state_keeps_dead_owners(state) && state->table.statuses[HENGE_DEAD] > 0
+               ? removals->review_ns
+               : TIME_NEVER;
+}
+
+uint64_t owner_removals_authority_delay_ns(const struct node_state *state) {
+    return max_of(state->settings.removal_delay_ns,
+                  SETTLING_PERIODS * state->settings.probe_period_ns);
+}

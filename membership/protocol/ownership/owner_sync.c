@@ -1,0 +1,138 @@
+/* owner_sync.c - see owner_sync.h. */
+#include "membership/protocol/ownership/owner_sync.h"
+#include "base/mutant.h"
+#include "membership/protocol/exchange/snapshot.h"
+#include "membership/state/dead_owners.h"
+
+enum { ASK_PERIODS = 2 };
+
+struct owner_pull {
+    bool is_authoritative; /* the peer's list */
+    struct map unlisted;   /* this node's dead owners that the peer has not sent, by name hash */
+};
+
+static bool has_authority(const struct node_state *state) {
+    return state->authority_ns <= state->now_ns;
+}
+
+void owner_sync_deinit(struct owner_sync *sync, const struct node_state *state) {
+    if (sync->pull != NULL) {
+        map_deinit(&sync->pull->unlisted);
+        memory_release(state->memory, sync->pull, sizeof(*sync->pull), HENGE_MEMORY_MEMBER);
+        sync->pull = NULL;
+    }
+}
+
+void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, uint64_t delay_ns) {
+    if (majority_ns == TIME_NEVER) {
+        state->authority_ns = TIME_NEVER;
+    } else if (state->authority_ns == TIME_NEVER || state->authority_ns < majority_ns) {
+        state->authority_ns = majority_ns + delay_ns;
+    }
+}
+
+/* This node's list now includes a peer's. */
+static void note_success(struct owner_sync *sync, struct node_state *state, bool is_authoritative) {
+    sync->due_ns = TIME_NEVER;
+    if (is_authoritative && state->authority_ns != TIME_NEVER) {
+        state->authority_ns = time_earlier(state->authority_ns, state->now_ns);
+    }
+}
+
+static bool begin_pull(struct owner_sync *sync, struct node_state *state, struct pulls *pulls,
+                       const struct member *peer, bool is_authoritative) {
+    sync->pull = memory_alloc(state->memory, sizeof(*sync->pull), HENGE_MEMORY_MEMBER);
+    if (sync->pull == NULL) {
+        return false;
+    }
+    *sync->pull = (struct owner_pull){is_authoritative, map_of(state->memory, HENGE_MEMORY_MEMBER)};
+    for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
+        if (!map_set(&sync->pull->unlisted, member_at(state, slot)->record->name_hash, slot)) {
+            return false;
+        }
+    }
+    return pull_by_stream(pulls, state, PULL_FOR_DEATHS, &peer->record->address,
+                          member_generation(peer), BUCKETS_ALL);
+}
+
+void owner_sync_compared(struct owner_sync *sync, struct node_state *state, struct pulls *pulls,
+                         uint32_t slot, const struct compared *compared) {
+    if (!node_state_keeps_dead_owners(state) || !compared->lists_dead_owners ||
+        sync->pull != NULL || MUTANT(DEAD_OWNERS_NOT_PULLED)) {
+        return;
+    }
+    if (compared->dead_owners == dead_owners_digest(state)) {
+        note_success(sync, state, compared->is_authoritative);
+    } else if (sync->next_pull_ns <= state->now_ns) {
+        sync->next_pull_ns =
+            state->now_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
+        if (!begin_pull(sync, state, pulls, member_at(state, slot), compared->is_authoritative)) {
+            owner_sync_deinit(sync, state); /* the next comparison retries */
+        }
+    }
+}
+
+bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
+                        const struct pulls *pulls, const struct update *update,
+                        const struct incoming_message *incoming) {
+    if (!node_state_keeps_dead_owners(state) || update->encoded == NULL) {
+        return true;
+    }
+    const bool is_pulled =
+        sync->pull != NULL && pull_is_answer(pulls, state, PULL_FOR_DEATHS, incoming);
+    if (is_pulled) {
+        (void)map_remove(&sync->pull->unlisted, update->name_hash);
+    }
+    if (update->liveness.status != HENGE_DEAD ||
+        table_find(&state->table, update->name_hash) != NO_SLOT) {
+        return true;
+    }
+    if (MUTANT(DEAD_OWNERS_NOT_PULLED)) {
+        return false;
+    }
+    /* A node that has not compared its list yet needs the owners for its first ring. */
+    return is_pulled ? sync->pull->is_authoritative || !has_authority(state)
+                     : sync->due_ns != TIME_NEVER && !has_authority(state);
+}
+
+static void finish_pull(struct owner_sync *sync, struct node_state *state,
+                        owner_drop_function *drop, void *context) {
+    const struct owner_pull *pull = sync->pull;
+    const bool is_overruled = pull->is_authoritative && !has_authority(state);
+    for (uint32_t index = 0, slot;
+         is_overruled && (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
+        if (map_find(&pull->unlisted, member_at(state, slot)->record->name_hash) != NULL) {
+            drop(context, slot);
+        }
+    }
+    note_success(sync, state, pull->is_authoritative);
+}
+
+void owner_sync_step(struct owner_sync *sync, struct node_state *state, const struct pulls *pulls,
+                     const struct comparison *comparison, owner_drop_function *drop,
+                     void *context) {
+    if (owner_sync_deadline(sync, state, pulls) > state->now_ns) {
+        return;
+    }
+    uint32_t slot;
+    if (sync->pull != NULL) {
+        if (pulls->streams[PULL_FOR_DEATHS].is_complete) {
+            finish_pull(sync, state, drop, context);
+        }
+        owner_sync_deinit(sync, state);
+    } else if (table_pick(&state->table, &state->random, &slot, 1) == 1) {
+        comparison_ask(comparison, state, slot);
+        sync->due_ns = state->now_ns +
+                       node_state_scaled_ns(state, ASK_PERIODS * state->settings.probe_period_ns);
+    }
+}
+
+uint64_t owner_sync_deadline(const struct owner_sync *sync, const struct node_state *state,
+                             const struct pulls *pulls) {
+    if (sync->pull != NULL) {
+        const struct pull *pull = &pulls->streams[PULL_FOR_DEATHS];
+        return pull->is_active ? pull->timeout_ns : 0;
+    }
+    return node_state_keeps_dead_owners(state) && state->table.live_count > 0 ? sync->due_ns
+                                                                              : TIME_NEVER;
+}

@@ -1,0 +1,72 @@
+/* membership/rules/removal_limits.c - see removal_limits.h. */
+#include "membership/rules/removal_limits.h"
+#include "base/assert.h"
+#include "base/min_max.h"
+
+/* A load of exactly twice the share is allowed, whatever the rounding. */
+#define ROUNDING 1.000000001
+
+/* What a zone's load depends on, apart from its own weight. */
+struct shape {
+    uint64_t points;
+    uint32_t zones;                         /* that have any */
+    uint64_t largest[REMOVAL_REPLICAS_MAX]; /* their points, in descending order */
+};
+
+static void shape_add(struct shape *shape, uint64_t points) {
+    shape->points += points;
+    shape->zones += points > 0;
+    for (uint32_t i = 0; i < REMOVAL_REPLICAS_MAX; i++) {
+        const uint64_t smaller = min_of(points, shape->largest[i]);
+        shape->largest[i] = max_of(points, shape->largest[i]);
+        points = smaller;
+    }
+}
+
+/* The expected copies of all keys that one point of a zone holds (ring/replicas.c).
+ *
+ * Every zone gets a replica before any gets a second. A partial round draws zones by weight without
+ * replacement, and a zone's chances are best if the largest ones have been drawn first. Assuming
+ * that they have gives an upper bound. */
+static double load_per_point(const struct shape *shape, uint64_t zone_points,
+                             struct replication replication) {
+    const double one_copy = 1 / (double)zone_points;
+    if (replication.replicas >= shape->zones && !replication.has_even_zones) {
+        return one_copy + (replication.replicas - shape->zones) / (double)shape->points;
+    }
+    const uint32_t full_rounds = replication.replicas / shape->zones;
+    double drawn = 0;
+    uint64_t undrawn_points = shape->points;
+    for (uint32_t i = 0; i < replication.replicas % shape->zones; i++) {
+        drawn += 1 / (double)undrawn_points;
+        undrawn_points -= shape->largest[i];
+    }
+    return full_rounds * one_copy + (drawn < one_copy ? drawn : one_copy);
+}
+
+enum removal_limit removal_limit_of(const struct ring_weights *ring, struct replication replication,
+                                    uint32_t zone, uint64_t points) {
+    ASSERT(points > 0 && points <= ring->zone_points[zone]);
+    ASSERT(replication.replicas >= 1 && replication.replicas <= REMOVAL_REPLICAS_MAX);
+    if (ring->members <= replication.replicas) {
+        return REMOVAL_TOO_FEW_OWNERS;
+    }
+    struct shape before = {0}, after = {0};
+    for (uint32_t i = 0; i < ring->zones; i++) {
+        shape_add(&before, ring->zone_points[i]);
+        shape_add(&after, ring->zone_points[i] - (i == zone ? points : 0));
+    }
+    for (; replication.replicas > 0; replication.replicas--) {
+        const double share = replication.replicas / (double)ring->complete_points;
+        for (uint32_t i = 0; i < ring->zones; i++) {
+            const uint64_t rest = ring->zone_points[i] - (i == zone ? points : 0);
+            const double load = rest > 0 ? load_per_point(&after, rest, replication) : 0;
+            /* A zone that is too small anyway does not block removals that leave it alone. */
+            if (load > REMOVAL_LOAD_MAX * share * ROUNDING &&
+                load > load_per_point(&before, ring->zone_points[i], replication) * ROUNDING) {
+                return REMOVAL_OVERLOAD;
+            }
+        }
+    }
+    return REMOVAL_ALLOWED;
+}

@@ -1,0 +1,25 @@
+/* membership/state/dead_owners.h - the dead members that the storage policy keeps in the table.
+ *
+ *     live --dies--> kept --a majority removes it--> removed --is replaced--> forgotten
+ *
+ * A *kept* owner is still in the ring. A *removed* one is not, but it remains part of the cluster
+ * whose size bounds further removals (removal_limits.h). Both are *listed*: they stay in the table,
+ * with their records, however long they have been dead. A return, a leave or an eviction ends
+ * either state. Without the policy, no dead member is listed. Gossip thread only. */
+#ifndef MEMBERSHIP_STATE_DEAD_OWNERS_H
+#define MEMBERSHIP_STATE_DEAD_OWNERS_H
+
+#include "membership/state/node_state.h"
+
+/* True if the member is DEAD, and another has taken its place (replacements.h). */
+bool dead_owner_is_replaced(const struct node_state *state, uint32_t slot);
+bool dead_owner_is_listed(const struct node_state *state, uint32_t slot);
+/* Iterates over the slots of the listed owners, in O(missing members). Start with *index = 0.
+ * Returns NO_SLOT at the end. */
+uint32_t dead_owners_next(const struct node_state *state, uint32_t *index);
+/* Equal on two nodes that list the same records, and agree on which are removed. */
+uint64_t dead_owners_digest(const struct node_state *state);
+/* A listed owner as an update that always has its record. */
+struct update dead_owner_update(const struct node_state *state, uint32_t slot, struct update held);
+
+#endif

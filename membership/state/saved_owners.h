@@ -1,0 +1,37 @@
+/* membership/state/saved_owners.h - the other owners of the ring, as bytes for the next start.
+ *
+ * With the storage policy, a node must not take itself for the whole cluster after a restart, or
+ * the first member to return from a power failure would be given every key. So it starts with the
+ * owners that it last knew, all DEAD until it hears from them.
+ *
+ *     u64  hash of the ring parameters
+ *     ...  an update with a record for each live or listed owner (wire.h)
+ *
+ * The struct is immutable, and may be passed to another thread. */
+#ifndef MEMBERSHIP_STATE_SAVED_OWNERS_H
+#define MEMBERSHIP_STATE_SAVED_OWNERS_H
+
+#include "base/memory.h"
+
+struct saved_owners {
+    size_t size; /* 0: there is no other owner to keep */
+    uint8_t bytes[];
+};
+
+/* The bytes are uninitialized. Returns NULL if out of memory. */
+static inline struct saved_owners *saved_owners_create(struct memory *memory, size_t size) {
+    struct saved_owners *saved = memory_alloc(memory, sizeof(*saved) + size, HENGE_MEMORY_RING);
+    if (saved != NULL) {
+        saved->size = size;
+    }
+    return saved;
+}
+
+/* NULL is ignored. */
+static inline void saved_owners_destroy(struct memory *memory, struct saved_owners *saved) {
+    if (saved != NULL) {
+        memory_release(memory, saved, sizeof(*saved) + saved->size, HENGE_MEMORY_RING);
+    }
+}
+
+#endif
