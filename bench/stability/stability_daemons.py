@@ -19,7 +19,7 @@ from typing import Any, Optional
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.daemons import Daemon  # noqa: E402
-from harness.namespaces import create_bridge  # noqa: E402
+from harness.namespaces import create_bridge, pin_neighbors  # noqa: E402
 from harness.process import ignore_inherited_settings  # noqa: E402
 from harness.waiting import PATIENCE_S, until  # noqa: E402
 from stability_requests import REPLICAS, failed_share  # noqa: E402
@@ -44,16 +44,19 @@ def hosts_of(text: str) -> range:
 
 
 class Plan:
-    """One partition, and perhaps crashes after it. Times are seconds since it has healed."""
+    """One partition, and perhaps crashes after it. Times are seconds since it has healed, or since
+    the mark if there is none."""
 
     def __init__(self, actions: str) -> None:
         settings = dict(re.findall(r"^(nodes|zones|seed|profile|duration) (\w+)", actions, re.M))
         cuts = re.findall(r"at (\d+)ns cut (\S+) to (\S+) for (\d+)ns", actions)
-        healed_ns = int(cuts[0][0]) + int(cuts[0][3])
+        cut_ns = int(cuts[0][3]) if cuts else 0
+        began_ns = int(cuts[0][0] if cuts else re.findall(r"at (\d+)ns mark", actions)[0])
+        healed_ns = began_ns + cut_ns
         self.nodes, self.zones = int(settings["nodes"]), int(settings.get("zones", 1))
         self.seed, self.profile = int(settings["seed"]), settings["profile"]
         self.cuts = [(hosts_of(source), hosts_of(target)) for _, source, target, _ in cuts]
-        self.cut_s = int(cuts[0][3]) / 1e9
+        self.cut_s = cut_ns / 1e9
         self.end_s = (int(settings["duration"].removesuffix("ns")) - healed_ns) / 1e9
         self.crashes = {int(host): (int(at_ns) - healed_ns) / 1e9
                         for at_ns, host in re.findall(r"at (\d+)ns crash (\d+)$", actions, re.M)}
@@ -111,6 +114,7 @@ def form(plan: Plan, builds: list[str]) -> list[Member]:
     members = [Member(i, builds[(i + plan.seed) % 2]) for i in range(plan.nodes)]
     secrets = {"HENGE_KEY": os.urandom(32).hex(), "HENGE_RING_SALT": os.urandom(16).hex()}
     for member in members:
+        pin_neighbors(member.name, member.number + 1, plan.nodes)
         member.start("--name", member.name, "--bind", f"{member.host}:{PORT}",
                      "--zone", f"z{member.number % plan.zones}", "--profile", plan.profile,
                      *(["--join", f"{members[0].host}:{PORT}"] if member.number else []),

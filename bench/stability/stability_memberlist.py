@@ -31,6 +31,15 @@ COMPARED_ROWS = {
     # With 100 members, each memberlist node exchanges its full state every 90 s.
     "return": [Case("rack returns", "rack-returns", {"AFTER": "180"}, RETURN)],
 }
+POLICY_FIGURES = [Figure("failed requests, %", "failed_percent"),
+                  Figure("copies moved, %", "copies_percent"),
+                  Figure("first move, s", "first_move_s"), WRONG_RINGS, CPU_WAIT]
+POLICY_CASES = [
+    *(Case(f"zone cut, {length} s", "short-cut", {"FOR": str(length), "AFTER": "90"},
+           POLICY_FIGURES) for length in (5, 15, 60)),
+    Case("partial cut, 60 s", "partial-cut", {"FOR": "60", "AFTER": "30"}, POLICY_FIGURES),
+    # The storage policy removes the member after ten minutes.
+    Case("member lost", "half-crash", {"SHARE": "1", "AFTER": "660"}, POLICY_FIGURES)]
 
 
 def build_memberlist() -> Path:
