@@ -1,4 +1,4 @@
-"""Failed requests and moved copies on real processes, with one placement for both henge and memberlist.
+"""Failed requests and moved copies on real processes, with one placement for henge and memberlist.
 
 memberlist has no ring, so keys are placed here, by rendezvous hashing over the members of a node's
 ring, which for memberlist are the live ones. A key has three owners, in different zones if

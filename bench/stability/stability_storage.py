@@ -24,6 +24,7 @@ Variant = tuple[str, Variables]  # a scenario and its variables
 class Row:
     variants: Callable[[random.Random, int], Sequence[Variant]]  # for a removal delay in seconds
     figures: Sequence[Figure]
+    needs_removal: bool = False
 
 
 def outage(fault: str, hosts: str, length_s: float, **more: object) -> Variant:
@@ -87,7 +88,7 @@ STORAGE_ROWS = {
     "loss": Row(losses, [
         Figure("different rings", "impact.reachable.rings", 1),
         WRONG_RINGS,
-        Figure("others' copies moved", "copies.reshuffled_max", 0)]),
+        Figure("others' copies moved", "copies.reshuffled_max", 0)], needs_removal=True),
     "zone": Row(zone_failures, [
         Figure("max load", "copies.load_max", 2.5),
         Figure("  in the next ring", "copies.next_load_max", 2.5),
@@ -110,6 +111,8 @@ def layout_of(seed: int, draw: random.Random, sizes: Sequence[int]) -> tuple[int
 def command_of(options: argparse.Namespace, name: str, seed: int) -> list[str]:
     draw = random.Random(f"{name} {seed}")
     nodes, zones = layout_of(seed, draw, options.nodes or ())
+    if STORAGE_ROWS[name].needs_removal and zones == 3 and nodes in (7, 8):
+        nodes = 9  # the last member of a zone of two would get over twice its share
     variants = STORAGE_ROWS[name].variants(draw, options.delay)
     scenario, variables = variants[(seed - 1) % len(variants)]
     variables = {**variables, "ZONES": zones, "POLICY": options.policy,

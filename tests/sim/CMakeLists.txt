@@ -3,7 +3,8 @@ add_library(sim_stage STATIC stage.c intruder.c)
 target_link_libraries(sim_stage PUBLIC sim_checkers)
 
 henge_unit_test(test_checkers TIER quick
-    SOURCES test_checkers.c test_incidents.c test_route_checkers.c LINK sim_checkers)
+    SOURCES test_checkers.c test_incidents.c test_route_checkers.c test_storage_checkers.c
+    LINK sim_checkers)
 
 # The same sources once more, with the deliberate bugs of base/mutant.h. Not in sanitizer builds,
 # which look for other bugs than these.

@@ -70,7 +70,7 @@ _Static_assert(BUGS == (int)MUTANT_BROADCAST_FORGOTTEN, "each mutant of the prot
 static bool shows;
 
 struct outcome {
-    uint32_t bits; /* invariants violated */
+    uint64_t bits; /* invariants violated */
     uint64_t count;
     int signal; /* that ended it, 0: none */
 };
@@ -113,7 +113,7 @@ static struct outcome play(enum mutant mutant, const struct scene *scene, uint64
     return outcome;
 }
 
-static void print_bits(uint32_t bits) {
+static void print_bits(uint64_t bits) {
     const char *separator = "";
     for (uint32_t number = 1; number <= CHECKERS_INVARIANTS; number++) {
         if ((bits & CHECKERS_BIT(number)) != 0) {

@@ -198,7 +198,7 @@ const struct scene scenes[SCENES] = {
     [SCENE_BROADCASTS] = {"broadcasts come again, late", 12, NULL, broadcasts},
 };
 
-uint32_t scene_play(const struct scene *scene, uint64_t seed, uint64_t *count_out) {
+uint64_t scene_play(const struct scene *scene, uint64_t seed, uint64_t *count_out) {
     struct stage stage;
     stage_init(&stage, scene->hosts, seed);
     if (scene->set != NULL) {

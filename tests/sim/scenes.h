@@ -35,6 +35,6 @@ enum scene_number {
 extern const struct scene scenes[SCENES];
 
 /* Plays it to the end. Bits 1 << invariant of the violations; their number in *count_out. */
-uint32_t scene_play(const struct scene *scene, uint64_t seed, uint64_t *count_out);
+uint64_t scene_play(const struct scene *scene, uint64_t seed, uint64_t *count_out);
 
 #endif

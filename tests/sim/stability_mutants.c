@@ -50,6 +50,13 @@ static bool keeps_publishing(const struct impact_result *impact) {
     return impact->scopes[SCOPE_SAME_SIDE].rings_per_node >= 3;
 }
 
+/* For the rules that an invariant judges: see invariants_for. */
+static bool has_run(const struct impact_result *impact) {
+    return impact->scopes[SCOPE_REACHABLE].members > 0;
+}
+
+#define STORAGE "set ring.policy storage\n set ring.removal_delay_ms 20000\n"
+
 static const struct rule {
     enum mutant mutant;
     const char *name;
@@ -92,6 +99,14 @@ static const struct rule {
      "nodes 60\n duration 45\n at 10 mark\n at 10 cut last 2 from not last 2 for 20\n"},
     {MUTANT_NONE, "a rack that has not noticed its partition finds out", absences_are_found,
      "nodes 60\n duration 30\n at 10 mark\n at 10 cut last 6 from not last 6 for 6\n"},
+    /* The storage policy. */
+    {MUTANT_REMOVED_IN_MINORITY, "a minority removes no owner", has_run,
+     STORAGE "nodes 12\n duration 120\n at 20 cut last 3 from not last 3\n"},
+    {MUTANT_REMOVALS_UNBOUNDED, "the rest of a zone is not swamped", has_run,
+     STORAGE "nodes 18\n zones 3\n duration 320\n at 20 roll zone 2 except 2 gap 50 crash\n"},
+    {MUTANT_DEAD_OWNERS_NOT_PULLED, "a node that joins during an outage has the same ring", has_run,
+     STORAGE "nodes 9\n zones 3\n duration 300\n at 20 crash zone 2\n"
+             "at 100 restart 1 after 1 blank through 0\n"},
     /* Faults in combination. */
     {MUTANT_NONE, "short partitions do not add up", nobody_dies,
      "nodes 30\n zones 3\n duration 60\n at 10 mark\n"
@@ -117,6 +132,22 @@ static const struct rule {
      "at 10 cut 0..1 from 2..6 for 30\n"},
 };
 
+/* The impact does not show which nodes claim a majority, or why a ring has changed. */
+static uint64_t invariants_for(enum mutant mutant) {
+    switch (mutant) {
+    case MUTANT_QUORUM_UNCHECKED:
+        return CHECKERS_BIT(25);
+    case MUTANT_REMOVED_IN_MINORITY:
+        return CHECKERS_BIT(31);
+    case MUTANT_REMOVALS_UNBOUNDED:
+        return CHECKERS_BIT(32);
+    case MUTANT_DEAD_OWNERS_NOT_PULLED:
+        return CHECKERS_BIT(33);
+    default:
+        return 0;
+    }
+}
+
 static bool keeps_promise(const struct rule *rule, uint64_t seed) {
     static struct scenario scenario;
     static struct run_result result;
@@ -129,9 +160,7 @@ static bool keeps_promise(const struct rule *rule, uint64_t seed) {
         fprintf(stderr, "%s\n", scenario.reason);
     }
     ASSERT(is_valid);
-    /* The impact does not show which nodes claim a majority, but I25 does. */
-    const uint32_t mask = rule->mutant == MUTANT_QUORUM_UNCHECKED ? CHECKERS_BIT(25) : 0;
-    run_scenario(&scenario, &(struct run_options){.mask = mask}, &result);
+    run_scenario(&scenario, &(struct run_options){.mask = invariants_for(rule->mutant)}, &result);
     scenario_deinit(&scenario);
     ASSERT(result.is_done && result.figures.has_impact);
     return result.violations_count == 0 && rule->promise(&result.figures.impact);

@@ -169,7 +169,7 @@ static uint64_t judge(struct stage *stage) {
     return checkers_violations_count(stage->checkers);
 }
 
-uint32_t stage_finish(struct stage *stage, uint64_t *count_out) {
+uint64_t stage_finish(struct stage *stage, uint64_t *count_out) {
     *count_out = judge(stage);
     const struct violation *kept;
     size_t count = checkers_violations(stage->checkers, &kept);
@@ -178,7 +178,7 @@ uint32_t stage_finish(struct stage *stage, uint64_t *count_out) {
                 (double)kept[i].at_ns / (double)STAGE_SECOND, (int)kept[i].host,
                 (int)kept[i].subject, kept[i].text);
     }
-    uint32_t bits = 0;
+    uint64_t bits = 0;
     for (uint8_t number = 1; number <= CHECKERS_INVARIANTS; number++) {
         if (checkers_violations_of(stage->checkers, number) > 0) {
             bits |= CHECKERS_BIT(number);

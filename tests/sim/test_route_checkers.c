@@ -7,7 +7,7 @@ enum { HOSTS = 9 };
 enum deception { NO_DECEPTION, ROUTES_NEVER_ADAPT, CUT_IS_UNANNOUNCED };
 
 /* Returns the invariants that a partial cut violates. */
-static uint32_t violated_with(enum deception deception) {
+static uint64_t violated_with(enum deception deception) {
     const struct sim_action start = {.kind = SIM_START, .who = {0, HOSTS, 1}};
     const struct sim_action cut = {.kind = SIM_CUT, .who = {3, 3, 1}, .other = {6, 3, 1}};
     const struct scheduled unannounced = {.action = cut};
@@ -26,7 +26,7 @@ static uint32_t violated_with(enum deception deception) {
     }
     sim_run(sim, 60 * NS_PER_S);
     checkers_finish(checkers);
-    uint32_t violated = 0;
+    uint64_t violated = 0;
     for (uint8_t number = 27; number <= 29; number++) {
         violated |= checkers_violations_of(checkers, number) > 0 ? CHECKERS_BIT(number) : 0;
     }

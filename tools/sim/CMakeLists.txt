@@ -18,10 +18,11 @@ add_library(sim_checkers STATIC
     checkers/detection/i08_verdicts.c checkers/detection/i09_waking.c
     checkers/detection/i12_crashes.c checkers/detection/i20_evidence.c
     checkers/rings/i05_ring.c checkers/rings/i06_lookup.c checkers/rings/i18_installed.c
-    checkers/rings/i19_committed.c checkers/rings/i22_batching.c
+    checkers/rings/i19_committed.c checkers/rings/i22_batching.c checkers/rings/i30_kept_owners.c
+    checkers/rings/i32_loads.c checkers/rings/i33_one_ring.c
     checkers/majority/i21_majority.c checkers/majority/i23_routers.c
     checkers/majority/i24_absences.c checkers/majority/i25_claims.c
-    checkers/majority/i26_evictions.c
+    checkers/majority/i26_evictions.c checkers/majority/i31_removals.c
     checkers/routes/i27_requests.c checkers/routes/i28_diversions.c checkers/routes/i29_warnings.c
     checkers/routes/routes.c
     checkers/traffic/i10_bounds.c checkers/traffic/i15_quiescence.c

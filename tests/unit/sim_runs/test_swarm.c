@@ -39,12 +39,13 @@ Test(swarm, a_given_size_is_kept) {
  * leaves the ranges of reliability.md. */
 Test(swarm, drawn_scenarios_have_all_kinds_and_stay_in_range) {
     uint32_t seen[SIM_ACTION_KINDS] = {0};
-    uint32_t small = 0, hinted = 0, routed = 0;
+    uint32_t small = 0, hinted = 0, routed = 0, storing = 0;
     for (uint64_t seed = 1; seed <= 300; seed++) {
         bool here[SIM_ACTION_KINDS] = {false};
         draw(seed, 0);
         small += reading.settings.hosts <= 12;
         hinted += reading.settings.hint_interval_ns > 0;
+        storing += reading.settings.config.ring_policy == HENGE_RING_POLICY_STORAGE;
         routed += reading.settings.routers.count > 0;
         cr_expect(reading.settings.hosts >= 3 && reading.settings.hosts <= 40);
         cr_expect_leq(reading.settings.network.loss_ppm, 300000);
@@ -74,6 +75,7 @@ Test(swarm, drawn_scenarios_have_all_kinds_and_stay_in_range) {
     }
     cr_expect_gt(small, 200);
     cr_expect(hinted > 50 && routed > 50);
+    cr_expect(storing > 50 && storing < 100);
 }
 
 static uint64_t run_hash(bool is_checked) {

@@ -19,7 +19,9 @@ struct sight {
     uint64_t payload_generation;
     uint32_t payload_version;
     bool is_joining;
-    bool is_outdated; /* the subject has a later generation by now */
+    bool is_newly_removed; /* a member that the node knew: it has just lost its keys */
+    bool starts_removal;   /* by this node's own decision */
+    bool is_outdated;      /* the subject has a later generation by now */
 };
 
 /* Returns whether a known host has just taken this status. */
@@ -56,6 +58,8 @@ struct checker {
     void (*on_send)(struct watch *watch, void *state, const struct packet_sight *packet);
     void (*on_boot)(struct watch *watch, void *state, uint32_t host, bool is_end);
     void (*on_step)(struct watch *watch, void *state, uint32_t host);
+    /* With the storage policy only: the host has started, or has just published a ring. */
+    void (*on_ring)(struct watch *watch, void *state, uint32_t host);
     void (*on_absence)(struct watch *watch, void *state, uint32_t host);
     void (*on_sample)(struct watch *watch, void *state);
     void (*on_finish)(struct watch *watch, void *state);
@@ -94,5 +98,9 @@ extern const struct checker checker_evictions;   /* I26 */
 extern const struct checker checker_requests;    /* I27 */
 extern const struct checker checker_diversions;  /* I28 */
 extern const struct checker checker_warnings;    /* I29 */
+extern const struct checker checker_kept_owners; /* I30 */
+extern const struct checker checker_removals;    /* I31 */
+extern const struct checker checker_loads;       /* I32 */
+extern const struct checker checker_one_ring;    /* I33 */
 
 #endif

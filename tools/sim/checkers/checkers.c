@@ -4,8 +4,8 @@
  *
  *     tables/     member tables and events     I1 to I4, I7, I11, I13, I14, I16
  *     detection/  suspicions and deaths        I8, I9, I12, I20
- *     rings/      rings and lookups            I5, I6, I18, I19, I22
- *     majority/   the sides of a partition     I21, I23 to I26
+ *     rings/      rings and lookups            I5, I6, I18, I19, I22, I30, I32, I33
+ *     majority/   the sides of a partition     I21, I23 to I26, I31
  *     routes/     the choice among owners      I27 to I29
  *     traffic/    packets, queues and memory   I10, I15, I17
  *
@@ -52,25 +52,31 @@ const struct invariant checkers_invariants[CHECKERS_INVARIANTS] = {
     {27, true, "I27 requests", "routes soon avoid the owners that a node cannot reach"},
     {28, true, "I28 no-diversion", "routes are normal while the network works"},
     {29, true, "I29 warnings", "nodes warn of broken links, and only of those"},
+    {30, false, "I30 kept-owners", "an owner stays in every ring until it leaves or is removed"},
+    {31, false, "I31 removals", "only a majority starts a removal, and only after the delay"},
+    {32, false, "I32 bounded-load", "removals leave enough owners, and overload none of them"},
+    {33, true, "I33 same-owners",
+     "connected nodes agree on the owners without waiting for a timer"},
 };
 
-enum { LISTED = 28 };
+enum { LISTED = 32 };
 static const struct checker *const listed[LISTED] = {
-    &checker_monotone,  &checker_tombstone,  &checker_semilattice, &checker_issued,
-    &checker_ring,      &checker_lookup,     &checker_events,      &checker_verdicts,
-    &checker_waking,    &checker_bounds,     &checker_strangers,   &checker_crashes,
-    &checker_agreement, &checker_quiescence, &checker_restarts,    &checker_broadcasts,
-    &checker_installed, &checker_committed,  &checker_evidence,    &checker_majority,
-    &checker_batching,  &checker_routers,    &checker_absences,    &checker_claims,
-    &checker_evictions, &checker_requests,   &checker_diversions,  &checker_warnings,
+    &checker_monotone,    &checker_tombstone,  &checker_semilattice, &checker_issued,
+    &checker_ring,        &checker_lookup,     &checker_events,      &checker_verdicts,
+    &checker_waking,      &checker_bounds,     &checker_strangers,   &checker_crashes,
+    &checker_agreement,   &checker_quiescence, &checker_restarts,    &checker_broadcasts,
+    &checker_installed,   &checker_committed,  &checker_evidence,    &checker_majority,
+    &checker_batching,    &checker_routers,    &checker_absences,    &checker_claims,
+    &checker_evictions,   &checker_requests,   &checker_diversions,  &checker_warnings,
+    &checker_kept_owners, &checker_removals,   &checker_loads,       &checker_one_ring,
 };
 
 /* What only profile henge promises. */
-static const uint32_t strict_only =
+static const uint64_t strict_only =
     CHECKERS_BIT(8) | CHECKERS_BIT(9) | CHECKERS_BIT(12) | CHECKERS_BIT(13) | CHECKERS_BIT(14) |
     CHECKERS_BIT(15) | CHECKERS_BIT(16) | CHECKERS_BIT(20) | CHECKERS_BIT(21) | CHECKERS_BIT(22) |
     CHECKERS_BIT(23) | CHECKERS_BIT(24) | CHECKERS_BIT(25) | CHECKERS_BIT(26) | CHECKERS_BIT(27) |
-    CHECKERS_BIT(28) | CHECKERS_BIT(29);
+    CHECKERS_BIT(28) | CHECKERS_BIT(29) | CHECKERS_BIT(31) | CHECKERS_BIT(33);
 
 struct checkers {
     struct watch watch;
@@ -134,6 +140,9 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
                       const struct member_change *change) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
+    if (change->slot != 0 && !watch->hosts[host].is_up) {
+        return; /* a restored owner: see report_restored */
+    }
     watch_advance(watch, sim_now_ns(sim));
     const struct member *member =
         membership_member(sim_gossip(sim, host)->membership, change->slot);
@@ -146,7 +155,9 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
         .status = member->status,
         .payload_generation = member->record->generation,
         .payload_version = member->record->payload_version,
-        .is_joining = member->record->ring_state == HENGE_RING_JOINING};
+        .is_joining = member->record->ring_state == HENGE_RING_JOINING,
+        .is_newly_removed = change->is_removed && !change->was_removed && !change->is_new};
+    sight.starts_removal = sight.is_newly_removed && change->origin == CHANGE_DETECTED;
     if (change->slot == 0) {
         note_own(watch, &sight);
     } else if (sight.subject != SIM_NOBODY) {
@@ -156,7 +167,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
             incident_sight(watch, host, sight.subject, sight.status);
         }
     }
-#pragma GCC unroll 28
+#pragma GCC unroll 32
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -171,7 +182,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     watch_advance(watch, sim_now_ns(sim));
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
-#pragma GCC unroll 28
+#pragma GCC unroll 32
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -225,13 +236,29 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
     }
     note_joined(watch, host);
     note_views(checkers, host);
-#pragma GCC unroll 28
+#pragma GCC unroll 32
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);
         }
     }
     sample(checkers);
+}
+
+static void on_gossip_step(void *context, struct sim *sim, uint32_t host) {
+    struct checkers *checkers = context;
+    struct watch *watch = &checkers->watch;
+    const uint64_t version = sim_gossip(sim, host)->rings.version;
+    if (!watch->is_storage || version == watch->hosts[host].ring_version) {
+        return;
+    }
+    watch_advance(watch, sim_now_ns(sim));
+    watch->hosts[host].ring_version = version;
+    for (size_t i = 0; i < LISTED; i++) {
+        if (listed[i]->on_ring != NULL) {
+            listed[i]->on_ring(watch, checkers->states[i], host);
+        }
+    }
 }
 
 static void on_send(void *context, struct sim *sim, uint32_t from, uint32_t to, uint8_t channel,
@@ -257,6 +284,22 @@ static void on_action(void *context, struct sim *sim, const struct sim_action *a
     watch_action(&checkers->watch, action);
 }
 
+/* A node restores its saved owners before its start is announced. */
+static void report_restored(struct checkers *checkers, struct sim *sim, uint32_t host) {
+    const struct membership *membership = sim_gossip(sim, host)->membership;
+    for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
+        const struct member *member = membership_member(membership, slot);
+        const struct member_change change = {.slot = slot,
+                                             .is_new = true,
+                                             .is_removed = member->is_removed,
+                                             .status = member->status,
+                                             .origin = CHANGE_REPORTED};
+        if (member->record != NULL) {
+            on_change(checkers, sim, host, &change);
+        }
+    }
+}
+
 static void on_boot(void *context, struct sim *sim, uint32_t host, bool is_end) {
     struct checkers *checkers = context;
     struct watch *watch = &checkers->watch;
@@ -279,6 +322,9 @@ static void on_boot(void *context, struct sim *sim, uint32_t host, bool is_end) 
             listed[i]->on_boot(watch, checkers->states[i], host, false);
         }
     }
+    report_restored(checkers, sim, host);
+    watch->hosts[host].ring_version = 0;
+    on_gossip_step(checkers, sim, host);
 }
 
 static void take_settings(struct watch *watch, struct sim *sim) {
@@ -288,6 +334,7 @@ static void take_settings(struct watch *watch, struct sim *sim) {
     watch->period_ns = config->probe_period_ms * UINT64_C(1000000);
     watch->skipped_periods = config->probe_skipped_periods;
     watch->tombstone_ns = config->tombstone_hours * UINT64_C(3600000000000);
+    watch->is_storage = config->ring_policy == HENGE_RING_POLICY_STORAGE;
     watch->is_strict = settings->profile == NULL || settings->profile == &profile_henge;
     watch->is_heavy_always = network->loss_ppm > WATCH_LOSS_LIGHT_PPM ||
                              network->delay_ns + network->delay_random_ns > WATCH_DELAY_LIGHT_NS;
@@ -310,7 +357,7 @@ static void take_settings(struct watch *watch, struct sim *sim) {
     watch->settle_ns = watch->suspicion_max_ns + 5 * watch->period_ns;
 }
 
-struct checkers *checkers_create(struct sim *sim, uint32_t mask) {
+struct checkers *checkers_create(struct sim *sim, uint64_t mask) {
     struct checkers *checkers = calloc(1, sizeof(*checkers));
     if (checkers == NULL) {
         return NULL;
@@ -334,6 +381,7 @@ struct checkers *checkers_create(struct sim *sim, uint32_t mask) {
                                     .on_change = on_change,
                                     .on_event = on_event,
                                     .on_broadcast = on_broadcast,
+                                    .on_gossip_step = on_gossip_step,
                                     .on_step = on_step,
                                     .on_send = on_send,
                                     .on_action = on_action,

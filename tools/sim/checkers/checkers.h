@@ -1,4 +1,4 @@
-/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I29, watched while
+/* tools/sim/checkers/checkers.h - the contract of the protocol, invariants I1..I33, watched while
  * the simulator runs.
  *
  * One checker per invariant, each in a file of its own (tools/sim/checkers/checkers.c says which).
@@ -30,7 +30,7 @@
  * out of `mask` for other profiles than henge. What there is to count is counted all the same. */
 struct checkers;
 /* Call before the first action. NULL: no memory. */
-struct checkers *checkers_create(struct sim *sim, uint32_t mask);
+struct checkers *checkers_create(struct sim *sim, uint64_t mask);
 /* Before sim_destroy; the simulator must not run afterwards. */
 void checkers_destroy(struct checkers *checkers);
 
@@ -49,7 +49,7 @@ const char *checkers_liveness_unjudged(const struct checkers *checkers);
 /* The first CHECKERS_KEPT in order of time; the number of all. */
 size_t checkers_violations(const struct checkers *checkers, const struct violation **kept_out);
 uint64_t checkers_violations_count(const struct checkers *checkers);
-/* Of one invariant, 1..19. */
+/* Of one invariant, by its number. */
 uint64_t checkers_violations_of(const struct checkers *checkers, uint8_t invariant);
 
 /* It was in the scenario's fault set at any time: hosts that a fault action names (crash, restart,

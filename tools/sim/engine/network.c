@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLAY_LATEST_NS (10 * NS_PER_S)
 
 enum {
     LATER_BYTES_MAX = 16,      /* behind the known ones */
@@ -109,7 +108,7 @@ static void transmit(struct host *from, const struct flight *flight) {
         sim->counts.replayed++;
         fly(from, flight,
             left_ns + network_delay_ns(from, flight->to) +
-                random_below(&sim->random, REPLAY_LATEST_NS));
+                random_below(&sim->random, SIM_REPLAY_MAX_NS));
     }
 }
 

@@ -31,6 +31,7 @@ enum {
 enum { SIM_EXIT_ERROR = 2 };
 
 #define SIM_NOBODY UINT32_MAX
+#define SIM_REPLAY_MAX_NS UINT64_C(10000000000) /* the longest delay of a replayed packet */
 
 /* Hosts first, first + step, ..., `count` of them. */
 struct sim_hosts {

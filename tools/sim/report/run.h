@@ -8,7 +8,7 @@
 #include "tools/sim/report/timeline.h"
 
 struct run_options {
-    uint32_t mask;             /* of invariants, see checkers.h */
+    uint64_t mask;             /* of invariants, see checkers.h */
     struct timeline *timeline; /* may be NULL */
     /* Some thousand times a second, also within one instant of the run; may be NULL. False ends
      * the run at the end of this instant. */

@@ -13,9 +13,11 @@ enum {
     FAULTS_MAX = 24,
     BOOT_S = 20, /* all are up by then, with time to agree */
     FAULTS_S_MAX = 90,
-    FAULT_S_MAX = 30,   /* of one fault */
-    INSTALL_S_MAX = 20, /* from one installed ring to the next */
-    CORE_S = 2          /* from healing until the core is up again */
+    FAULT_S_MAX = 30,     /* of one fault */
+    INSTALL_S_MAX = 20,   /* from one installed ring to the next */
+    DELAY_MS_MAX = 30000, /* of a removal with the storage policy */
+    POLICY_STREAM = 100,  /* of random numbers; the others are named by a kind of action */
+    CORE_S = 2            /* from healing until the core is up again */
 };
 
 static uint64_t draw(struct scenario *scenario, uint64_t from, uint64_t to) {
@@ -257,6 +259,24 @@ static void draw_installs(struct scenario *scenario) {
     }
 }
 
+/* A quarter of the clusters have the storage policy, which is also drawn apart from the faults. The
+ * faults are short, so most of them get a delay and a tolerance that let deaths and removals
+ * occur. */
+static void draw_policy(struct scenario *scenario) {
+    struct random random = random_of_seed(hash64_pair(scenario->settings.seed, POLICY_STREAM));
+    struct henge_config *config = &scenario->settings.config;
+    if (random_below(&random, 4) != 0) {
+        return;
+    }
+    (void)scenario_set_config(scenario, "ring.policy", "storage");
+    if (random_below(&random, 10) != 0) {
+        config->ring_removal_delay_ms = 1 + (uint32_t)random_below(&random, DELAY_MS_MAX);
+    }
+    if (random_below(&random, 3) != 0) {
+        (void)scenario_set_config(scenario, "suspicion.tolerance_ms", "0");
+    }
+}
+
 void swarm_draw(struct scenario *scenario, uint32_t hosts) {
     uint32_t most = chance(scenario, 75) ? HOSTS_FEW : HOSTS_MAX;
     uint32_t drawn = (uint32_t)draw(scenario, HOSTS_MIN, most);
@@ -268,4 +288,5 @@ void swarm_draw(struct scenario *scenario, uint32_t hosts) {
     const uint64_t healed_ns = draw_faults(scenario);
     draw_installs(scenario);
     swarm_correlate(scenario, BOOT_S * NS_PER_S, healed_ns);
+    draw_policy(scenario);
 }

@@ -4,28 +4,49 @@
  * record and its ring (publication window, cut, removal delay), their ring fingerprints are equal.
  * Nodes whose rings were installed are compared with those that have the same version. Checked once
  * a period. Nodes in the fault set are left out, since their clocks may stand still.
- */
+ *
+ * With the storage policy, a ring also depends on the dead owners, which the fingerprint omits. I33
+ * judges the nodes that list any. */
 #include "base/map.h"
+#include "membership/state/table.h"
 #include "tools/sim/checkers/checker.h"
 #include "tools/sim/engine/sim_memory.h"
+#include <stdlib.h>
 
 struct ring_state {
     struct memory memory;
-    struct map by_table; /* table fingerprint -> host that had it first in this round */
-    uint64_t reported_ns;
+    struct map by_table;  /* table fingerprint -> host that had it first in this round */
+    uint64_t *changed_ns; /* by host: when a DEAD member last changed in its table */
 };
 
 static bool init(struct watch *watch, void *state) {
     struct ring_state *own = state;
-    (void)watch;
     memory_init(&own->memory, &sim_allocator);
-    return map_init(&own->by_table, &own->memory, 16, HENGE_MEMORY_MEMBER);
+    own->changed_ns = calloc(watch->hosts_count, sizeof(*own->changed_ns));
+    return own->changed_ns != NULL &&
+           map_init(&own->by_table, &own->memory, 16, HENGE_MEMORY_MEMBER);
 }
 
 static void deinit(struct watch *watch, void *state) {
     struct ring_state *own = state;
     (void)watch;
     map_deinit(&own->by_table);
+    free(own->changed_ns);
+}
+
+static void on_change(struct watch *watch, void *state, const struct sight *sight) {
+    struct ring_state *own = state;
+    if (sight->change->before_status == HENGE_DEAD) {
+        own->changed_ns[sight->host] = watch->now_ns;
+    }
+}
+
+static bool depends_on_dead(const struct watch *watch, const struct ring_state *own,
+                            uint32_t host) {
+    const struct table *table = membership_table(sim_gossip(watch->sim, host)->membership);
+    return watch_keeps_owners(watch, host) &&
+           (table->statuses[HENGE_DEAD] > 0 ||
+            own->changed_ns[host] + watch->publish_ns > watch->now_ns);
 }
 
 static uint64_t ring_of(const struct watch *watch, uint32_t host) {
@@ -56,7 +77,7 @@ static void on_sample(struct watch *watch, void *state) {
         return;
     }
     for (uint32_t host = 0; host < watch->hosts_count; host++) {
-        if (!is_settled(watch, host)) {
+        if (!is_settled(watch, host) || depends_on_dead(watch, own, host)) {
             continue;
         }
         uint64_t table = source_of(watch, host);
@@ -78,4 +99,5 @@ const struct checker checker_ring = {.number = 5,
                                      .state_bytes = sizeof(struct ring_state),
                                      .init = init,
                                      .deinit = deinit,
+                                     .on_change = on_change,
                                      .on_sample = on_sample};

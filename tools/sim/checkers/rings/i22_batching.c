@@ -3,7 +3,8 @@
  *
  * If up to half of the members crash together on a quiet network, and nothing else happens in that
  * incident (incident.h), no node publishes a ring while it still suspects one of them. A crash that
- * it has not heard of by then takes another ring.
+ * it has not heard of by then takes another ring. With the storage policy, a dead router
+ * leaves the ring ahead of the owners, which moves no key.
  *
  * Under any faults, a node outside the fault set holds a ring back for at most the longest
  * suspicion and one period per member, beyond the delays that I5 allows. */
@@ -57,6 +58,9 @@ static void on_event(struct watch *watch, void *state, uint32_t host, uint32_t s
     const struct batching *own = state;
     const struct suspects *suspects = &own->hosts[host];
     const struct incident *incident = &watch->incidents.current;
+    if (watch->is_storage && sim_gossip(watch->sim, host)->rings.has_same_owners) {
+        return;
+    }
     if (event->type == HENGE_RING_CHANGED && is_one_crash(watch) && watch_is_quiet(watch) &&
         incident->crashes <= watch->up_count && suspects->count > 0 &&
         suspects->since_ns >= incident->begin_ns && suspects->since_ns < watch->now_ns) {

@@ -2,7 +2,8 @@
  * or payload version.
  *
  * No node may hold more than the subject has issued: by its own table, or by its detector, whose
- * version is ahead of the table for a moment. An operator's EVICT is the one exception. */
+ * version is ahead of the table for a moment. An operator's EVICT is an exception. So is an owner
+ * that a node restores under the storage policy, as dead in the generation before its own. */
 #include "tools/sim/checkers/checker.h"
 
 /* The detector hears of a new generation a little after gossip has taken it, so for this long its
@@ -38,6 +39,11 @@ static void generation_ended(struct watch *watch, uint32_t host) {
     }
 }
 
+static bool is_restored(const struct watch *watch, const struct sight *sight) {
+    return watch->is_storage && sight->status >= HENGE_DEAD && sight->version == 0 &&
+           watch_find_issued(watch, sight->subject, sight->generation + 1) != NULL;
+}
+
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     (void)state;
     if (sight->subject == sight->host && sight->change->generation_changed) {
@@ -48,7 +54,7 @@ static void on_change(struct watch *watch, void *state, const struct sight *sigh
         return;
     }
     const struct host_facts *facts = &watch->hosts[sight->subject];
-    if (facts->is_evicted && sight->status >= HENGE_LEFT) {
+    if ((facts->is_evicted && sight->status >= HENGE_LEFT) || is_restored(watch, sight)) {
         return;
     }
     const struct issued *issued = watch_find_issued(watch, sight->subject, sight->generation);

@@ -74,6 +74,11 @@ static bool is_quiet(const struct watch *watch, const struct quiescence *own) {
     if (network->delay_random_ns > watch->period_ns / 200 || watch->now_ns < watch->delayed_ns) {
         return false;
     }
+    /* Replayed packets are still answered after their fault has ended. */
+    const uint64_t replayed_ns = watch->network_ns[SIM_REPLAY];
+    if (replayed_ns != 0 && watch->now_ns - replayed_ns < SIM_REPLAY_MAX_NS) {
+        return false;
+    }
     return watch->calm_ns != WATCH_NEVER && network->loss_ppm == 0 && network->duplicate_ppm == 0 &&
            network->replay_ppm == 0 && !watch->is_heavy_always &&
            watch->now_ns > time_later(watch->last_boot_ns, watch->last_join_ns) +

@@ -4,7 +4,7 @@
 
 #include "tools/sim/engine/sim.h"
 
-enum { CHECKERS_INVARIANTS = 29, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
+enum { CHECKERS_INVARIANTS = 33, CHECKERS_KEPT = 64, CHECKERS_TEXT_BYTES = 160 };
 
 struct invariant {
     uint8_t number; /* from 1, as in docs/testing.md */
@@ -24,7 +24,7 @@ struct violation {
 };
 
 /* Which invariants are judged: bit 1 << number. */
-#define CHECKERS_BIT(number) (UINT32_C(1) << (number))
+#define CHECKERS_BIT(number) (UINT64_C(1) << (number))
 #define CHECKERS_ALL (CHECKERS_BIT(CHECKERS_INVARIANTS + 1) - CHECKERS_BIT(1))
 
 /* Events that are counted, but are not violations. `verdicts` counts the times that a node itself

@@ -28,6 +28,11 @@ static void start_judging(struct watch *watch, uint64_t now_ns) {
     sides_update(sides, now_ns);
 }
 
+/* With the storage policy, a removal may be postponed for any length of time. */
+static bool may_be_removed(const struct watch *watch, const struct host_facts *facts) {
+    return watch->is_storage && facts->boots > 0 && !facts->is_up;
+}
+
 static void note_event(struct watch *watch, uint64_t now_ns) {
     struct incident *incident = &watch->incidents.current;
     if (incident->begin_ns == 0) {
@@ -36,7 +41,7 @@ static void note_event(struct watch *watch, uint64_t now_ns) {
             const struct host_facts *facts = &watch->hosts[i];
             const uint64_t changed_ns = time_later(facts->ring_state_ns, facts->down_ns);
             incident->inherits_rings |=
-                facts->is_joining ||
+                facts->is_joining || may_be_removed(watch, facts) ||
                 (changed_ns > 0 && changed_ns + watch->settle_ns + watch->publish_ns > now_ns);
         }
     }

@@ -84,6 +84,11 @@ const struct issued *watch_find_issued(const struct watch *watch, uint32_t host,
     return NULL;
 }
 
+bool watch_keeps_owners(const struct watch *watch, uint32_t host) {
+    return watch->is_storage && sim_settings(watch->sim)->topology_stores == 0 &&
+           sim_gossip(watch->sim, host)->installed == NULL;
+}
+
 const char *watch_status_text(uint8_t status) {
     static const char *const texts[] = {"ALIVE", "SUSPECT", "DEAD", "LEFT"};
     return status < sizeof(texts) / sizeof(texts[0]) ? texts[status] : "?";

@@ -38,6 +38,7 @@ struct ordered_boot {
 struct host_facts {
     bool is_up;
     bool is_leaving; /* up, and LEFT by its own word */
+    bool is_blank;   /* its process started without the saved state of the previous one */
     bool was_faulty; /* ever in the fault set */
     bool is_evicted; /* by an operator, in its present generation or an earlier one */
     uint8_t issued_count;
@@ -56,6 +57,7 @@ struct host_facts {
     uint64_t fault_ns[SIM_ACTION_KINDS]; /* end of the fault of this kind; 0: none ever */
     struct ordered_boot ordered[WATCH_BOOTS_MAX];
     uint32_t ordered_next;
+    uint64_t ring_version; /* that on_ring was last called for */
     uint32_t absences;
     bool claims_majority; /* at its last step */
     bool is_joining;
@@ -66,7 +68,7 @@ struct host_facts {
 struct watch {
     struct sim *sim;
     uint32_t hosts_count;
-    uint32_t mask;
+    uint64_t mask;
     uint64_t now_ns;
     struct host_facts *hosts;
 
@@ -78,6 +80,7 @@ struct watch {
     uint64_t suspicion_min_ns, suspicion_max_ns;
     uint64_t settle_ns;  /* a fault has its effects so long after its end */
     uint64_t publish_ns; /* from a change of the records to the ring of them */
+    bool is_storage;     /* ring.policy */
     bool is_strict;      /* profile henge: what it alone promises is asked for */
 
     /* The network as a whole. */
@@ -166,6 +169,9 @@ void watch_issued(struct watch *watch, uint32_t host, uint64_t generation, uint3
 /* NULL: it never had this generation, or long ago. */
 const struct issued *watch_find_issued(const struct watch *watch, uint32_t host,
                                        uint64_t generation);
+
+/* Returns whether the storage policy decides the ring of this host, which is up. */
+bool watch_keeps_owners(const struct watch *watch, uint32_t host);
 
 /* "ALIVE", ...: henge_member_status_text is the runtime's, which the simulator does without. */
 const char *watch_status_text(uint8_t status);

@@ -199,6 +199,7 @@ void watch_boot(struct watch *watch, uint32_t host, bool is_end) {
     watch->last_boot_ns = watch->now_ns;
     facts->is_up = true;
     facts->is_leaving = false;
+    facts->is_blank = ordered.forgets;
     facts->boots++;
     facts->boot_generation = 0;
     facts->booted_ns = watch->now_ns;
