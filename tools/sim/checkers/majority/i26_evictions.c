@@ -33,6 +33,14 @@ static bool is_remembered(const struct watch *watch, const struct evicted_proces
            age_ns >= INCIDENT_SPREAD_PERIODS * watch->period_ns && age_ns < watch->tombstone_ns;
 }
 
+/* A new process starts with its seed's table, and a seed outside the majority may not know yet. */
+static bool has_uninformed_seed(const struct watch *watch, uint32_t host,
+                                const struct evicted_process *evicted) {
+    const struct host_facts *facts = &watch->hosts[host];
+    return facts->booted_ns > evicted->known_ns && facts->through != SIM_NOBODY &&
+           watch->incidents.sides.hosts[facts->through].place != PLACE_MAJORITY;
+}
+
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     struct evictions *own = state;
     const struct true_sides *sides = &watch->incidents.sides;
@@ -49,7 +57,7 @@ static void on_change(struct watch *watch, void *state, const struct sight *sigh
             evicted->known_ns = watch->now_ns;
         }
     } else if (sight->status == HENGE_ALIVE && sight->generation == evicted->generation &&
-               is_remembered(watch, evicted)) {
+               is_remembered(watch, evicted) && !has_uninformed_seed(watch, sight->host, evicted)) {
         watch_report(watch, 26, sight->host, sight->subject, "ALIVE, although it was evicted");
     }
 }

@@ -105,6 +105,10 @@ static void judge(struct watch *watch, const struct quiescence *own) {
     if (own->sent[MESSAGE_TOPOLOGY] > 0) {
         probes += nodes * (periods / TOPOLOGY_IDLE_PERIODS + 1);
     }
+    /* A node that has restored its owners keeps asking for the list until it finds a majority. */
+    for (uint32_t host = 0; watch->is_storage && host < watch->hosts_count; host++) {
+        probes += watch->hosts[host].is_up && !watch->hosts[host].claims_majority ? periods : 0;
+    }
     uint64_t limit = (probes + syncs) * ALLOWED_PERCENT / 100 + CONTACT_PACKETS * seconds + 16;
     uint32_t most = most_sent(own);
     if (packets > limit) {
