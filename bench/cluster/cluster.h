@@ -306,7 +306,6 @@ void row_goal(const char *name, double value, const char *unit, double goal);
 void row_samples(const char *name, double *samples, size_t count, const char *unit, double goal);
 /* Adds the delays with which the nodes saw one change. */
 void distribution_add(const char *name, const double *sorted_ms, size_t count);
-void rows_print(void);
 json_t *rows_json(void);
 
 /* Phases; they measure, and add rows. */

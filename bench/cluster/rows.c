@@ -104,17 +104,3 @@ json_t *rows_json(void) {
              cluster.skipped != NULL ? json_incref(cluster.skipped) : json_object());
     return report;
 }
-
-/* A scenario prints its own rows, in the simulator's layout. */
-void rows_print(void) {
-    static struct report_row shown[ROWS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < table.count; i++) {
-        if (strncmp(table.names[i], "scenario: ", strlen("scenario: ")) != 0) {
-            shown[count++] = table.rows[i];
-        }
-    }
-    if (count > 0) {
-        report_print("cluster", "nodes", shown, count, false);
-    }
-}

@@ -1,5 +1,7 @@
 /* bench/common/report.c - see report.h. */
 #include "bench/common/report.h"
+#include "base/clock.h"
+#include "bench/common/report_text.h"
 #include <getopt.h>
 #include <math.h>
 #include <report_commit.h>
@@ -12,7 +14,12 @@
 
 enum { MACHINE_BYTES = 160, NUMBERS_MAX = 8, FIRST_NUMBER = 256, DIGITS = 4, EXACT_DIGITS = 15 };
 
+enum { COMMON_OPTIONS = 4, WAITING_PERCENT = 25, WAITING_MS_MIN = 100 };
+
 static int pinned_cpu = -1;
+static bool shows_all;
+static const struct report_headline *main_results;
+static uint64_t begin_ns;
 
 static bool take_number(const char *bench, const struct report_number *number, const char *text) {
     char *end = NULL;
@@ -28,11 +35,20 @@ static bool take_number(const char *bench, const struct report_number *number, c
 
 int report_options(int argc, char **argv, const char *bench, const char *help,
                    const struct report_number *numbers, bool *json_out) {
-    struct option words[2 + NUMBERS_MAX + 1] = {{"json", no_argument, NULL, 'j'},
-                                                {"help", no_argument, NULL, 'h'}};
+    struct option words[COMMON_OPTIONS + NUMBERS_MAX + 1] = {{"json", no_argument, NULL, 'j'},
+                                                             {"help", no_argument, NULL, 'h'},
+                                                             {"all", no_argument, NULL, 'a'},
+                                                             {"a", no_argument, NULL, 'a'}};
     for (int i = 0; numbers != NULL && i < NUMBERS_MAX && numbers[i].name != NULL; i++) {
-        words[2 + i] = (struct option){numbers[i].name, required_argument, NULL, FIRST_NUMBER + i};
+        words[COMMON_OPTIONS + i] =
+            (struct option){numbers[i].name, required_argument, NULL, FIRST_NUMBER + i};
+        /* Before --all existed, --a was a valid abbreviation of such an option. */
+        if (numbers[i].name[0] == 'a') {
+            words[COMMON_OPTIONS - 1] =
+                (struct option){"a", required_argument, NULL, FIRST_NUMBER + i};
+        }
     }
+    begin_ns = clock_monotonic_ns();
     int word;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet */
     while ((word = getopt_long(argc, argv, "h", words, NULL)) != -1) {
@@ -42,6 +58,8 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
         }
         if (word == 'j') {
             *json_out = true;
+        } else if (word == 'a') {
+            shows_all = true;
         } else if (numbers == NULL || word < FIRST_NUMBER ||
                    !take_number(bench, &numbers[word - FIRST_NUMBER], optarg)) {
             return 2;
@@ -52,6 +70,14 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
         return 2;
     }
     return -1;
+}
+
+void report_set_headlines(const struct report_headline *headlines) {
+    main_results = headlines;
+}
+
+bool report_shows_all(void) {
+    return shows_all;
 }
 
 void report_pin(void) {
@@ -120,32 +146,12 @@ static const char *build_warning(void) {
 #endif
 }
 
-static double ratio_of(const struct report_row *row) {
-    return row->ratio == REPORT_TIMES_FASTER ? row->reference_value / row->value
-                                             : row->value / row->reference_value;
-}
-
 static bool is_met(const struct report_row *row) {
     if (row->reference == NULL) {
         return row->value <= row->goal;
     }
-    return row->ratio == REPORT_TIMES_AS_LONG ? ratio_of(row) <= row->goal
-                                              : ratio_of(row) >= row->goal;
-}
-
-static void print_table_row(const struct report_row *row) {
-    printf("%-36s %8llu %8.3f %-11s %8.3f .. %-8.3f", row->name, (unsigned long long)row->n,
-           row->value, row->unit, row->low, row->high);
-    if (row->reference != NULL) {
-        printf("  %-30s %8.3f  %5.2fx", row->reference, row->reference_value, ratio_of(row));
-    }
-    if (row->reference == NULL && row->goal > 0) {
-        printf("  <= %g %s %s", row->goal, row->unit, is_met(row) ? "met" : "not met");
-    } else if (row->goal > 0) {
-        printf("  %s %gx %s", row->ratio == REPORT_TIMES_AS_LONG ? "<=" : ">=", row->goal,
-               is_met(row) ? "met" : "not met");
-    }
-    putchar('\n');
+    return row->ratio == REPORT_TIMES_AS_LONG ? report_ratio_of(row) <= row->goal
+                                              : report_ratio_of(row) >= row->goal;
 }
 
 static const char *kernel_release(struct utsname *system) {
@@ -174,7 +180,7 @@ static json_t *row_json(const struct report_row *row) {
     json_object_set_new(object, "reference_value",
                         has_reference ? report_round(row->reference_value, DIGITS) : json_null());
     json_object_set_new(object, "ratio",
-                        has_reference ? report_round(ratio_of(row), DIGITS) : json_null());
+                        has_reference ? report_round(report_ratio_of(row), DIGITS) : json_null());
     if (has_reference) {
         const char *formula = row->ratio == REPORT_TIMES_FASTER ? "reference_value / value"
                                                                 : "value / reference_value";
@@ -226,13 +232,25 @@ void report_write_json(FILE *out, json_t *report) {
 
 void report_print_heading(const char *bench) {
     char machine[MACHINE_BYTES];
-    struct utsname system;
     describe_machine(machine);
-    printf("%s: %s, Linux %s, commit %s, ", bench, machine, kernel_release(&system), REPORT_COMMIT);
-    if (pinned_cpu >= 0) {
-        printf("pinned to CPU %d%s\n\n", pinned_cpu, build_warning());
-    } else {
-        printf("not pinned%s\n\n", build_warning());
+    printf("%s: %s%s\n\n", bench, machine, build_warning());
+}
+
+/* The kernel reports how long the main thread was runnable, but had to wait for a CPU. */
+static void print_cpu_warning(void) {
+    char line[96] = "", *rest;
+    FILE *file = fopen("/proc/self/schedstat", "re");
+    if (file == NULL) {
+        return;
+    }
+    const bool is_read = fgets(line, sizeof(line), file) != NULL;
+    fclose(file);
+    (void)strtoull(line, &rest, 10); /* the time that it ran */
+    const uint64_t waiting_ns = strtoull(rest, NULL, 10);
+    const uint64_t percent = 100 * waiting_ns / (clock_monotonic_ns() - begin_ns + 1);
+    if (is_read && percent >= WAITING_PERCENT && waiting_ns >= WAITING_MS_MIN * NS_PER_MS) {
+        printf("\nWarning: the CPUs limited the run, which spent %.1f s waiting for one.\n",
+               (double)waiting_ns / NS_PER_S);
     }
 }
 
@@ -245,9 +263,6 @@ void report_print(const char *bench, const char *n_name, const struct report_row
         return;
     }
     report_print_heading(bench);
-    printf("%-36s %8s %8s %-11s %20s  %-30s %8s  %6s  %s\n", "", n_name, "median", "",
-           "quartiles   ", "reference", "", "ratio", "goal");
-    for (size_t i = 0; i < count; i++) {
-        print_table_row(&rows[i]);
-    }
+    report_text_print(n_name, rows, count, shows_all ? NULL : main_results);
+    print_cpu_warning();
 }

@@ -1,32 +1,15 @@
 /* bench/common/report.h - options and output that all programs of bench/ share.
  *
- * Figures come as a table for people, or as one JSON object of one shape for programs. A figure
- * stands beside a reference that was measured in the same run. */
+ * Results are printed as a table for people, or as one JSON object for scripts. Many have a
+ * reference that was measured in the same run. Goals appear only in the JSON. */
 #ifndef BENCH_COMMON_REPORT_H
 #define BENCH_COMMON_REPORT_H
 
+#include "bench/common/report_row.h"
 #include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-enum report_ratio {
-    REPORT_TIMES_FASTER,  /* of times: ratio = reference / value; a goal is a lower bound */
-    REPORT_TIMES_AS_LONG, /* of times: ratio = value / reference; a goal is an upper bound */
-    REPORT_TIMES_AS_MUCH  /* of rates: ratio = value / reference; a goal is a lower bound */
-};
-
-struct report_row {
-    const char *name;
-    uint64_t n;       /* size of the problem; what it counts, the program says */
-    double value;     /* median over the rounds */
-    double low, high; /* quartiles over the rounds */
-    const char *unit;
-    const char *reference; /* NULL: none, and then no ratio */
-    double reference_value;
-    enum report_ratio ratio;
-    double goal; /* of the ratio; without a reference, an upper bound of the value; 0: none */
-};
 
 /* Median and quartiles; sorts the samples. count > 0. */
 void report_set_samples(struct report_row *row, double *samples, size_t count);
@@ -38,7 +21,7 @@ struct report_number {
     size_t max;
 };
 
-/* Reads --json, --help and the program's own `numbers` (may be NULL). `bench` is its name in
+/* Reads --json, --all, --help and the program's own `numbers` (may be NULL). `bench` is its name in
  * messages. -1: go on; else the exit code. */
 int report_options(int argc, char **argv, const char *bench, const char *help,
                    const struct report_number *numbers, bool *json_out);
@@ -46,6 +29,11 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 /* Pins the calling thread to the CPU it runs on; reports say so. */
 void report_pin(void);
 void report_pin_to(int cpu);
+
+/* Borrows the list. A program that sets none shows every row under its name. */
+void report_set_headlines(const struct report_headline *headlines);
+/* Whether --all was given. */
+bool report_shows_all(void);
 
 /* The line above a table, which names the machine and the build. */
 void report_print_heading(const char *bench);

@@ -42,6 +42,7 @@ static const char help[] =
     "  --members N   size of the henge cluster, including henged (default 1000)\n"
     "  --agents N    size of the serf cluster, one process per agent (default 50)\n"
     "  --rounds N    number of times to start each program (default 15)\n"
+    "  --all         show every result, not only the main ones\n"
     "  --json        print JSON\n";
 
 /* One daemon while it is measured, and its results. */
@@ -201,6 +202,17 @@ static void rows_add(struct measured *measured, size_t rounds) {
     row_add(measured, "CPU at rest", &cpu_percent, 1, "% of a core", 0);
 }
 
+static const struct report_headline headlines[] = {
+    {"henged: first answer", "henged answers after its start", NULL},
+    {"henged: all members", "henged knows all members", NULL},
+    {"henged: resident", "henged's resident memory", NULL},
+    {"henged: CPU at rest", "henged's idle CPU", NULL},
+    {"henged: wake-ups", "henged's idle wake-ups", NULL},
+    {"serf agent: first answer", "serf answers after its start", NULL},
+    {"serf agent: resident", "serf's resident memory", NULL},
+    {"serf agent: CPU at rest", "serf's idle CPU", NULL},
+    {0}};
+
 int main(int argc, char **argv) {
     size_t members = 1000;
     size_t agents = 50;
@@ -214,6 +226,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     struct measured all[SUBJECTS] = {{.subject = &subject_henged, .members = members},
                                      {.subject = &subject_serf, .members = agents}};
     size_t count = 0;

@@ -307,6 +307,7 @@ static const char help[] =
     "Measures message throughput and request latency between two processes, compared with a bare\n"
     "io_uring loop and TLS 1.3, and whether load delays probes or messages to other members. The\n"
     "results are explained at the top of bench/messenger/messages.c and messages_beside.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --rounds N   report the median of N rounds, 1..100 (21)\n"
     "  --probes N   measure only probe latency, with N probes when idle and N under each load,\n"
@@ -314,6 +315,17 @@ static const char help[] =
     "  --nice N     run henge's threads at nice -N, 1..20; requires root\n"
     "  --realtime N run henge's threads with realtime_priority = N, 1..99\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"henge: one way", "One-way messages", "a bare io_uring loop"},
+    {"henge, encrypted: one way", "  encrypted", "plaintext"},
+    {"henge: 64 in flight", "Requests, 64 in flight", "a bare io_uring loop"},
+    {"henge, encrypted: 64 in flight", "  encrypted", "plaintext"},
+    {"henge: one at a time, p50", "Round trip, median", "a bare io_uring loop"},
+    {"henge, encrypted: one at a time, p50", "  encrypted", "plaintext"},
+    {"probe, no messages: p99", "Probe, 99th percentile", NULL},
+    {"probe, all messages: p99", "  under full load", "without load"},
+    {0}};
 
 int main(int argc, char **argv) {
     bool json = false;
@@ -327,6 +339,7 @@ int main(int argc, char **argv) {
     if (exit_code != -1) {
         return exit_code;
     }
+    report_set_headlines(headlines);
     (void)signal(SIGALRM, on_alarm);
     (void)alarm(ANSWER_SECONDS);
     const size_t subjects = probes > 0 ? 0 : message_subjects_count;

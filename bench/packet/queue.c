@@ -303,12 +303,19 @@ static int cpus_get(int cpus_out[2]) {
 }
 
 static const char help[] =
-    "usage: henge bench queue [--json]\n\n"
+    "usage: henge bench queue [--all] [--json]\n\n"
     "Measures the cost of passing a message between threads, compared with a bare ck_ring and a\n"
     "bare futex. The two-thread rows are omitted on a machine with one CPU. The results are\n"
     "explained at the top of bench/packet/queue.c.\n\n"
+    "  --all   show every result, not only the main ones\n"
     "  --json  print one JSON object instead of the table\n"
     "  --help  show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"one thread, 64 B", "64-byte message, within one thread", "a bare ck_ring"},
+    {"two threads, 64 B", "  to a spinning thread", "a bare ck_ring"},
+    {"asleep, 64 B", "  to a sleeping thread", "a bare futex"},
+    {0}};
 
 int main(int argc, char **argv) {
     bool json = false;
@@ -317,6 +324,7 @@ int main(int argc, char **argv) {
     if (exit_code != -1) {
         return exit_code;
     }
+    report_set_headlines(headlines);
     if (!world_create()) {
         fputs("henge bench queue: out of memory\n", stderr);
         return 1;

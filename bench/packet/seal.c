@@ -135,11 +135,17 @@ static void measure(size_t bytes) {
 }
 
 static const char help[] =
-    "usage: henge bench seal [--json]\n\n"
+    "usage: henge bench seal [--all] [--json]\n\n"
     "Measures the cost of encrypting and decrypting a packet, compared with bare libsodium and\n"
     "with a copy. The results are explained at the top of bench/packet/seal.c.\n\n"
+    "  --all   show every result, not only the main ones\n"
     "  --json  print one JSON object instead of the table\n"
     "  --help  show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"seal", "Encrypting a packet", "libsodium alone"},
+    {"open", "Decrypting a packet", "libsodium alone"},
+    {0}};
 
 int main(int argc, char **argv) {
     static const uint8_t key[32] = {1, 2, 3};
@@ -148,6 +154,7 @@ int main(int argc, char **argv) {
     if (exit_code != -1) {
         return exit_code;
     }
+    report_set_headlines(headlines);
     if (seal_keyring_init(&world.keyring, key, "bench") != HENGE_OK) {
         fputs("henge bench seal: cannot initialize libsodium\n", stderr);
         return 1;

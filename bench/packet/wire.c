@@ -246,11 +246,22 @@ static size_t surprises(void) {
 }
 
 static const char help[] =
-    "usage: henge bench wire [--json]\n\n"
+    "usage: henge bench wire [--all] [--json]\n\n"
     "Measures the cost of decoding, encoding and merging a packet, compared with copying its\n"
     "bytes. The results are explained at the top of bench/packet/wire.c.\n\n"
+    "  --all   show every result, not only the main ones\n"
     "  --json  print one JSON object instead of the table\n"
     "  --help  show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"PING, decoded", "Decoding a probe", NULL},
+    {"PING, encoded", "Encoding a probe", NULL},
+    {"records, received, no news", "Receiving member records, all known", NULL},
+    {"records, received, all news", "Receiving member records, all new", NULL},
+    {"liveness, received, no news", "Receiving liveness updates, all known", NULL},
+    {"liveness, received, all news", "Receiving liveness updates, all new", NULL},
+    {"allocations in all of this", "Allocations", NULL},
+    {0}};
 
 int main(int argc, char **argv) {
     bool json = false;
@@ -258,6 +269,7 @@ int main(int argc, char **argv) {
     if (exit_code != -1) {
         return exit_code;
     }
+    report_set_headlines(headlines);
     if (!wire_world_create(&world)) {
         fputs("henge bench wire: out of memory\n", stderr);
         wire_world_destroy(&world);

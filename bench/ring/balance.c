@@ -117,13 +117,22 @@ static void report_changes(struct table *table, size_t members, size_t changes, 
 }
 
 static const char help[] =
-    "usage: henge bench balance [--json] [--changes N]\n\n"
+    "usage: henge bench balance [--all] [--json] [--changes N]\n\n"
     "Measures how evenly primaries and replicas are distributed over 100 and 1000 members, with\n"
     "plain and with chosen tokens, and how much of the key space a change moves. The results are\n"
     "explained at the top of bench/ring/balance.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --changes N  random joins, leaves and weight changes, 1..10000 (1000)\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"changes: replicas, plain", "Busiest member, random tokens", NULL},
+    {"changes: replicas, chosen", "Busiest member, chosen tokens", NULL},
+    {"moved by joins, plain", "Keys moved by a join, random tokens", "the minimum"},
+    {"moved by joins, chosen", "Keys moved by a join, chosen tokens", "the minimum"},
+    {"choosing", "Choosing the tokens of a new member", NULL},
+    {0}};
 
 int main(int argc, char **argv) {
     bool json = false;
@@ -133,6 +142,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     static const size_t sizes[] = {100, 1000};
     static struct table table;
     report_pin();

@@ -8,7 +8,8 @@
 #include <unistd.h>
 
 static const char help[] =
-    "Usage: henge bench follower [--members N] [--rounds N] [--followers N] [--changes N] [--json]\n"
+    "Usage: henge bench follower [--members N] [--rounds N] [--followers N] [--changes N]\n"
+    "                            [--all] [--json]\n"
     "\n"
     "Measures the CPU time of lookups and updates with --members (1000), for --rounds (31).\n"
     "\n"
@@ -193,6 +194,17 @@ static void measure_costs(const char *path, size_t members, size_t rounds,
     route_node_close(&router);
 }
 
+static const struct report_headline headlines[] = {
+    {"follower's lookup", "Lookup in a follower", "a member's"},
+    {"with a refresh before each", "  with a refresh before each", "a member's"},
+    {"writing a change of liveness", "Writing a change of liveness", NULL},
+    {"loading a change of liveness", "Loading that change", NULL},
+    {"loading the whole file", "Loading the whole file", NULL},
+    {"memory for a view", "Memory for a view", NULL},
+    {"delay to n followers", "Delay until all n followers have a change", NULL},
+    {"wrong routes of n", "Wrong routes, of n checked", NULL},
+    {0}};
+
 int main(int argc, char **argv) {
     size_t members = 1000, rounds = 31, followers = 32, changes = 100;
     const struct report_number numbers[] = {{"members", &members, 10000},
@@ -205,6 +217,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     char directory[] = "/dev/shm/henge-bench-XXXXXX", path[64];
     if (mkdtemp(directory) == NULL) {
         perror(directory);

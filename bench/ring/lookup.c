@@ -26,9 +26,8 @@ static const size_t sizes[WAYS_SIZES_COUNT] = {10, 100, 1000, 10000};
 
 static const char *const guide =
     "\n"
-    "How to read it. Absolute times depend on the machine, so compare each row with its\n"
-    "reference, which was measured in alternating rounds. With a \">=\" goal, \"16x\" means\n"
-    "16 times as fast; with a \"<=\" goal, \"1.4x\" means 1.4 times as long.\n\n"
+    "Absolute times depend on the machine, so each row is compared with a reference that was\n"
+    "measured in alternating rounds.\n\n"
     "  latency       each lookup depends on the result of the previous one\n"
     "  throughput    lookups are independent, so the processor overlaps them\n"
     "  one load      the lower bound: one load from a table the size of the ring's cells, or\n"
@@ -177,11 +176,12 @@ static size_t run_size(struct memory *memory, struct epoch_reader *section, size
 }
 
 static const char help[] =
-    "usage: henge bench lookup [--json] [--rounds N] [--lookups N] [--members N]\n\n"
+    "usage: henge bench lookup [--all] [--json] [--rounds N] [--lookups N] [--members N]\n\n"
     "Measures nanoseconds per ring lookup at 10, 100, 1000 and 10,000 members x 100 virtual\n"
     "nodes, with warm and cold caches, compared with a single memory load and with other lookup\n"
     "algorithms.\n\n"
-    "  --json       print one JSON object instead of the table and its legend\n"
+    "  --all        show every result, and a legend\n"
+    "  --json       print one JSON object instead of the table\n"
     "  --rounds N   number of alternating rounds, 1..1000 (15)\n"
     "  --lookups N  lookups per row and round, 1..100000000 (200000)\n"
     "  --members N  measure only this size: 10, 100, 1000 or 10000\n"
@@ -198,6 +198,13 @@ static bool is_size(size_t members) {
     return false;
 }
 
+static const struct report_headline headlines[] = {
+    {"owner, 16-byte key, throughput", "Owner of a 16-byte key", "a binary search"},
+    {"owner, 16-byte key, cold", "The same with cold caches", NULL},
+    {"owners(3), 3 zones, throughput", "Three owners of a hash", NULL},
+    {"view_route(3), throughput", "The same with their liveness", NULL},
+    {0}};
+
 int main(int argc, char **argv) {
     struct options options = {.rounds = 15, .lookups = 200000};
     const struct report_number numbers[] = {{"rounds", &options.rounds, ROUNDS_MAX},
@@ -208,6 +215,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     if (options.members != 0 && !is_size(options.members)) {
         return 2;
     }
@@ -241,7 +249,7 @@ int main(int argc, char **argv) {
     epoch_reader_destroy(section);
     epoch_domain_destroy(domain);
     report_print("lookup", "members", rows, count, options.json);
-    if (!options.json) {
+    if (!options.json && report_shows_all()) {
         fputs(guide, stdout);
     }
     return 0;

@@ -248,16 +248,25 @@ static void report_size(struct table *table, const struct options *options, size
 }
 
 static const char help[] =
-    "usage: henge bench placement [--json] [--members N] [--zones N] [--changes N] [--weight N]\n\n"
+    "usage: henge bench placement [--all] [--json] [--members N] [--zones N] [--changes N] [--weight N]\n\n"
     "Compares partitions with the token ring, on a fresh cluster and after random changes: peers\n"
     "per member, load, data movement, planning time, record size and lookup time. The results are\n"
     "explained at the top of bench/ring/placement.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --members N  one cluster size, 4..5000 (10, 100, 1000 and 5000)\n"
     "  --zones N    1..16 (3, but 5 for 10 members)\n"
     "  --changes N  random joins, drains and weight changes, 1..100000 (1000)\n"
     "  --weight N   the highest weight that a change gives a member, 1..16 (3)\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"fresh: peers", "Members that share keys with one", "the ring"},
+    {"fresh: replicas", "Busiest member, new cluster", "the ring"},
+    {"after: replicas", "Busiest member, after the changes", "the ring"},
+    {"moved by a join, worst", "Moved by the worst join", "the ring"},
+    {"lookup", "Lookup", "the ring"},
+    {0}};
 
 int main(int argc, char **argv) {
     bool json = false;
@@ -271,6 +280,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     if (options.members > 0 && options.members <= FLEET_REPLICAS) {
         fprintf(stderr, "henge bench placement: --members must be at least 4\n");
         return 2;

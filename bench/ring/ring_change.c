@@ -240,13 +240,21 @@ static void run_size(size_t members, size_t rounds, struct report_row *rows) {
 }
 
 static const char help[] =
-    "usage: henge bench ring_change [--json] [--rounds N]\n\n"
+    "usage: henge bench ring_change [--all] [--json] [--rounds N]\n\n"
     "Measures microseconds per incremental ring change at 10, 100, 1000 and 10,000 members x 100\n"
     "virtual nodes, compared with a full build, which in turn is compared with sorting the\n"
     "points. The results are explained at the top of bench/ring/ring_change.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --rounds N   number of alternating rounds, 1..1000 (25)\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"join, in place", "A member joins", "a full build"},
+    {"leave, in place", "A member leaves", "a full build"},
+    {"full build", "Building the whole ring", NULL},
+    {"bytes per point", "Memory per virtual node", NULL},
+    {0}};
 
 int main(int argc, char **argv) {
     size_t rounds = 25;
@@ -256,6 +264,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     report_pin();
     static struct report_row rows[ROWS_COUNT];
     for (size_t i = 0; i < SIZES_COUNT; i++) {

@@ -31,11 +31,12 @@ struct options {
 };
 
 static const char help[] =
-    "usage: henge bench route [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
+    "usage: henge bench route [--all] [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
     "compared with Maglev at equal work, and with the single owner of ketama, Maglev and jump\n"
     "hash. It also compares how the ring and Maglev place replicas.\n\n"
-    "  --json       print one JSON object instead of the table and its legend\n"
+    "  --all        show every result, and a legend\n"
+    "  --json       print one JSON object instead of the table\n"
     "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
     "  --down N     how many of them are suspected (none)\n"
     "  --batch N    keys per batch, 1..256 (32)\n"
@@ -189,7 +190,7 @@ static void measure(const struct route_tables *tables, const struct options *opt
     }
     memcpy(&rows[count], placement, ROUTE_PLACEMENT_ROWS * sizeof(*rows));
     report_print("route", "members", rows, count + ROUTE_PLACEMENT_ROWS, options->json);
-    if (!options->json) {
+    if (!options->json && report_shows_all()) {
         fputs(legend, stdout);
     }
 }
@@ -241,6 +242,16 @@ static bool prepare(struct route_tables *tables, size_t members, size_t down) {
     return is_ready;
 }
 
+static const struct report_headline headlines[] = {
+    {"locate, warm", "Key to a live owner's address", "Maglev"},
+    {"locate, dependent", "  each call waits for the last", "Maglev"},
+    {"locate, cold", "  with cold caches", "Maglev"},
+    {"locate_many, warm", "The same in batches, per key", "Maglev"},
+    {"locate_many, cold", "  with cold caches", "Maglev"},
+    {"ring, peak load", "Busiest member, relative to the mean", NULL},
+    {"ring, moved by a join", "Moved by a join, relative to the minimum", NULL},
+    {0}};
+
 int main(int argc, char **argv) {
     struct options options = {.members = 1000, .batch = 32, .rounds = 15};
     const struct report_number numbers[] = {{"members", &options.members, ROUTE_MEMBERS_MAX},
@@ -252,6 +263,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     if (options.down > options.members) {
         fprintf(stderr, "henge bench route: --down must not exceed --members\n");
         return 2;

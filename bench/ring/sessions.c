@@ -136,14 +136,20 @@ static void run_size(size_t sessions, size_t members, size_t rounds, struct repo
 }
 
 static const char help[] =
-    "usage: bench_sessions [--json] [--rounds N] [--members N]\n\n"
+    "usage: henge bench sessions [--all] [--json] [--rounds N] [--members N]\n\n"
     "Measures the CPU time, in microseconds, to find the sessions that move when a member joins,\n"
     "with 1000 to 1,000,000 sessions. The results are explained at the top of\n"
     "bench/ring/sessions.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --rounds N   number of rounds, 1..1000 (25)\n"
     "  --members N  members before the join, 1..10000 (1000)\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"sweep", "Finding the sessions that move", NULL},
+    {"longest turn", "Longest single call", NULL},
+    {0}};
 
 int main(int argc, char **argv) {
     size_t rounds = 25;
@@ -155,6 +161,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     report_pin();
     static struct report_row rows[ROWS_COUNT];
     for (size_t i = 0; i < SIZES_COUNT; i++) {

@@ -366,13 +366,21 @@ static void run_size(size_t members, size_t rounds, struct report_row *rows) {
 }
 
 static const char help[] =
-    "usage: henge bench swap [--json] [--rounds N]\n\n"
+    "usage: henge bench swap [--all] [--json] [--rounds N]\n\n"
     "Measures nanoseconds per read-side critical section of eight lookups in two threads, on\n"
     "rings of 100 and 1000 members, both undisturbed and while the ring is replaced 1000 times\n"
     "per second. The results are explained at the top of bench/ring/swap.c.\n\n"
+    "  --all        show every result, not only the main ones\n"
     "  --json       print one JSON object instead of the table\n"
     "  --rounds N   number of alternating quiet and swapping rounds, 1..100 (10)\n"
     "  --help       show this help\n";
+
+static const struct report_headline headlines[] = {
+    {"swapped: mean", "Lookup during swaps, mean", "without swaps"},
+    {"swapped: p99", "  99th percentile", "without swaps"},
+    {"swapped: p99.9", "  99.9th percentile", "without swaps"},
+    {"swaps", "Rings swapped", NULL},
+    {0}};
 
 int main(int argc, char **argv) {
     static const size_t sizes[] = {100, 1000};
@@ -385,6 +393,7 @@ int main(int argc, char **argv) {
     if (code >= 0) {
         return code;
     }
+    report_set_headlines(headlines);
     struct random random = random_of_seed(1);
     for (size_t i = 0; i < HASHES; i++) {
         world.hashes[i] = random_u64(&random);

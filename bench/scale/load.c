@@ -38,7 +38,7 @@ static void measure(struct run *run, uint64_t ns) {
         results_add(results, "mean latency",
                     (double)counts->latency_ns / (double)counts->done / NS_PER_MS, "ms");
     }
-    results_add(results, "connections per member, mean", after.connections / members, "");
+    results_add_detail(results, "connections per member, mean", after.connections / members, "");
     results_add(results, "connections per member, maximum", after.connections_max, "");
     results_add(results, "UDP sent per member",
                 (after.datagram_bytes - before.datagram_bytes) / member_s / 1000, "kB/s");

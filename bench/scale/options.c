@@ -54,6 +54,7 @@ static const char help[] =
     "  --seed N          The same seed and options repeat a run, except for CPU and memory (1)\n"
     "  --lose-a-write    Erase an acknowledged write at the end, to see that it is detected\n"
     "  --verbose         Log faults, epochs and the members' warnings to stderr\n"
+    "  --all             Show every result, not only the main ones\n"
     "  --json            Print one JSON object\n\n"
     "Exit codes: 0 success; 1 a write was lost, a goal was not reached within --limit-s, or the\n"
     "cluster could not run; 2 invalid usage.\n";
@@ -144,9 +145,10 @@ static void complete(struct options *options) {
 }
 
 int options_parse(int argc, char **argv, struct options *options) {
-    enum { FLAGS = 4 };
+    enum { FLAGS = 5 };
     struct option names[FLAGS + NUMBERS + 1] = {{"help", no_argument, NULL, 'h'},
                                                 {"json", no_argument, NULL, 'j'},
+                                                {"all", no_argument, NULL, 'a'},
                                                 {"verbose", no_argument, NULL, 'v'},
                                                 {"lose-a-write", no_argument, NULL, 'l'}};
     for (int i = 0; i < NUMBERS; i++) {
@@ -171,6 +173,7 @@ int options_parse(int argc, char **argv, struct options *options) {
             return 0;
         }
         options->is_json |= key == 'j';
+        options->shows_all |= key == 'a';
         options->is_verbose |= key == 'v';
         options->loses_a_write |= key == 'l';
         if (key == '?' ||

@@ -30,7 +30,7 @@ extern const char *const scenario_names[SCENARIOS];
 struct options {
     uint32_t members, shards, keys, partitions_max, value_bytes, rate, gateways;
     uint32_t copy_s, out_after_s, churn_length, latency_ms, limit_s, share_from, seed;
-    bool loses_a_write, is_json, is_verbose;
+    bool loses_a_write, is_json, shows_all, is_verbose;
     enum scenario scenarios[SCENARIOS_MAX];
     uint32_t scenarios_count;
     uint64_t stream_bytes_per_s; /* at which copying one member's data takes copy_s */

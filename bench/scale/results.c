@@ -1,6 +1,7 @@
 /* bench/scale/results.c - see results.h. */
 #include "bench/scale/results.h"
 #include "base/clock.h"
+#include "bench/common/quantity.h"
 #include "bench/scale/process.h"
 #include "services/simulation/array.h"
 #include <stdio.h>
@@ -31,7 +32,7 @@ void results_section(struct results *results, const char *name) {
     }
 }
 
-void results_add(struct results *results, const char *name, double value, const char *unit) {
+static void row_append(struct results *results, const char *name, double value, const char *unit) {
     char *full_name = process_allocate(NAME_BYTES, 1);
     (void)snprintf(full_name, NAME_BYTES, "%s: %s", results->section, name);
     results->rows = array_grow(results->rows, results->count, sizeof(*results->rows));
@@ -41,10 +42,18 @@ void results_add(struct results *results, const char *name, double value, const 
                                                           .low = value,
                                                           .high = value,
                                                           .unit = unit};
+}
+
+void results_add(struct results *results, const char *name, double value, const char *unit) {
+    char text[QUANTITY_BYTES];
+    row_append(results, name, value, unit);
     if (!results->options->is_json) {
-        const bool is_count = unit[0] == '\0';
-        printf("  %-52s %10.*f%s%s\n", name, is_count ? 0 : 2, value, is_count ? "" : " ", unit);
+        printf("  %-52s %s\n", name, quantity_text(value, unit, text));
     }
+}
+
+void results_add_detail(struct results *results, const char *name, double value, const char *unit) {
+    (results->options->shows_all ? results_add : row_append)(results, name, value, unit);
 }
 
 void results_add_seconds(struct results *results, const char *name, uint64_t ns) {

@@ -17,6 +17,8 @@ void results_begin(struct results *results, const struct options *options);
 void results_section(struct results *results, const char *name);
 /* `unit` is "" for a count. */
 void results_add(struct results *results, const char *name, double value, const char *unit);
+/* Only --all and --json show such a result. */
+void results_add_detail(struct results *results, const char *name, double value, const char *unit);
 void results_add_seconds(struct results *results, const char *name, uint64_t ns);
 void results_end(struct results *results);
 

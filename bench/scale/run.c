@@ -125,17 +125,17 @@ void run_end_section(struct run *run) {
     const struct meter_reading longest = meter_take();
     const double cpu_ms = (double)(clock_thread_cpu_ns() - run->baseline.cpu_ns) / NS_PER_MS;
     const uint64_t duration_ns = max_of(run->cluster.now_ns - run->baseline.now_ns, 1);
-    results_add(results, "epochs", (double)(run->cluster.epochs - run->baseline.epochs), "");
-    results_add(results, "operations", (double)counts->done, "");
+    results_add_detail(results, "epochs", (double)(run->cluster.epochs - run->baseline.epochs), "");
+    results_add_detail(results, "operations", (double)counts->done, "");
     results_add(results, "failed attempts", (double)counts->failed, "");
     results_add_seconds(results, "longest outage of a key with two owners up",
                         counts->longest_outage_ns);
-    results_add(results, "CPU per member",
-                cpu_ms / run_count_running(run) / ((double)duration_ns / NS_PER_S), "ms/s");
-    results_add(results, "CPU of the longest shard poll", (double)longest.poll_ns / NS_PER_MS,
-                "ms");
-    results_add(results, "CPU of the longest background job",
-                (double)longest.background_ns / NS_PER_MS, "ms");
+    results_add_detail(results, "CPU per member",
+                       cpu_ms / run_count_running(run) / ((double)duration_ns / NS_PER_S), "ms/s");
+    results_add_detail(results, "CPU of the longest shard poll",
+                       (double)longest.poll_ns / NS_PER_MS, "ms");
+    results_add_detail(results, "CPU of the longest background job",
+                       (double)longest.background_ns / NS_PER_MS, "ms");
 }
 
 /* --- The cluster --- */

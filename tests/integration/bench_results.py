@@ -22,6 +22,7 @@ from xml.etree import ElementTree
 HENGE = os.path.abspath(os.environ["HENGE_BIN"] + "/henge")
 SIMULATED = "--scenario short-cut --simulate"
 DETECTION = "crash: all have it DEAD"
+SAVED_RUN = Path(__file__).resolve().with_name("bench_results_run.json")  # of --nodes 100
 
 
 def load(path: str) -> Any:
@@ -59,6 +60,14 @@ class Case(unittest.TestCase):
                                 **options)
         self.assertEqual(result.returncode, code, result.stdout)
         return result.stdout
+
+    def assert_fits_a_screen(self, report: str) -> None:
+        lines = report.splitlines()
+        self.assertLessEqual(len(lines), 30, report)
+        self.assertLessEqual(max(map(len, lines)), 100, report)
+        for label in ("100 real nodes", "Cluster forms", "Memory per node", "Idle CPU per node",
+                      "Crash declared by all nodes", "Rolling restart", "false hints"):
+            self.assertIn(label, report)
 
 
 class Quick(Case):
@@ -162,7 +171,7 @@ class Quick(Case):
 
     def test_a_comparison_weighs_the_spread(self) -> None:
         save_runs("a.json", [3, 1, 2])
-        for values, expected in (([4., 5, 7, 8], "6 s (4..8, n=4) +200.0%, beyond the spread"),
+        for values, expected in (([4., 5, 7, 8], "6 s (4 .. 8 s, n=4) +200.0%, beyond the spread"),
                                  ([2.5, 3, 9], "+50.0%, within the spread"),
                                  ([1.], "-50.0%, too few runs")):
             save_runs("b.json", values)
@@ -175,13 +184,13 @@ class Quick(Case):
         self.assertIn("not comparable", printed)
         self.assertNotIn("%", printed)
         self.assertIn("not real time", Path("c.html").read_text())
-        self.assertIn("5 slowed s (4..6, n=3)", self.bench("--read a.json b.json"))
+        self.assertIn("5 slowed s (4 .. 6 slowed s, n=3)", self.bench("--read a.json b.json"))
 
     def test_failed_runs_are_left_out_and_old_files_are_read(self) -> None:
         save_runs("failed.json", [100], failed=True)
         Path("old.json").write_text(json.dumps({"bench": "cluster", "machine": "test", "rows": [
             {"name": DETECTION, "n": 5, "value": 2, "unit": "s"}]}))
-        self.assertIn("nodes=5  2 s (2..2, n=1)", self.bench("--read failed.json old.json"))
+        self.assertIn("nodes=5  2 s (n=1)", self.bench("--read failed.json old.json"))
         save_runs("new.json", [3], parameters={"nodes": "5", "idle": "1"}, settings={})
         self.assertNotIn("differ in idle", self.bench("--compare old.json new.json"))
 
@@ -235,7 +244,7 @@ class Quick(Case):
     def test_runs_with_different_cpus_are_not_averaged(self) -> None:
         save_runs("a.json", [1], cpus_allowed=8)
         save_runs("b.json", [5], cpus_allowed=1)
-        self.assertIn("cpus_allowed=1  5 s (5..5, n=1)", self.bench("--read a.json b.json"))
+        self.assertIn("cpus_allowed=1  5 s (n=1)", self.bench("--read a.json b.json"))
 
     def test_duplicate_runs_count_once(self) -> None:
         save_runs("a.json", [1, 2])
@@ -269,6 +278,48 @@ class Quick(Case):
         self.bench("--read a.json --html a.html --csv a.csv")
         self.assertNotIn("<i>", Path("a.html").read_text())
         self.assertEqual(load_csv("a.csv")[0]["machine"], machine)
+
+
+class Report(Case):
+    def test_the_default_report_fits_a_screen_even_with_warnings(self) -> None:
+        run = load(str(SAVED_RUN))
+        for phase in run["phases"]:
+            phase["cpu_limited_s"] = 12.5
+        Path("r.json").write_text(json.dumps(run))
+        report = self.bench("--read r.json")
+        self.assert_fits_a_screen(report)
+        self.assertIn("Warning: the CPUs limited the run during bootstrap (12.5 s)", report)
+
+    def test_all_shows_every_result_but_no_goal(self) -> None:
+        Path("r.json").write_text(SAVED_RUN.read_text())
+        report = self.bench("--read r.json --all")
+        for row in load("r.json")["rows"]:
+            self.assertIn(f"  {row['name']}  ", report)
+        self.assertNotRegex(report, r"\bmet\b|<=")
+
+    def test_values_are_scaled_and_only_repeated_ones_have_a_spread(self) -> None:
+        save_runs("r.json", [0], rows=[
+            {"name": DETECTION, "value": 0.25, "low": 0.2, "high": 1.5, "unit": "s"},
+            {"name": "memory per node, resident", "value": 2560, "low": 2560, "high": 2560,
+             "unit": "KiB"}])
+        lines = [" ".join(line.split()) for line in self.bench("--read r.json").splitlines()]
+        self.assertIn("Crash declared by all nodes 250 ms quartiles 200 .. 1500 ms", lines)
+        self.assertIn("Memory per node 2.5 MiB", lines)
+
+    def test_a_scenario_starts_with_failed_requests(self) -> None:
+        lines = self.bench(f"{SIMULATED} --nodes 12 --output r.json").splitlines()
+        failed = load("r.json")["scenario"]["requests"]["failed"]
+        self.assertEqual(lines[0], "short-cut, seed 1: 12 simulated nodes")
+        self.assertEqual(lines[2].split()[:3], ["Failed", "requests", f"{100 * failed:.3g}%"])
+
+    def test_other_benchmarks_show_their_main_results(self) -> None:
+        command = [HENGE, "bench", "lookup", "--members", "10", "--rounds", "1", "--lookups", "1000"]
+        main, everything = (subprocess.check_output(command + flags, text=True)
+                            for flags in ([], ["--all"]))
+        self.assertRegex(main, r"Owner of a 16-byte key +10 +[\d.]+ [nu]s")
+        self.assertNotIn("binary search, cold", main)
+        self.assertIn("binary search, cold", everything)
+        self.assertNotRegex(main + everything, r"\bmet\b|quartiles")
 
 
 class Files(Case):
@@ -323,10 +374,10 @@ class Files(Case):
         for name, run in (("a", old_run(1)), ("b", old_run(9, loss=0.5)), ("c", old_run(3))):
             Path(name).write_text(json.dumps(run))
         printed = self.bench("--read a b c --output all")
-        self.assertIn("packets lost=0.5  9 s (9..9, n=1)", printed)
-        self.assertIn("2 s (1..3, n=2)", printed)
+        self.assertIn("packets lost=0.5  9 s (n=1)", printed)
+        self.assertIn("2 s (1 .. 3 s, n=2)", printed)
         self.assertIn("same command line", printed)
-        self.assertIn("2 s (1..3, n=2)", self.bench("--read all"))
+        self.assertIn("2 s (1 .. 3 s, n=2)", self.bench("--read all"))
         self.assertIn("packets lost: '0' and '0.5'", self.bench("--compare a b"))
 
     def test_files_that_were_saved_again_read_the_same(self) -> None:
@@ -395,6 +446,10 @@ class Slurm(Case):
 
 
 class Slow(Case):
+    def test_the_report_of_100_nodes_fits_a_screen(self) -> None:
+        self.assert_fits_a_screen(
+            subprocess.check_output([HENGE, "bench", "cluster", "--nodes", "100"], text=True))
+
     def test_kill_and_churn_run_in_a_small_cluster(self) -> None:
         self.bench("--nodes 4 --idle 1 --phases kill,churn --churn 4 --duration 2 --output r.json")
         rows = {row["name"]: row["value"] for row in load("r.json")["rows"]}
@@ -414,7 +469,7 @@ class Slow(Case):
         if load("r.json")["cpu_limited"] is None:
             self.skipTest("the kernel keeps no scheduler statistics")
         for text in (printed, Path("r.html").read_text()):
-            self.assertRegex(text, "limited by the CPUs during: .*restart")
+            self.assertRegex(text, "CPUs limited the run during .*restart")
         lines = {line["name"]: line for line in load_csv("r.csv")}
         self.assertEqual(lines["restart of all: all agree"]["cpu_limited"], "true")
 

@@ -87,8 +87,8 @@ def test_settings_match_the_simulator() -> None:
 
 def test_text_marks_slowed_time() -> None:
     done = execute([*BENCH[:-1], "--clock", "slowed"], "at 1 crash 7")
-    assert "slowed ms median" in done.stdout, done
-    assert not re.search(r"(?<!slowed) ms\b", done.stdout), done.stdout
+    assert re.search(r"Crash declared by all nodes +[\d.]+ slowed m?s", done.stdout), done
+    assert not re.search(r"\d m?s\b(?![)])", done.stdout), done.stdout
     assert "scenario 0/8 slowed s" in done.stderr, done.stderr
 
 

@@ -6,7 +6,7 @@ henge=${HENGE_BIN:?HENGE_BIN names the directory of henge}/henge
 TMPDIR=$(mktemp -d "$([ -w /dev/shm ] && echo /dev/shm || echo /tmp)/henge-test.XXXXXX")
 export TMPDIR
 trap 'rm -rf "$TMPDIR"' EXIT
-small=(--members 6 --keys 8 --copy-s 10 --partitions 64)
+small=(--all --members 6 --keys 8 --copy-s 10 --partitions 64)
 
 # expect CODE PATTERN OPTIONS...: leaves the output in $said.
 expect() {
@@ -30,7 +30,7 @@ expect 0 '"double with reboots: compared with the time without reboots"' "${smal
 expect 0 'keys unavailable for 10 s with two owners up +0$' "${small[@]}" --members 12 \
     --copy-s 30 --churn-length 1 churn
 
-expect 0 'every key takes writes +0\.[0-9]+ s' "${small[@]}" --verbose crash
+expect 0 'every key takes writes +[0-9.]+ ms' "${small[@]}" --verbose crash
 first=$(simulated)
 expect 0 'epoch 1 by' "${small[@]}" --verbose crash
 diff <(echo "$first") <(simulated)

@@ -110,7 +110,8 @@ static const struct verb benches[] = {
 const struct verb_table bench_verbs = {
     .group = "bench ",
     .introduction = "Usage: henge bench NAME [OPTIONS]\n\n"
-                    "Runs a benchmark and prints a table, or one JSON object with --json.\n"
+                    "Runs a benchmark and prints its main results, or all of them with --all.\n"
+                    "--json prints one JSON object instead.\n"
                     "'henge bench NAME --help' lists its options.\n\n",
     .verbs = benches,
     .count = sizeof(benches) / sizeof(benches[0]),

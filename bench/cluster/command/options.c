@@ -74,13 +74,14 @@ static const char results_help[] =
     "  --read FILE...   merge and show saved results, without running anything\n"
     "  --compare A B    compare two files of saved results\n"
     "\nOutput:\n"
-    "  --json           print one JSON object instead of the table\n"
+    "  --json           print one JSON object instead of the report\n"
     "  --output FILE    save that JSON object\n"
     "  --csv FILE       save every result with its settings, one per line\n"
     "  --html FILE      write a page with scaling curves, distributions and timelines\n"
     "  --svg FILE       write one chart: a run's timeline, or a sweep's first metric\n"
-    "  --metric TEXT    in summaries and charts, show the results with TEXT in their names,\n"
-    "                   or all (the headline results)\n";
+    "  --metric TEXT    in reports and charts, show the results with TEXT in their names\n"
+    "                   (the main results)\n"
+    "  --all            show every result; the same as --metric all\n";
 
 static bool has_threads; /* --threads or --set threads was given */
 static bool has_members_max, has_phases, has_nodes, has_preset;
@@ -191,6 +192,7 @@ static const struct word {
         SETTING,
         VARIABLE,
         SWEEP,
+        ALL_METRICS,
         HELP
     } kind;
     void *value;
@@ -233,6 +235,7 @@ static const struct word {
              {"html", TEXT, &results_request.paths[FORMAT_HTML], 0, 0},
              {"svg", TEXT, &results_request.paths[FORMAT_SVG], 0, 0},
              {"metric", TEXT, &results_request.metric, 0, 0},
+             {"all", ALL_METRICS, NULL, 0, 0},
              {"help", HELP, NULL, 0, 0}};
 enum { WORDS = sizeof(words) / sizeof(words[0]) };
 
@@ -295,6 +298,9 @@ static bool take(const struct word *word, const char *text) {
         return plan_add_variable(text) || refuse(word->name, text);
     case SWEEP:
         request_add_sweep(text);
+        return true;
+    case ALL_METRICS:
+        results_request.metric = "all";
         return true;
     case HELP:
         break;
@@ -516,6 +522,7 @@ static json_t *value_json(const struct word *word) {
     case SETTING:
     case VARIABLE:
     case SWEEP:
+    case ALL_METRICS:
     case HELP:
         break;
     }
@@ -545,7 +552,8 @@ enum { ABBREVIATIONS = sizeof(abbreviations) / sizeof(abbreviations[0]) };
 
 static void table_fill(struct option table[WORDS + ABBREVIATIONS]) {
     for (int i = 0; i < WORDS; i++) {
-        const bool is_alone = words[i].kind == ON || words[i].kind == OFF || words[i].kind == HELP;
+        const bool is_alone = words[i].kind == ON || words[i].kind == OFF ||
+                              words[i].kind == ALL_METRICS || words[i].kind == HELP;
         table[i] = (struct option){words[i].name, is_alone ? no_argument : required_argument, NULL,
                                    FIRST_WORD + i};
         for (int j = 0; j < ABBREVIATIONS; j++) {

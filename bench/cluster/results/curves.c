@@ -1,6 +1,6 @@
 /* bench/cluster/results/curves.c - charts with one curve per configuration: a metric against one
  * axis of a sweep, and the cumulative distribution of a delay. See formats.h. */
-#include "bench/cluster/results/chart.h"
+#include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
 #include "bench/common/report.h"
 #include <math.h>

@@ -6,6 +6,9 @@
 #include "bench/cluster/results/results.h"
 #include <stdio.h>
 
+/* run_report.c: the results must consist of one run. */
+void run_report_write(FILE *out, const struct results *results);
+
 /* table.c */
 void table_write(FILE *out, const struct results *results);
 /* Both sets must have been opened with the same axes. */

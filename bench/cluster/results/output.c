@@ -1,6 +1,6 @@
 /* bench/cluster/results/output.c - see output.h. */
 #include "bench/cluster/results/output.h"
-#include "bench/cluster/results/chart.h"
+#include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/request.h"
 #include "bench/common/report.h"
@@ -191,9 +191,8 @@ static bool metric_check(const struct results *results) {
     json_t *selected = results_selected(results);
     const bool is_found = results_request.metric == NULL || json_array_size(selected) > 0;
     json_decref(selected);
-    return is_found ||
-           request_error("--metric: no result has '%s' in its name; --metric all lists them",
-                         results_request.metric);
+    return is_found || request_error("--metric: no result has '%s' in its name; --all lists them",
+                                     results_request.metric);
 }
 
 bool output_finish(const struct results *results) {
@@ -213,7 +212,9 @@ bool output_finish(const struct results *results) {
 bool output_summarize(json_t *document) {
     struct results results = results_open(document, NULL);
     if (!results_request.is_json) {
-        table_write(stdout, &results);
+        const bool is_one_run =
+            json_array_size(results.runs) == 1 && json_object_size(results.points) == 1;
+        (is_one_run ? run_report_write : table_write)(stdout, &results);
     }
     const bool is_written = output_finish(&results);
     results_close(&results);

@@ -14,7 +14,7 @@ bool output_save(const struct results *results);
 /* Saves the files, and prints the JSON. Without --json, it prints the notes instead, below the
  * table that the caller has printed. */
 bool output_finish(const struct results *results);
-/* Like output_finish, with a summary as the table. */
+/* Like output_finish, below the report of a single run or the summary of several. */
 bool output_summarize(json_t *document);
 
 #endif

@@ -1,7 +1,8 @@
 /* bench/cluster/results/page.c - the HTML report, which loads nothing and has no scripts. See
  * formats.h. */
-#include "bench/cluster/results/chart.h"
+#include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
+#include "bench/common/quantity.h"
 #include <string.h>
 
 static const char head[] =
@@ -132,11 +133,11 @@ static void timelines_write(FILE *out, const struct results *results) {
 }
 
 static void cell_write(FILE *out, struct summary summary) {
-    char one[NUMBER_BYTES], other[NUMBER_BYTES];
-    fprintf(out, "<td>%s", summary.count > 0 ? number_text(summary.median, one) : "&ndash;");
+    char one[QUANTITY_BYTES], other[QUANTITY_BYTES];
+    fprintf(out, "<td>%s", summary.count > 0 ? quantity_number(summary.median, one) : "&ndash;");
     if (summary.count > 1) {
-        fprintf(out, "<small>%s&ndash;%s, n=%zu</small>", number_text(summary.least, one),
-                number_text(summary.most, other), summary.count);
+        fprintf(out, "<small>%s&ndash;%s, n=%zu</small>", quantity_number(summary.least, one),
+                quantity_number(summary.most, other), summary.count);
     }
     fputs(summary.is_cpu_limited ? "<small>CPU-limited</small></td>" : "</td>", out);
 }

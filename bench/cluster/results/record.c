@@ -110,12 +110,7 @@ bool record_finish(json_t *scenario) {
         /* A run that was refused must not replace earlier results. */
         memset(results_request.paths, 0, sizeof(results_request.paths));
     }
-    if (!results_request.is_json) {
-        rows_print();
-    }
-    struct results results = results_open(run, NULL);
-    const bool is_written = output_finish(&results);
-    results_close(&results);
+    const bool is_written = output_summarize(run);
     json_decref(run);
     return is_written;
 }

@@ -12,6 +12,7 @@ static const struct {
 } headlines[] = {
     {"crash: all have it DEAD", "Crash detection, last node"},
     {"crash: first has it DEAD", "Crash detection, first node"},
+    {"scenario: requests.failed", "Share of requests that failed"},
     {"scenario: detect_all_ms.median", "Crash detection, last node"},
     {"scenario: flag_all_ms.median", "Crash flagged by all nodes"},
     {"scenario: undetected", "Undetected crashes, summed over nodes"},
@@ -372,7 +373,7 @@ static void add_cpu_notes(struct results *results) {
     const char *phase;
     if (runs == 1 && json_object_size(counts) > 0) {
         add_note(results,
-                 json_sprintf("The run was limited by the CPUs during: %s.",
+                 json_sprintf("Warning: the CPUs limited the run during %s.",
                               run_limited_phases(json_array_get(results->runs, 0), 0, phases)));
     } else {
         json_object_foreach(counts, phase, count) {
@@ -488,9 +489,4 @@ const char *metric_title(const json_t *metric) {
         }
     }
     return name;
-}
-
-const char *number_text(double value, char text[NUMBER_BYTES]) {
-    snprintf(text, NUMBER_BYTES, fabs(value) >= 100 && fabs(value) < 1e15 ? "%.0f" : "%.3g", value);
-    return text;
 }

@@ -64,7 +64,4 @@ json_t *results_selected(const struct results *results);
 /* A description of a headline result, or else the row's name. */
 const char *metric_title(const json_t *metric);
 
-/* Formats a value with three significant digits, or as a whole number. Returns `text`. */
-const char *number_text(double value, char text[NUMBER_BYTES]);
-
 #endif

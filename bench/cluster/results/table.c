@@ -1,24 +1,31 @@
 /* bench/cluster/results/table.c - sweeps and comparisons as text. See formats.h. */
 #include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/request.h"
+#include "bench/common/quantity.h"
 #include <math.h>
 #include <string.h>
 
-enum { CELL_BYTES = 192, CELL_WIDTH = 40, SPREAD_RUNS_MIN = 3 };
+enum { CELL_BYTES = 3 * QUANTITY_BYTES, CELL_WIDTH = 36, LINE_WIDTH = 100, SPREAD_RUNS_MIN = 3 };
 
-static const char legend[] = "Values are medians, followed by the range and the number of runs.\n"
-                             "--metric all shows every result.\n";
+static const char legend[] = "Values are medians, followed by the range and the number of runs. "
+                             "--all shows every result.\n";
 
 static const char *cell_text(struct summary summary, const json_t *metric, char cell[CELL_BYTES]) {
-    char median[NUMBER_BYTES], least[NUMBER_BYTES], most[NUMBER_BYTES];
+    char median[QUANTITY_BYTES], range[QUANTITY_BYTES];
     const char *unit = json_text(metric, "unit", "");
     if (summary.count == 0) {
         return "not measured";
     }
-    snprintf(cell, CELL_BYTES, "%s%s%s (%s..%s, n=%zu)%s", number_text(summary.median, median),
-             unit[0] != '\0' ? " " : "", unit, number_text(summary.least, least),
-             number_text(summary.most, most), summary.count,
+    quantity_range(summary.median, summary.least, summary.most, unit, range);
+    snprintf(cell, CELL_BYTES, "%s (%s%sn=%zu)%s", quantity_text(summary.median, unit, median),
+             range, range[0] != '\0' ? ", " : "", summary.count,
              summary.is_cpu_limited ? " CPU-limited" : "");
     return cell;
+}
+
+/* Results that were selected by name are shown by name. */
+static const char *heading_of(const json_t *metric) {
+    return results_request.metric != NULL ? json_text(metric, "name", "") : metric_title(metric);
 }
 
 static int labels_width(json_t *points) {
@@ -31,10 +38,20 @@ static int labels_width(json_t *points) {
     return (int)width;
 }
 
+/* Breaks lines between words. */
+static void paragraph_write(FILE *out, const char *text) {
+    const char *space;
+    while (strlen(text) > LINE_WIDTH && (space = memrchr(text, ' ', LINE_WIDTH + 1)) != NULL) {
+        fprintf(out, "%.*s\n", (int)(space - text), text);
+        text = space + 1;
+    }
+    fprintf(out, "%s\n", text);
+}
+
 void table_write_notes(FILE *out, const struct results *results) {
     for (size_t i = 0; i < json_array_size(results->notes); i++) {
-        fprintf(out, "%s%s\n", i == 0 ? "\n" : "",
-                json_string_value(json_array_get(results->notes, i)));
+        fputs(i == 0 ? "\n" : "", out);
+        paragraph_write(out, json_string_value(json_array_get(results->notes, i)));
     }
 }
 
@@ -45,7 +62,7 @@ void table_write(FILE *out, const struct results *results) {
     char cell[CELL_BYTES];
     size_t i;
     json_array_foreach(selected, i, metric) {
-        fprintf(out, "%s\n", json_text(metric, "name", ""));
+        fprintf(out, "%s\n", heading_of(metric));
         json_object_foreach(results->points, label, runs) {
             fprintf(out, "  %-*s  %s\n", width, label,
                     cell_text(summary_of(runs, metric), metric, cell));
@@ -116,7 +133,7 @@ void table_write_comparison(FILE *out, const struct results *first, const struct
         if (json_find_named(selected, name) != metric) {
             continue; /* already shown */
         }
-        fprintf(out, "%s\n", name);
+        fprintf(out, "%s\n", heading_of(metric));
         json_object_foreach(points, label, unused) {
             const json_t *const runs[2] = {json_object_get(first->points, label),
                                            json_object_get(second->points, label)};

@@ -1,7 +1,7 @@
 /* bench/cluster/results/timeline.c - one run as a stack of panels that share a time axis. A
  * scenario shows what an engine sees, and marks its actions. Any other run shows resource usage,
  * and marks its phases. See formats.h. */
-#include "bench/cluster/results/chart.h"
+#include "tools/sim/report/chart.h"
 #include "bench/cluster/results/formats.h"
 #include <math.h>
 #include <string.h>
@@ -211,8 +211,7 @@ static void panel_draw(struct timeline *timeline, const struct panel *panel, dou
             chart_key(plot->out, key_x, title_y, curve, panel->keys[curve]);
         }
     }
-    fprintf(plot->out, "<rect x='%d' y='%.1f' width='%.1f' height='%d' fill='#f8f9fb'/>\n", LEFT,
-            plot->top, plot->width, PANEL);
+    chart_box(plot->out, LEFT, plot->top, plot->width, PANEL, "#f8f9fb", NULL);
     plot_y_axis(plot);
     json_array_foreach(timeline->markers, i, marker) {
         fprintf(plot->out, "<path d='M%.1f %.1fv%d' stroke='#8c959f' stroke-dasharray='3 3'/>\n",

@@ -2,12 +2,10 @@
 #include "bench/cluster/scenario/report.h"
 #include "bench/cluster/cluster.h"
 #include "bench/cluster/clock_mode.h"
-#include "bench/cluster/results/request.h"
 #include "bench/cluster/scenario/plan.h"
 #include "tools/sim/impact/impact_report.h"
 #include "tools/sim/report/report.h"
 #include "tools/sim/scenario/scenario.h"
-#include <inttypes.h>
 #include <string.h>
 
 static struct {
@@ -132,26 +130,9 @@ static void add_json(const struct recording *recording) {
     results.report = run;
 }
 
-static void print_text(const struct recording *recording) {
-    const struct sim_settings *settings = &plan_scenario()->settings;
-    fputs(cluster.is_terminal ? "\r\033[K" : "", stderr);
-    printf("%s: %" PRIu32 " real nodes, seed %" PRIu64 "\n", cluster.options.scenario,
-           settings->hosts, settings->seed);
-    if (cluster.options.clock == CLOCK_MODE_SLOWED) {
-        puts("  all times are on the slowed clock, and are not real time");
-    }
-    impact_requests_print(&recording->figures.impact.requests, clock_mode_unit("ms"), stdout);
-    report_detection_text(&recording->counts, &recording->figures, clock_mode_unit("ms"), stdout);
-    impact_print(&recording->figures.impact, clock_mode_unit("ms"), stdout);
-    putchar('\n');
-}
-
 void scenario_report_close(const struct recording *recording) {
     row("dropped: too many delayed", (double)recording->overflows, "packets");
     add_json(recording);
-    if (!results_request.is_json) {
-        print_text(recording);
-    }
     json_decref(results.actions);
     json_decref(results.timeline);
 }

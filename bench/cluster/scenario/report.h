@@ -11,7 +11,7 @@ void scenario_report_open(void);
 void scenario_report_action(const struct sim_action *action, bool is_end, uint64_t now_ns);
 void scenario_report_snapshot(const struct impact_snapshot *snapshot,
                               struct request_shares requests, uint64_t now_ns);
-/* Adds the results to the benchmark's JSON and rows, or prints them as the simulator does. */
+/* Adds the results to the benchmark's JSON and rows. */
 void scenario_report_close(const struct recording *recording);
 
 /* The report, or NULL until a scenario has run. The reference is borrowed. */

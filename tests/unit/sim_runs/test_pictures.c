@@ -64,9 +64,9 @@ Test(pictures, the_svg_is_whole_and_the_same_every_time) {
     char *text = drawn(timeline, true);
     cr_expect_eq(strncmp(text, "<svg xmlns=", 11), 0);
     cr_expect_str_eq(text + strlen(text) - 7, "</svg>\n");
-    cr_expect(strstr(text, "a &lt; b &amp; c"));
+    cr_expect(strstr(text, "a &#60; b &#38; c"));
     cr_expect_eq(count(text, "<title>"), 8 + 1 + 1 + 1 + 1, "starts, crash, restart, two losses");
-    cr_expect_eq(count(text, "<rect"), count(text, "/>") + count(text, "</rect>"));
+    cr_expect_eq(count(text, "<title>"), count(text, "</title></rect>"));
     cr_expect_eq(count(text, "http"), 1, "the name of the format, and no asset from outside");
     cr_expect(strstr(text, ">n5</text>"));
     char *again = drawn(timeline, true);

@@ -1,11 +1,12 @@
-/* tools/sim/report/timeline_svg.c - the picture of timeline.h as SVG: integers only, so that one
- * run gives one file. */
+/* tools/sim/report/timeline_svg.c - lays out the picture of timeline.h, which chart.h draws. */
 #include "base/clock.h"
+#include "tools/sim/report/chart.h"
 #include "tools/sim/report/timeline_internal.h"
 #include <inttypes.h>
+#include <math.h>
 
-enum { LEFT = 56, TOP = 64, WIDTH = 1200, MARGIN = 16, TICKS_MAX = 12, LEGEND_STEP = 150 };
-enum { CURVE_TITLE = 16, CURVE_HEIGHT = 40 };
+enum { LEFT = 64, TOP = 72, WIDTH = 1200, MARGIN = 24, FOOTER = 60, LEGEND_STEP = 130 };
+enum { CURVE_TITLE = 28, CURVE_HEIGHT = 56, TEXT_HEIGHT = 12, MOMENT_WIDTH = 2 };
 
 static const struct {
     const char *name, *colour;
@@ -50,159 +51,106 @@ static const struct {
 
 struct drawing {
     const struct timeline *timeline;
-    FILE *out;
-    uint64_t length_ns;
-    uint32_t row; /* height */
-    uint32_t top; /* of the first host */
+    struct plot hosts; /* its x axis is in seconds */
+    uint32_t row;      /* height */
 };
 
-/* In hundredths of a pixel. */
-static uint64_t x_of(const struct drawing *drawing, uint64_t at_ns) {
-    uint64_t within_ns = at_ns < drawing->length_ns ? at_ns : drawing->length_ns;
-    /* Milliseconds: no overflow in ten years. */
-    return (uint64_t)LEFT * 100 +
-           within_ns / NS_PER_MS * WIDTH * 100 / (drawing->length_ns / NS_PER_MS);
+static double x_of(const struct drawing *drawing, double at_s) {
+    return plot_x(&drawing->hosts, fmin(at_s, drawing->hosts.x_high));
 }
 
-static void text(const struct drawing *drawing, uint32_t x, uint32_t y, const char *words) {
-    fprintf(drawing->out, "<text x=\"%" PRIu32 "\" y=\"%" PRIu32 "\">", x, y);
-    for (const char *at = words; *at != '\0'; at++) {
-        if (*at == '<' || *at == '&') {
-            fputs(*at == '<' ? "&lt;" : "&amp;", drawing->out);
-        } else {
-            fputc(*at, drawing->out);
-        }
-    }
-    fputs("</text>\n", drawing->out);
+static double column_x(const struct drawing *drawing, uint32_t column) {
+    return x_of(drawing, (double)column * drawing->timeline->seconds_per_column);
 }
 
-static void rectangle(const struct drawing *drawing, uint64_t x, uint32_t y, uint64_t width,
-                      uint32_t height, const char *colour, const char *title) {
-    width = width > 0 ? width : 100;
-    fprintf(drawing->out,
-            "<rect x=\"%" PRIu64 ".%02u\" y=\"%" PRIu32 "\" width=\"%" PRIu64
-            ".%02u\" height=\"%" PRIu32 "\" fill=\"%s\"",
-            x / 100, (unsigned)(x % 100), y, width / 100, (unsigned)(width % 100), height, colour);
-    if (title != NULL) {
-        fprintf(drawing->out, "><title>%s</title></rect>\n", title);
-    } else {
-        fputs("/>\n", drawing->out);
-    }
+static double host_y(const struct drawing *drawing, uint32_t host) {
+    return drawing->hosts.top + (double)host * drawing->row;
 }
 
 static bool is_same(struct timeline_cell a, struct timeline_cell b) {
     return a.most == b.most && a.worst == b.worst && a.is_down == b.is_down;
 }
 
-/* What most think fills the row; what one thinks that is worse is a stripe at its top. */
+/* The most common status fills the row, and a worse one on any node is a stripe at its top. */
 static void draw_cells(const struct drawing *drawing, uint32_t host) {
     const struct timeline *timeline = drawing->timeline;
-    uint64_t column_ns = timeline->seconds_per_column * NS_PER_S;
-    uint32_t y = drawing->top + host * drawing->row;
+    const double y = host_y(drawing, host), height = drawing->row - 1;
     for (uint32_t from = 0; from < timeline->columns;) {
         struct timeline_cell cell = timeline_cell(timeline, host, from);
         uint32_t to = from + 1;
         while (to < timeline->columns && is_same(cell, timeline_cell(timeline, host, to))) {
             to++;
         }
-        uint64_t x = x_of(drawing, from * column_ns);
-        uint64_t width = x_of(drawing, to * column_ns) - x;
-        uint32_t height = drawing->row - 1;
-        rectangle(drawing, x, y, width, height, statuses[cell.most].colour, NULL);
+        const double x = column_x(drawing, from), width = column_x(drawing, to) - x;
+        chart_box(drawing->hosts.out, x, y, width, height, statuses[cell.most].colour, NULL);
         if (cell.worst > cell.most && cell.worst != TIMELINE_LEFT) {
-            rectangle(drawing, x, y, width, height / 3 > 0 ? height / 3 : 1,
+            chart_box(drawing->hosts.out, x, y, width, floor(height / 3),
                       statuses[cell.worst].colour, NULL);
         }
         from = to;
     }
 }
 
+/* A fault is a stripe at the bottom of its row, and any other action is a vertical mark. */
 static void draw_bar(const struct drawing *drawing, const struct timeline_bar *bar) {
-    char title[96];
-    bool is_moment = !sim_is_fault(bar->kind);
-    uint32_t height = drawing->row / 3 > 1 ? drawing->row / 3 : 2;
-    uint32_t y = bar->host == SIM_NOBODY
-                     ? drawing->top - drawing->row
-                     : drawing->top + bar->host * drawing->row + drawing->row - 1 - height;
-    uint64_t x = x_of(drawing, bar->from_ns);
-    uint64_t width = is_moment ? 200 : x_of(drawing, bar->to_ns) - x;
-    if (is_moment) {
-        height = drawing->row - 1;
-        y = drawing->top + bar->host * drawing->row;
-    }
-    snprintf(title, sizeof(title), "%s %" PRId64 " at %" PRIu64 ".%03u s", kinds[bar->kind].name,
-             bar->amount, bar->from_ns / NS_PER_S, (unsigned)(bar->from_ns / NS_PER_MS % 1000));
-    rectangle(drawing, x, y, width, height, kinds[bar->kind].colour, title);
+    const bool is_moment = !sim_is_fault(bar->kind);
+    const double from_s = (double)bar->from_ns / NS_PER_S, x = x_of(drawing, from_s);
+    const double width =
+        is_moment ? MOMENT_WIDTH : x_of(drawing, (double)bar->to_ns / NS_PER_S) - x;
+    const double height = is_moment ? drawing->row - 1 : fmax(floor(drawing->row / 3.0), 2);
+    const double bottom =
+        bar->host == SIM_NOBODY ? drawing->hosts.top : host_y(drawing, bar->host + 1);
+    char tooltip[96];
+    snprintf(tooltip, sizeof(tooltip), "%s %" PRId64 " at %.3f s", kinds[bar->kind].name,
+             bar->amount, from_s);
+    chart_box(drawing->hosts.out, x, bottom - 1 - height, fmax(width, 1), height,
+              kinds[bar->kind].colour, tooltip);
 }
 
-/* Only what is in the picture. */
+/* Lists only the actions that are in the picture. */
 static void draw_legend(const struct drawing *drawing) {
+    FILE *out = drawing->hosts.out;
     bool is_in[SIM_ACTION_KINDS] = {false};
     uint32_t x = LEFT;
     for (uint32_t i = 0; i < drawing->timeline->bars_count; i++) {
         is_in[drawing->timeline->bars[i].kind] = true;
     }
     for (uint32_t i = 0; i < TIMELINE_STATUSES; i++, x += 90) {
-        rectangle(drawing, x * UINT64_C(100), 24, 1000, 10, statuses[i].colour, NULL);
-        text(drawing, x + 14, 33, statuses[i].name);
+        chart_box(out, x, 32, 10, 10, statuses[i].colour, NULL);
+        chart_text(out, x + 14, 41, TEXT_LEFT, statuses[i].name);
     }
-    text(drawing, x, 33,
-         "according to most members; top stripe: according to one; hover for "
-         "details");
+    chart_text(out, x, 41, TEXT_LEFT,
+               "according to most members; top stripe: according to one; hover for details");
     x = LEFT;
     for (uint32_t kind = 0; kind < SIM_ACTION_KINDS; kind++) {
         if (is_in[kind] && kinds[kind].name != NULL && x + LEGEND_STEP < LEFT + WIDTH) {
-            rectangle(drawing, x * UINT64_C(100), 40, sim_is_fault((uint8_t)kind) ? 1000 : 200,
-                      sim_is_fault((uint8_t)kind) ? 4 : 10, kinds[kind].colour, NULL);
-            text(drawing, x + 14, 49, kinds[kind].name);
+            const bool is_fault = sim_is_fault((uint8_t)kind);
+            chart_box(out, x, 50, is_fault ? 10 : MOMENT_WIDTH, is_fault ? 4 : 10,
+                      kinds[kind].colour, NULL);
+            chart_text(out, x + 14, 59, TEXT_LEFT, kinds[kind].name);
             x += LEGEND_STEP;
         }
     }
 }
 
-static void draw_axis(const struct drawing *drawing, uint32_t y) {
-    static const uint32_t steps_s[] = {1,     2,     5,      10,      20,      30,   60,
-                                       120,   300,   600,    1800,    3600,    7200, 14400,
-                                       43200, 86400, 604800, 2592000, 31536000};
-    uint64_t seconds = drawing->length_ns / NS_PER_S;
-    size_t step = 0;
-    while (step + 1 < sizeof(steps_s) / sizeof(steps_s[0]) && seconds / steps_s[step] > TICKS_MAX) {
-        step++;
-    }
-    for (uint64_t at = 0; at <= seconds; at += steps_s[step]) {
-        char label[32];
-        uint64_t x = x_of(drawing, at * NS_PER_S);
-        rectangle(drawing, x, y, 100, 4, "#555555", NULL);
-        snprintf(label, sizeof(label), "%" PRIu64 " s", at);
-        text(drawing, (uint32_t)(x / 100), y + 14, label);
-    }
-}
-
-/* The scale is the peak, rounded up to a whole percent. */
 static void draw_requests(const struct drawing *drawing, enum timeline_curve curve) {
-    enum { PERCENT_PPM = SIM_MILLION / 100 };
+    const double percent_per_ppm = 100.0 / SIM_MILLION;
     const struct timeline *timeline = drawing->timeline;
-    const uint64_t column_ns = timeline->seconds_per_column * NS_PER_S;
-    const uint32_t percent =
-        timeline_peak_ppm(timeline, curve, 0, timeline->columns) / PERCENT_PPM + 1;
-    const uint32_t scale_ppm = percent * PERCENT_PPM;
-    const uint32_t top = TOP + curve * (CURVE_TITLE + CURVE_HEIGHT) + CURVE_TITLE / 2;
+    struct plot plot = drawing->hosts;
     char title[64];
-    snprintf(title, sizeof(title), "%s requests, 0 to %" PRIu32 "%%", timeline_curve_name(curve),
-             percent);
-    text(drawing, LEFT, top - 3, title);
-    rectangle(drawing, LEFT * UINT64_C(100), top, WIDTH * UINT64_C(100), CURVE_HEIGHT, "#f4f4f4",
-              NULL);
+    plot.top = TOP + (double)curve * (CURVE_TITLE + CURVE_HEIGHT) + CURVE_TITLE;
+    plot.height = CURVE_HEIGHT;
+    plot.y_high = timeline_peak_ppm(timeline, curve, 0, timeline->columns) * percent_per_ppm;
+    snprintf(title, sizeof(title), "%s requests (%%)", timeline_curve_name(curve));
+    chart_text(plot.out, LEFT, plot.top - 8, TEXT_TITLE, title);
+    plot_y_axis(&plot);
+    plot_curve_begin(&plot, curve);
     for (uint32_t i = 0; i < timeline->columns; i++) {
-        const uint32_t height =
-            (timeline->requests_ppm[curve][i] * CURVE_HEIGHT + scale_ppm - 1) / scale_ppm;
-        const uint64_t x = x_of(drawing, i * column_ns);
-        if (height > 0) {
-            rectangle(drawing, x, top + CURVE_HEIGHT - height,
-                      x_of(drawing, (i + 1) * column_ns) - x, height,
-                      curve == CURVE_FAILED ? "#9c1b1b" : "#3f72af", NULL);
-        }
+        const double percent = timeline->requests_ppm[curve][i] * percent_per_ppm;
+        plot_curve_point(&plot, (double)i * timeline->seconds_per_column, percent);
+        plot_curve_point(&plot, (double)(i + 1) * timeline->seconds_per_column, percent);
     }
+    plot_curve_end(&plot);
 }
 
 static uint32_t row_height(uint32_t hosts) {
@@ -210,39 +158,40 @@ static uint32_t row_height(uint32_t hosts) {
 }
 
 bool timeline_write_svg(const struct timeline *timeline, const char *title, FILE *out) {
-    struct drawing drawing = {.timeline = timeline,
-                              .out = out,
-                              .length_ns = (uint64_t)timeline->columns *
-                                           timeline->seconds_per_column * NS_PER_S,
-                              .row = row_height(timeline->hosts)};
-    drawing.length_ns = drawing.length_ns > 0 ? drawing.length_ns : NS_PER_S;
-    drawing.top = TOP + TIMELINE_CURVES * (CURVE_TITLE + CURVE_HEIGHT) + drawing.row;
-    uint32_t bottom = drawing.top + timeline->hosts * drawing.row;
-    fprintf(out,
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%u\" height=\"%u\">\n"
-            "<style>text{font:10px sans-serif;fill:#222}</style>\n"
-            "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n",
-            (unsigned)(LEFT + WIDTH + MARGIN), bottom + 24 + MARGIN);
-    text(&drawing, 4, 16, title);
+    const uint32_t row = row_height(timeline->hosts);
+    const struct drawing drawing = {
+        .timeline = timeline,
+        .hosts = {.out = out,
+                  .left = LEFT,
+                  .top = TOP + TIMELINE_CURVES * (CURVE_TITLE + CURVE_HEIGHT) + CURVE_TITLE,
+                  .width = WIDTH,
+                  .height = (double)timeline->hosts * row,
+                  .x_high = fmax((double)timeline->columns * timeline->seconds_per_column, 1)},
+        .row = row};
+    const double bottom = drawing.hosts.top + drawing.hosts.height;
+    chart_begin(out, LEFT + WIDTH + MARGIN, bottom + FOOTER, title);
+    chart_text(out, LEFT, 20, TEXT_TITLE, title);
     draw_legend(&drawing);
     draw_requests(&drawing, CURVE_FAILED);
     draw_requests(&drawing, CURVE_DIVERTED);
-    text(&drawing, 4, drawing.top - 2, "network");
+    chart_text(out, LEFT - 8, drawing.hosts.top - 2, TEXT_RIGHT, "network");
     for (uint32_t host = 0; host < timeline->hosts; host++) {
         char name[16];
         snprintf(name, sizeof(name), "n%" PRIu32, host);
-        if (drawing.row >= 9 || host % 10 == 0) {
-            text(&drawing, 4, drawing.top + host * drawing.row + 8, name);
+        if (row >= TEXT_HEIGHT || host % 5 == 0) {
+            chart_text(out, LEFT - 8, host_y(&drawing, host) + 10, TEXT_RIGHT, name);
         }
         draw_cells(&drawing, host);
     }
     for (uint32_t i = 0; i < timeline->bars_count; i++) {
         draw_bar(&drawing, &timeline->bars[i]);
     }
-    draw_axis(&drawing, bottom + 2);
+    plot_x_axis(&drawing.hosts);
+    plot_x_title(&drawing.hosts, "Virtual time (s)");
     if (timeline->bars_lost > 0) {
-        text(&drawing, LEFT, bottom + 32, "too many faults to draw; the last ones are omitted");
+        chart_text(out, LEFT, bottom + 50, TEXT_WARNING,
+                   "too many faults to draw; the last ones are omitted");
     }
-    fputs("</svg>\n", out);
+    chart_end(out);
     return !ferror(out);
 }

@@ -1,7 +1,7 @@
-/* bench/cluster/results/chart.h - SVG building blocks. Charts have no scripts and no style sheets,
- * so the same markup works inside the page and as an image. */
-#ifndef BENCH_CLUSTER_RESULTS_CHART_H
-#define BENCH_CLUSTER_RESULTS_CHART_H
+/* tools/sim/report/chart.h - SVG building blocks for the simulator and the benchmark. Charts have
+ * no scripts and no style sheets, so the same markup works inside a page and as an image. */
+#ifndef TOOLS_SIM_REPORT_CHART_H
+#define TOOLS_SIM_REPORT_CHART_H
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -25,6 +25,9 @@ void chart_text(FILE *out, double x, double y, enum text_style style, const char
 /* An estimate, since the viewer chooses the font. */
 double chart_text_width(const char *text);
 void chart_line(FILE *out, double x1, double y1, double x2, double y2, const char *color);
+/* The tooltip may be NULL. */
+void chart_box(FILE *out, double x, double y, double width, double height, const char *color,
+               const char *tooltip);
 /* One entry of a legend. */
 void chart_key(FILE *out, double x, double y, size_t series, const char *text);
 

@@ -1,5 +1,5 @@
-/* bench/cluster/results/chart.c - see chart.h. */
-#include "bench/cluster/results/chart.h"
+/* tools/sim/report/chart.c - see chart.h. */
+#include "tools/sim/report/chart.h"
 #include "base/plain_text.h"
 #include <math.h>
 #include <string.h>
@@ -72,6 +72,19 @@ double chart_text_width(const char *text) {
 
 void chart_line(FILE *out, double x1, double y1, double x2, double y2, const char *color) {
     fprintf(out, "<path d='M%.1f %.1fL%.1f %.1f' stroke='%s'/>\n", x1, y1, x2, y2, color);
+}
+
+void chart_box(FILE *out, double x, double y, double width, double height, const char *color,
+               const char *tooltip) {
+    fprintf(out, "<rect x='%.2f' y='%.1f' width='%.2f' height='%.1f' fill='%s'", x, y, width,
+            height, color);
+    if (tooltip == NULL) {
+        fputs("/>\n", out);
+        return;
+    }
+    fputs("><title>", out);
+    markup_escape(out, tooltip);
+    fputs("</title></rect>\n", out);
 }
 
 void chart_key(FILE *out, double x, double y, size_t series, const char *text) {

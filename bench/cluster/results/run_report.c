@@ -1,0 +1,219 @@
+/* bench/cluster/results/run_report.c - one run as text: a line for the setup, and then the main
+ * results, or those that --metric selects. See formats.h. */
+#include "bench/cluster/results/formats.h"
+#include "bench/cluster/results/request.h"
+#include "bench/common/columns.h"
+#include "bench/common/quantity.h"
+#include <string.h>
+
+enum { DETAILS = 2, TEXT_BYTES = 4 * QUANTITY_BYTES };
+
+enum conversion {
+    AS_RECORDED,
+    SHARE,         /* a fraction, shown as a percentage */
+    SHARE_OF_CORE, /* microseconds of CPU time per second */
+    PER_SECOND
+};
+
+/* A row of the run that qualifies a result. It is omitted if it is missing or zero. */
+struct detail {
+    const char *words, *row;
+    enum conversion conversion;
+};
+
+/* A line of the report, which is omitted if the run lacks its row. */
+struct line {
+    const char *label; /* NULL: a blank line */
+    const char *row;
+    enum conversion conversion;
+    bool omits_zero;
+    struct detail details[DETAILS];
+};
+
+static const struct line report_lines[] = {
+    {"Failed requests", "scenario: requests.failed", SHARE,
+     .details = {{"peak", "scenario: requests.failed_peak", SHARE},
+                 {"the last after", "scenario: requests.failed_until_ms", AS_RECORDED}}},
+    {"Requests diverted from a healthy owner", "scenario: requests.diverted", SHARE,
+     .details = {{"peak", "scenario: requests.diverted_peak", SHARE},
+                 {"the last after", "scenario: requests.diverted_until_ms", AS_RECORDED}}},
+    {0},
+    {"Crash skipped by all routes", "scenario: flag_all_ms.median",
+     .details = {{"slowest", "scenario: flag_all_ms.max", AS_RECORDED}}},
+    {"Crash declared by all nodes", "scenario: detect_all_ms.median",
+     .details = {{"slowest", "scenario: detect_all_ms.max", AS_RECORDED}}},
+    {"Undetected crashes, summed over nodes", "scenario: undetected", .omits_zero = true},
+    {"Update reaches a node", "scenario: dissemination_ms.median",
+     .details = {{"slowest", "scenario: dissemination_ms.max", AS_RECORDED}}},
+    {"Undelivered updates, summed over nodes", "scenario: undelivered", .omits_zero = true},
+    {"Reachable members flagged as down", .row = "scenario: impact.reachable.flagged",
+     .details = {{"within the majority:", "scenario: impact.majority.flagged", AS_RECORDED}}},
+    {"Reachable members considered dead", .row = "scenario: impact.reachable.dead",
+     .details = {{"within the majority:", "scenario: impact.majority.dead", AS_RECORDED}}},
+    {"False deaths of unaffected members", "scenario: false_positives", .omits_zero = true},
+    {0},
+    {"Keys moved", "scenario: impact.reachable.keys_moved", SHARE,
+     .details = {{"necessary:", "scenario: impact.reachable.keys_necessary", SHARE},
+                 {"within the majority:", "scenario: impact.majority.keys_moved", SHARE}}},
+    {"Copies moved, relative to all keys", "scenario: copies.moved", .conversion = SHARE},
+    {"Ring changes on one node, at most", .row = "scenario: impact.reachable.rings_per_node"},
+    {"Last ring change after the faults", "scenario: impact.settled_ms", .omits_zero = true},
+    {"Nodes with a wrong ring at the end", "scenario: impact.wrong_rings", .omits_zero = true},
+    {0},
+    {"Cluster forms", .row = "bootstrap: all see all"},
+    {"False deaths while it forms", "bootstrap: false deaths", .omits_zero = true},
+    {"Memory per node", "memory per node, resident",
+     .details = {{"as a separate process:", "single node: resident", AS_RECORDED}}},
+    {"Idle CPU per node", "idle: CPU per node and second", .conversion = SHARE_OF_CORE},
+    {"Idle traffic per node", "idle: bytes sent per node, second", PER_SECOND,
+     .details = {{"or", "idle: packets per node and second", PER_SECOND}}},
+    {"False deaths while idle", "idle: verdicts", .omits_zero = true},
+    {0},
+    {"Update reaches half of the nodes", "update: p50",
+     .details = {{"99%:", "update: p99", AS_RECORDED}, {"all:", "update: max", AS_RECORDED}}},
+    {"Join reaches all nodes", .row = "join: all have it"},
+    {"Leave reaches all nodes", .row = "leave: all have it LEFT"},
+    {0},
+    {"Crash declared by the first node", .row = "crash: first has it DEAD"},
+    {"Crash declared by all nodes", .row = "crash: all have it DEAD"},
+    {"False deaths meanwhile", .row = "crash: others declared DEAD"},
+    {"Hinted crash skipped by all routes", .row = "hint: all flag it down"},
+    {"All agree after a tenth crashes", .row = "kill of a tenth: all agree"},
+    {"Rolling restart, until all agree", "restart of all: all agree",
+     .details = {{"spread over", "restart of all: wanted within", AS_RECORDED}}},
+    {"Nodes in sync during churn", .row = "churn: share that agreed, mean"},
+    {"Traffic under false hints, relative to idle", .row = "flood about all: traffic to idle"},
+    {"Deaths caused by false hints", "flood: deaths", .omits_zero = true},
+    {0},
+    {"Dropped by full sockets", "dropped: queue of the socket full", .omits_zero = true},
+    {"Dropped for lack of receive buffers", "dropped: receive buffers taken", .omits_zero = true},
+    {"Dropped for lack of send buffers", "dropped: nothing to send with", .omits_zero = true},
+    {"Dropped by the fault injector's limit", "dropped: too many delayed", .omits_zero = true},
+};
+
+static const json_t *row_named(const json_t *run, const char *name) {
+    const json_t *row = name != NULL ? json_find_named(json_object_get(run, "rows"), name) : NULL;
+    return json_is_number(json_object_get(row, "value")) ? row : NULL;
+}
+
+static double row_value(const json_t *row) {
+    return json_fraction(row, "value", 0);
+}
+
+static const char *value_text(const json_t *row, enum conversion conversion,
+                              char text[TEXT_BYTES]) {
+    const char *unit = json_text(row, "unit", "");
+    char quantity[QUANTITY_BYTES];
+    switch (conversion) {
+    case SHARE:
+        return quantity_text(100 * row_value(row), "%", text);
+    case SHARE_OF_CORE:
+        return quantity_text(row_value(row) / 1e4, "% of a core", text);
+    case PER_SECOND:
+        snprintf(text, TEXT_BYTES, "%s/s", quantity_text(row_value(row), unit, quantity));
+        return text;
+    case AS_RECORDED:
+        break;
+    }
+    return quantity_text(row_value(row), unit, text);
+}
+
+static void remark_add(char remarks[TEXT_BYTES], const char *words, const char *value) {
+    const size_t used = strlen(remarks);
+    snprintf(remarks + used, TEXT_BYTES - used, "%s%s%s%s", used > 0 ? ", " : "", words,
+             value[0] != '\0' ? " " : "", value);
+}
+
+/* Returns the cells of a line: its label, its value, and remarks. */
+static json_t *cells_of(const json_t *run, const struct line *line, const json_t *row) {
+    const double median = row_value(row);
+    char value[TEXT_BYTES], text[TEXT_BYTES], remarks[TEXT_BYTES] = "";
+    value_text(row, line->conversion, value);
+    quantity_range(median, json_fraction(row, "low", median), json_fraction(row, "high", median),
+                   json_text(row, "unit", ""), text);
+    if (text[0] != '\0') {
+        remark_add(remarks, "quartiles", text);
+    }
+    for (const struct detail *detail = line->details; detail < line->details + DETAILS; detail++) {
+        const json_t *other = row_named(run, detail->row);
+        if (row_value(other) > 0) {
+            remark_add(remarks, detail->words, value_text(other, detail->conversion, text));
+        }
+    }
+    if (results_request.metric != NULL && json_flag(row, "cpu_limited")) {
+        remark_add(remarks, "CPU-limited", "");
+    }
+    return json_pack("[sss]", line->label, value, remarks);
+}
+
+static json_t *main_results(const json_t *run) {
+    json_t *lines = json_array();
+    bool is_new_group = false;
+    for (size_t i = 0; i < sizeof(report_lines) / sizeof(report_lines[0]); i++) {
+        const struct line *line = &report_lines[i];
+        const json_t *row = row_named(run, line->row);
+        is_new_group |= line->label == NULL;
+        if (row == NULL || (line->omits_zero && row_value(row) <= 0)) {
+            continue;
+        }
+        if (is_new_group && json_array_size(lines) > 0) {
+            json_array_append_new(lines, json_array());
+        }
+        is_new_group = false;
+        json_array_append_new(lines, cells_of(run, line, row));
+    }
+    return lines;
+}
+
+/* These keep the names and the shares of the JSON, which --metric matches. */
+static json_t *selected_results(const struct results *results, const json_t *run) {
+    json_t *selected = results_selected(results), *lines = json_array(), *metric;
+    size_t i;
+    json_array_foreach(selected, i, metric) {
+        const struct line line = {.label = json_text(metric, "name", "")};
+        if (run_row(run, metric) != NULL) {
+            json_array_append_new(lines, cells_of(run, &line, run_row(run, metric)));
+        }
+    }
+    json_decref(selected);
+    return lines;
+}
+
+static void setup_write(FILE *out, const json_t *run) {
+    const json_t *scenario = json_object_get(run, "scenario");
+    const double processes = row_value(row_named(run, "setting: processes"));
+    const double loss_percent = row_value(row_named(run, "setting: packets lost"));
+    const double busy = row_value(row_named(run, "setting: busy processes"));
+    if (json_is_object(scenario)) {
+        fprintf(out, "%s, seed %s: ", json_text(scenario, "scenario", "scenario"),
+                run_parameter(scenario, "seed"));
+    }
+    if (strcmp(json_text(run, "clock", "real"), "simulated") == 0) {
+        fprintf(out, "%s simulated nodes\n", run_parameter(run, "nodes"));
+        return;
+    }
+    fprintf(out, "%s real nodes", run_parameter(run, "nodes"));
+    if (processes > 0) {
+        fprintf(out, " in %.0f process%s", processes, processes > 1 ? "es" : "");
+    }
+    if (loss_percent > 0) {
+        fprintf(out, ", %g%% packet loss", loss_percent);
+    }
+    if (busy > 0) {
+        fprintf(out, ", %.0f busy loops", busy);
+    }
+    fprintf(out, "; %s\n", json_text(run, "machine", "unknown machine"));
+}
+
+void run_report_write(FILE *out, const struct results *results) {
+    const json_t *run = json_array_get(results->runs, 0);
+    const bool is_default = results_request.metric == NULL;
+    json_t *lines = is_default ? main_results(run) : selected_results(results, run);
+    if (json_array_size(lines) > 0) {
+        setup_write(out, run);
+        fputc('\n', out);
+        columns_write(out, lines, "lll");
+        fputs(is_default ? "\n--all shows every result.\n" : "", out);
+    }
+    json_decref(lines);
+}
