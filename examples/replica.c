@@ -1,9 +1,9 @@
 /* replica.c - a complete replicated, durable and linearizable store: LMDB plus henge/server.h.
  * Build: cc replica.c $(pkg-config --cflags --libs henge-admin lmdb)
  *
- * Start three of these with the settings of docs/tutorial.md. Then type `put KEY VALUE`, `get KEY`,
- * `delete KEY` or `append KEY TEXT` into any of them, and run `henge status`. At the end of its
- * input, a process hands over its primaries and exits.
+ * Start three of these with the settings of docs/tutorial-replication.md. Then type
+ * `put KEY VALUE`, `get KEY`, `delete KEY` or `append KEY TEXT` into any of them, and run
+ * `henge status`. At the end of its input, a process hands over its primaries and exits.
  *
  * henge calls the storage engine on one thread, that of the only shard, so the engine needs no
  * locks. Another thread reads the commands, and the main thread waits for the server to stop. */

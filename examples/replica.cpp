@@ -1,8 +1,9 @@
 /* replica.cpp - a replicated store in C++, on a map in memory with an append-only log.
  * Build: c++ -std=c++17 replica.cpp $(pkg-config --cflags --libs henge-admin)
  *
- * `./replica --check` tests the storage. Otherwise it takes the settings of docs/tutorial.md, and
- * counts its own starts in the cluster. The log has no checksums and is never compacted. */
+ * `./replica --check` tests the storage. Otherwise it takes the settings of
+ * docs/tutorial-replication.md, and counts its own starts in the cluster. The log has no checksums
+ * and is never compacted. */
 #include <henge/server.hpp>
 
 #include <cerrno>

@@ -15,7 +15,8 @@
  *     henge_server_close(server);
  *
  * An engine that has its own event loops polls the shards itself instead. Link libhenge-admin
- * (pkg-config henge-admin, or henge::admin in CMake). docs/tutorial.md is the guide. */
+ * (pkg-config henge-admin, or henge::admin in CMake). The guide is
+ * docs/tutorial-replication.md. */
 #ifndef HENGE_SERVER_H
 #define HENGE_SERVER_H
 

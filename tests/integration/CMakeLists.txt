@@ -125,10 +125,19 @@ henge_integration_test(web_page_storage TIER long
     SCRIPT web_page.py ARGUMENTS --kv $<TARGET_FILE:example_kv>)
 henge_integration_test(top TIER ci SANITIZED long SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
-    foreach(page tutorial scans operations backup daemon configuration ring performance)
+    foreach(page scans operations backup daemon configuration ring performance)
         henge_integration_test(page_${page} TIER ci SCRIPT page.py ARGUMENTS docs/${page}.md)
         henge_needs_installed_tree(page_${page})
     endforeach()
+    # The last step runs 1,000 nodes.
+    henge_integration_test(page_tutorial TIER ci
+        SCRIPT page.py ARGUMENTS docs/tutorial.md --stop-at=partial-cut)
+    henge_integration_test(page_tutorial_whole TIER long TIMEOUT 900
+        SCRIPT page.py ARGUMENTS docs/tutorial.md
+        SERIAL)
+    henge_integration_test(page_tutorial_replication TIER ci
+        SCRIPT page.py ARGUMENTS docs/tutorial-replication.md)
+    henge_needs_installed_tree(page_tutorial page_tutorial_whole page_tutorial_replication)
     henge_integration_test(page_simulator TIER long SCRIPT page.py ARGUMENTS docs/simulator.md)
     henge_integration_test(page_benchmark_scenarios TIER long
         SCRIPT page.py ARGUMENTS docs/benchmark-scenarios.md)
@@ -161,13 +170,14 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(bindings TIER ci SCRIPT bindings.sh)
     henge_integration_test(chaos TIER ci
         SCRIPT ${PROJECT_SOURCE_DIR}/tools/dev/chaos ARGUMENTS --nodes 6 --seconds 20)
-    henge_waits(20 chaos page_tutorial page_operations page_backup page_daemon page_ring)
+    henge_waits(20 chaos page_tutorial page_tutorial_replication page_operations page_backup page_daemon page_ring)
 endif()
 henge_integration_test(bench_limits TIER ci SANITIZED long SCRIPT bench_limits.sh)
 henge_integration_test(bench_clock TIER ci SCRIPT bench_clock.sh)
 henge_integration_test(bench_results TIER ci SANITIZED long SCRIPT bench_results.py
-    ARGUMENTS Quick Files Slurm)
-henge_integration_test(bench_results_phases TIER long SCRIPT bench_results.py ARGUMENTS Slow)
+    ARGUMENTS Quick Report Files Slurm)
+henge_integration_test(bench_results_phases TIER long TIMEOUT 900
+    SCRIPT bench_results.py ARGUMENTS Slow)
 if(BENCH_MPICH_FOUND AND HENGE_SANITIZE STREQUAL "") # MPICH is not instrumented
     henge_integration_test(bench_ranks TIER ci SCRIPT bench_ranks.py)
     henge_integration_test(bench_ranks_slow TIER long SCRIPT bench_ranks.py

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""page.py PAGE: does what a page of the manual says, as it is typed, and compares what is printed.
+"""page.py PAGE [--stop-at=TEXT]: does what a page of the manual says, as it is typed, and compares what is printed.
 
 walkthrough.py defines the steps. Commands run one after the other in one shell, and one that fails, fails the test.
 In their output, numbers, and names that end in one, stand for any others; a line "..." stands for any lines.
@@ -7,6 +7,7 @@ Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
 
 The commands see only the installation whose bin directory is HENGE_INSTALLED_BIN, because the checkout and its
 builds are hidden. A first block that builds henge is skipped, and the installation appears as ~/henge-install instead.
+--stop-at omits the first block that contains TEXT, and all later ones.
 With `inside` after PAGE, the caller provides the private network and process tree.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
@@ -59,8 +60,11 @@ def main():
             print("skipped: needs namespaces", file=sys.stderr)
             sys.exit(77)
         own += ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
-        os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), PAGE, "inside"])
+        os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), *sys.argv[1:], "inside"])
     steps = walkthrough.steps(Path(ROOT, PAGE).read_text())
+    for argument in sys.argv[2:]:
+        if argument.startswith("--stop-at="):
+            steps = steps[:[argument.partition("=")[2] in step.content for step in steps].index(True)]
     builds = "cmake --build" in steps[0].content
     hide_checkout()
     home = tempfile.mkdtemp(prefix="henge-page.")
