@@ -313,7 +313,7 @@ class Report(Case):
         self.assertEqual(lines[2].split()[:3], ["Failed", "requests", f"{100 * failed:.3g}%"])
 
     def test_other_benchmarks_show_their_main_results(self) -> None:
-        command = [HENGE, "bench", "lookup", "--members", "10", "--rounds", "1", "--lookups", "1000"]
+        command = [HENGE, *"bench lookup --members 10 --rounds 1 --lookups 1000".split()]
         main, everything = (subprocess.check_output(command + flags, text=True)
                             for flags in ([], ["--all"]))
         self.assertRegex(main, r"Owner of a 16-byte key +10 +[\d.]+ [nu]s")
