@@ -23,7 +23,7 @@
  * - It was suspected QUARANTINE_SUSPICIONS times within QUARANTINE_PERIODS.
  * - There were at least QUARANTINE_REPORTERS reporters, at as many addresses, so that a single
  *   address cannot trigger a quarantine under several names.
- * - That rate is QUARANTINE_OUTLIER times the average member's, so that no node leaves the ring
+ * - That rate is QUARANTINE_OUTLIER times the average owner's, so that no node leaves the ring
  *   when all members are losing packets.
  * - settings.tolerance_ns is 0, because repeated stalls cause the same suspicions.
  *

@@ -268,6 +268,29 @@ Test(flap_damping, nobody_is_quarantined_when_all_are_accused) {
     cluster_destroy(cluster);
 }
 
+Test(flap_damping, routers_that_suspect_all_owners_quarantine_none) {
+    enum { OWNERS = 3, MEMBERS = 24 };
+    struct cluster *cluster = formed(611, MEMBERS);
+    for (uint32_t i = OWNERS; i < MEMBERS; i++) {
+        struct record_fields fields;
+        membership_own_fields(cluster->nodes[i].membership, &fields);
+        fields.weight = 0;
+        cr_assert_eq(membership_set_payload(cluster->nodes[i].membership, &fields, cluster->now_ns),
+                     HENGE_OK);
+        cluster->nodes[i].is_dirty = true;
+    }
+    for (uint32_t round = 0; round < 2 * QUARANTINE_SUSPICIONS; round++) {
+        cluster_run(cluster, 4 * NS_PER_S);
+        for (uint32_t owner = 0; owner < OWNERS; owner++) {
+            cr_assert_eq(state_at(cluster, owner, owner), HENGE_RING_ACTIVE);
+            accuse(cluster, OWNERS + round, owner);
+        }
+    }
+    cr_assert_geq(membership_member(cluster->nodes[0].membership, 0)->version,
+                  QUARANTINE_SUSPICIONS);
+    cluster_destroy(cluster);
+}
+
 /* --- Tokens are chosen before the node is ACTIVE --- */
 
 static const uint8_t choices[] = {0x12, 0x34, 0x56};
