@@ -149,7 +149,6 @@ struct gossip_node {
     /* Written by gossip_paths.c. */
     struct {
         struct slot_flags flags; /* enum path_flags */
-        uint32_t broken_count;
         enum { PATHS_NONE, PATHS_TO_OWNERS, PATHS_ALL } tracked;
         uint64_t installed_version; /* of the ring that named the owners */
     } paths;
@@ -243,9 +242,7 @@ enum slot_state gossip_node_slot_state(const struct gossip_node *node, uint32_t 
  * warned only about broken paths that last this long. */
 enum { BROKEN_PATHS_HOLD_MS = 5000 };
 /* Returns whether some member answers others, but not this node. */
-static inline bool gossip_node_has_broken_paths(const struct gossip_node *node) {
-    return node->paths.broken_count > 0;
-}
+bool gossip_node_has_broken_paths(const struct gossip_node *node);
 
 /* Placement. */
 

@@ -28,10 +28,25 @@ bool gossip_paths_update(struct gossip_node *node) {
 }
 
 void gossip_paths_set(struct gossip_node *node, uint32_t slot, unsigned flags) {
-    const unsigned before = slot_flags_get(&node->paths.flags, slot);
     /* Without memory, the member stays in routes. */
-    if (slot_flags_set(&node->paths.flags, node->memory, slot, flags)) {
-        node->paths.broken_count += (flags & PATH_BROKEN) != 0;
-        node->paths.broken_count -= (before & PATH_BROKEN) != 0;
+    (void)slot_flags_set(&node->paths.flags, node->memory, slot, flags);
+}
+
+/* A member that others reach refutes a suspicion. With a tolerance, one that has crashed since its
+ * path broke would stay SUSPECT for long. */
+static bool has_gone_silent(const struct gossip_node *node, uint32_t slot) {
+    const struct table *table = membership_table(node->membership);
+    return table_member(table, slot)->status == HENGE_SUSPECT &&
+           table_status_age_ns(table, slot, node->now_ns) >
+               membership_suspicion_min_ns(node->membership);
+}
+
+bool gossip_node_has_broken_paths(const struct gossip_node *node) {
+    for (uint32_t i = 0; i < node->paths.flags.count; i++) {
+        const struct flagged_slot *entry = &node->paths.flags.entries[i];
+        if ((entry->flags & PATH_BROKEN) != 0 && !has_gone_silent(node, entry->slot)) {
+            return true;
+        }
     }
+    return false;
 }

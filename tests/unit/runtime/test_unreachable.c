@@ -131,6 +131,17 @@ Test(unreachable, applies_to_one_generation) {
     cr_assert_eq(chosen(), 'b');
 }
 
+Test(unreachable, a_member_that_stays_suspected_raises_no_warning) {
+    report(B, PATH_UNREACHABLE | PATH_BROKEN);
+    hear_b(GENERATION, 0, HENGE_SUSPECT, OLD_PORT);
+    cr_assert(gossip_node_has_broken_paths(world.node));
+    world.now_ns += 5 * NS_PER_S;
+    report(B, PATH_UNREACHABLE | PATH_BROKEN);
+    cr_assert_not(gossip_node_has_broken_paths(world.node));
+    hear_b(GENERATION, 1, HENGE_ALIVE, OLD_PORT);
+    cr_assert(gossip_node_has_broken_paths(world.node));
+}
+
 /* Writes a new state but not its extension, as an earlier release does, and follows it. */
 static char chosen_at(uint64_t wall_ms) {
     struct view_image *image = &followed.writer.image;
