@@ -331,5 +331,9 @@ Test(incidents, i26_a_restart_does_not_undo_an_eviction) {
         cr_expect_not(sees(4, 5, HENGE_ALIVE) || sees(host, 5, HENGE_LEFT) || waits(6));
     }
     restart(0, 1);
+    cr_expect_not(sees(0, 5, HENGE_ALIVE) || sees(0, 5, HENGE_LEFT) || waits(6), "soon corrected");
+    restart(0, 1);
+    cr_expect_not(sees(0, 5, HENGE_ALIVE));
+    cr_expect(waits(3));
     cr_expect(sees(0, 5, HENGE_ALIVE));
 }

@@ -133,6 +133,7 @@ static struct membership *listener(const struct watch *watch, uint32_t host,
     profile.is_suspicion_verified = false;
     settings.profile = &profile;
     settings.removal_delay_ns = 0; /* a restarted member could not answer an offer to resume */
+    settings.keeps_dead_owners = false;
     /* Room for all: whom a full table takes depends on the order. */
     settings.members_max = 2 * (watch->hosts_count + 1);
     struct membership_observer observer = {.on_change = NULL};
@@ -195,14 +196,31 @@ static bool awaits_record(const struct watch *watch, const struct member *member
            member->record->generation < watch->hosts[host].issued[0].generation;
 }
 
+/* A refutation without a record cannot lift a tombstone, so a listener that met the death first
+ * needs repair. That sends nothing about a member which is no longer live. */
+static bool awaits_repair(const struct watch *watch, struct membership *const listeners[ORDERS],
+                          uint32_t host, uint64_t name_hash) {
+    const uint32_t subject = sim_host_of_name_hash(watch->sim, name_hash);
+    const struct member *member =
+        subject != SIM_NOBODY ? sim_look(watch->sim, host, subject) : NULL;
+    bool is_lacked = false;
+    for (uint32_t i = 0; i < ORDERS; i++) {
+        is_lacked |= membership_find(listeners[i], name_hash) == NO_SLOT;
+    }
+    return is_lacked && (member == NULL || member->record == NULL || member->status >= HENGE_DEAD);
+}
+
 /* Order-free, over all that merging decides about those who live. Slots differ; accusers beyond k
  * depend on the order; of the dead, a table's entry and a tombstone say the same. */
-static uint64_t belief_of(const struct watch *watch, const struct membership *membership) {
+static uint64_t belief_of(const struct watch *watch, struct membership *const listeners[ORDERS],
+                          uint32_t order, uint32_t host) {
+    const struct membership *membership = listeners[order];
     uint64_t sum = 0;
     for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
         const struct member *member = membership_member(membership, slot);
         if (member->record == NULL || member->status >= HENGE_DEAD ||
-            awaits_record(watch, member)) {
+            awaits_record(watch, member) ||
+            awaits_repair(watch, listeners, host, member->record->name_hash)) {
             continue;
         }
         uint64_t liveness = hash64_pair(member_generation(member),
@@ -221,38 +239,47 @@ static uint32_t first_up(const struct watch *watch) {
     return host;
 }
 
+static void compare(struct watch *watch, struct membership *const listeners[ORDERS], uint32_t host,
+                    uint32_t count) {
+    const uint64_t first = belief_of(watch, listeners, 0, host);
+    for (uint32_t i = 1; i < ORDERS; i++) {
+        const uint64_t belief = belief_of(watch, listeners, i, host);
+        if (belief != first) {
+            watch_report(watch, 3, SIM_NOBODY, SIM_NOBODY,
+                         "applying %u messages in two orders gives different states: %016llx and "
+                         "%016llx",
+                         count, (unsigned long long)first, (unsigned long long)belief);
+        }
+    }
+}
+
 static void on_finish(struct watch *watch, void *state) {
     struct semilattice *own = state;
     struct memory memory;
     memory_init(&memory, &sim_allocator);
-    uint64_t beliefs[ORDERS] = {0};
     uint32_t host = first_up(watch);
     if (own->count == 0 || host == watch->hosts_count) {
         return;
     }
     uint32_t count = add_table(watch, own, host);
-    for (uint64_t i = 0; i < ORDERS; i++) {
-        struct record_store *store = record_store_create(&memory);
-        struct membership *membership =
-            store == NULL ? NULL : listener(watch, host, store, &memory);
-        if (membership != NULL) {
-            listen(own, membership, count, i + 1);
-            beliefs[i] = belief_of(watch, membership);
-            membership_destroy(membership);
-        }
-        if (store != NULL) {
-            record_store_destroy(store);
-        }
-        if (membership == NULL) {
-            return;
+    struct record_store *stores[ORDERS];
+    struct membership *listeners[ORDERS];
+    bool has_memory = true;
+    for (uint32_t i = 0; i < ORDERS; i++) {
+        stores[i] = record_store_create(&memory);
+        listeners[i] = stores[i] == NULL ? NULL : listener(watch, host, stores[i], &memory);
+        has_memory &= listeners[i] != NULL;
+        if (has_memory) {
+            listen(own, listeners[i], count, i + 1);
         }
     }
-    for (uint32_t i = 1; i < ORDERS; i++) {
-        if (beliefs[i] != beliefs[0]) {
-            watch_report(watch, 3, SIM_NOBODY, SIM_NOBODY,
-                         "applying %u messages in two orders gives different states: %016llx and "
-                         "%016llx",
-                         count, (unsigned long long)beliefs[0], (unsigned long long)beliefs[i]);
+    if (has_memory) {
+        compare(watch, listeners, host, count);
+    }
+    for (uint32_t i = 0; i < ORDERS; i++) {
+        membership_destroy(listeners[i]);
+        if (stores[i] != NULL) {
+            record_store_destroy(stores[i]);
         }
     }
 }
