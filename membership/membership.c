@@ -213,6 +213,7 @@ void membership_join(struct membership *membership, const struct henge_address *
             return;
         }
         restart_name(membership);
+        ownership_rejoin(membership);
         membership->name_conflict.is_returning = true;
         /* No refutation could have reached this node while it was out of the cluster. */
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
@@ -394,7 +395,7 @@ const struct installed_ring *membership_installed_ring(const struct membership *
 }
 
 bool membership_is_self_reachable(const struct membership *membership) {
-    return !membership->flap_damping.is_unreachable;
+    return !membership->is_unreachable;
 }
 
 uint32_t membership_absences(const struct membership *membership) {

@@ -69,6 +69,7 @@ struct membership {
     bool is_generation_of_clock;
     bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
     bool is_not_serving;
+    bool is_unreachable;     /* REPORT_REACHABLE */
     uint64_t review_ns;      /* the earliest time for the next review of the list of owners */
     uint64_t outnumbered_ns; /* the last step without a majority, for the storage policy */
 
@@ -148,6 +149,8 @@ uint64_t majority_deadline(const struct membership *membership);
 
 void ownership_step(struct membership *membership);
 uint64_t ownership_deadline(const struct membership *membership);
+/* Call this when a node that had left or been evicted joins again. */
+void ownership_rejoin(struct membership *membership);
 /* Call this just before a running node switches to the storage policy. */
 void ownership_adopt_policy(struct membership *membership);
 

@@ -102,7 +102,7 @@ static void receive_sync(struct membership *membership, struct incoming_message 
     const bool is_request =
         anti_entropy_receive(&membership->anti_entropy, &membership->state, incoming);
     /* An unsolicited SYNC shows an unreachable node that a member is trying to contact it. */
-    if (is_request && membership->flap_damping.is_unreachable && observer->on_contacted != NULL) {
+    if (is_request && membership->is_unreachable && observer->on_contacted != NULL) {
         observer->on_contacted(observer->context);
     }
 }

@@ -55,6 +55,13 @@ uint64_t ownership_deadline(const struct membership *membership) {
         owner_sync_deadline(&membership->owner_sync, state, &membership->anti_entropy.pulls));
 }
 
+/* Its table is out of date, so the members that are dead in it may long be back. */
+void ownership_rejoin(struct membership *membership) {
+    membership->outnumbered_ns = membership->state.now_ns;
+    membership->state.authority_ns = TIME_NEVER;
+    owner_sync_want(&membership->owner_sync, membership->state.now_ns);
+}
+
 /* The dead members that have already left the ring must not return to it. */
 void ownership_adopt_policy(struct membership *membership) {
     const struct node_state *state = &membership->state;

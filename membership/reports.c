@@ -43,6 +43,10 @@ static void suspect(struct membership *membership, const struct member *member, 
 
 static void note_alive(struct membership *membership, const struct member *member,
                        const struct detector_report *report) {
+    membership->state.isolation.received_ns = membership->state.now_ns;
+    if (member == NULL) {
+        return;
+    }
     const uint64_t known = member_generation(member);
     if (report->generation > known) {
         /* A new generation is merged only with its payload, which a SYNC fetches. */
@@ -161,10 +165,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         membership->own_side.wants_quorum_check |= is_current && fails_spot_check(member, report);
         return true;
     case REPORT_PEER_ALIVE:
-        state->isolation.received_ns = now_ns;
-        if (is_member) {
-            note_alive(membership, member, report);
-        }
+        note_alive(membership, member, report);
         return true;
     case REPORT_NOT_ME:
         if (is_current) {
@@ -178,6 +179,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         own_record_set_version(membership, report->generation, report->version);
         return true;
     case REPORT_REACHABLE:
+        membership->is_unreachable = !report->flag;
         flap_damping_reachable(&membership->flap_damping, state, report->flag);
         return true;
     case REPORT_UDP_BLOCKED:

@@ -32,11 +32,15 @@ uint32_t dead_owners_next(const struct node_state *state, uint32_t *index) {
     return NO_SLOT;
 }
 
+uint64_t dead_owner_hash(const struct node_state *state, uint32_t slot) {
+    const struct member *member = member_at(state, slot);
+    return hash64_pair(member->record->share, member->is_removed);
+}
+
 uint64_t dead_owners_digest(const struct node_state *state) {
     uint64_t digest = 0;
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
-        const struct member *member = member_at(state, slot);
-        digest += hash64_pair(member->record->share, member->is_removed);
+        digest += dead_owner_hash(state, slot);
     }
     return digest;
 }

@@ -17,7 +17,9 @@ bool dead_owner_is_listed(const struct node_state *state, uint32_t slot);
 /* Iterates over the slots of the listed owners, in O(missing members). Start with *index = 0.
  * Returns NO_SLOT at the end. */
 uint32_t dead_owners_next(const struct node_state *state, uint32_t *index);
-/* Equal on two nodes that list the same records, and agree on which are removed. */
+uint64_t dead_owner_hash(const struct node_state *state, uint32_t slot);
+/* The sum of those hashes. Equal on two nodes that list the same records, and agree on which are
+ * removed. */
 uint64_t dead_owners_digest(const struct node_state *state);
 /* A listed owner as an update that always has its record. */
 struct update dead_owner_update(const struct node_state *state, uint32_t slot, struct update held);

@@ -1,5 +1,6 @@
 /* membership/state/leave_proof.c - see leave_proof.h. */
 #include "membership/state/leave_proof.h"
+#include "membership/state/dead_owners.h"
 #include "membership/state/precedence.h"
 #include "membership/state/node_state.h"
 #include <string.h>
@@ -80,7 +81,9 @@ bool leave_proof_is_proven(const struct node_state *state, const struct update *
         if (member->record->generation == update->liveness.generation) {
             return matches(state, proof, record_leave_commitment(member->record));
         }
-        return fields != NULL && matches(state, proof, fields->leave_commitment);
+        /* A listed owner is never forgotten, so it gets the rule for unknown members instead. */
+        return fields != NULL ? matches(state, proof, fields->leave_commitment)
+                              : proof->kind == PROOF_OWNER && dead_owner_is_listed(state, slot);
     }
     const struct tombstone *tombstone = tombstones_find(&state->tombstones, update->name_hash);
     if (tombstone != NULL && tombstone->proof.kind == PROOF_COMMITMENT &&

@@ -7,9 +7,6 @@
 #include "membership/state/dead_owners.h"
 #include "membership/state/suspicion.h"
 
-/* Deaths that are at most this many minimum suspicion timeouts apart belong to one fault. */
-enum { FAULT_SUSPICIONS = 2 };
-
 struct kept_owners {
     uint32_t count;
     uint64_t oldest_ns; /* the age of the first death */
@@ -30,10 +27,15 @@ static struct kept_owners count_kept(const struct node_state *state) {
     return kept;
 }
 
+/* How far apart the deaths of one fault can be. An exited process gets no tolerance. */
+static uint64_t fault_ns(const struct node_state *state) {
+    enum { FAULT_SUSPICIONS = 2 };
+    return state->settings.tolerance_ns + FAULT_SUSPICIONS * suspicion_min_ns(state);
+}
+
 /* One fault gives one ring, so the members that are due wait for those that died just after. */
 static bool awaits_same_fault(const struct node_state *state, const struct removal_plan *plan) {
     const uint64_t delay_ns = state->settings.removal_delay_ns;
-    const uint64_t fault_ns = FAULT_SUSPICIONS * suspicion_min_ns(state);
     uint64_t last_due_ns = TIME_NEVER, first_pending_ns = 0; /* both are ages */
     for (uint32_t i = 0; i < plan->count; i++) {
         const uint64_t age_ns = age_of(state, plan->candidates[i].slot);
@@ -43,7 +45,9 @@ static bool awaits_same_fault(const struct node_state *state, const struct remov
             first_pending_ns = max_of(first_pending_ns, age_ns + 1);
         }
     }
-    return first_pending_ns > 0 && last_due_ns < first_pending_ns + fault_ns;
+    const bool is_any_pending =
+        first_pending_ns > 0 || state->owners.groups[GROUP_OWNERS].suspect > 0;
+    return is_any_pending && last_due_ns < first_pending_ns + fault_ns(state);
 }
 
 static void carry_out(struct owner_removals *removals, struct node_state *state, bool may_remove,

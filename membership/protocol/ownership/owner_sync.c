@@ -7,8 +7,8 @@
 enum { ASK_PERIODS = 2 };
 
 struct owner_pull {
-    bool is_authoritative; /* the peer's list */
-    struct map unlisted;   /* this node's dead owners that the peer has not sent, by name hash */
+    struct compared peer;
+    struct map unlisted; /* this node's dead owners that the peer has not sent, by name hash */
 };
 
 static bool has_authority(const struct node_state *state) {
@@ -40,12 +40,12 @@ static void note_success(struct owner_sync *sync, struct node_state *state, bool
 }
 
 static bool begin_pull(struct owner_sync *sync, struct node_state *state, struct pulls *pulls,
-                       const struct member *peer, bool is_authoritative) {
+                       const struct member *peer, const struct compared *compared) {
     sync->pull = memory_alloc(state->memory, sizeof(*sync->pull), HENGE_MEMORY_MEMBER);
     if (sync->pull == NULL) {
         return false;
     }
-    *sync->pull = (struct owner_pull){is_authoritative, map_of(state->memory, HENGE_MEMORY_MEMBER)};
+    *sync->pull = (struct owner_pull){*compared, map_of(state->memory, HENGE_MEMORY_MEMBER)};
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
         if (!map_set(&sync->pull->unlisted, member_at(state, slot)->record->name_hash, slot)) {
             return false;
@@ -66,7 +66,7 @@ void owner_sync_compared(struct owner_sync *sync, struct node_state *state, stru
     } else if (sync->next_pull_ns <= state->now_ns) {
         sync->next_pull_ns =
             state->now_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
-        if (!begin_pull(sync, state, pulls, member_at(state, slot), compared->is_authoritative)) {
+        if (!begin_pull(sync, state, pulls, member_at(state, slot), compared)) {
             owner_sync_deinit(sync, state); /* the next comparison retries */
         }
     }
@@ -91,21 +91,38 @@ bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
         return false;
     }
     /* A node that has not compared its list yet needs the owners for its first ring. */
-    return is_pulled ? sync->pull->is_authoritative || !has_authority(state)
+    return is_pulled ? sync->pull->peer.is_authoritative || !has_authority(state)
                      : sync->due_ns != TIME_NEVER && !has_authority(state);
+}
+
+static bool is_unlisted(const struct owner_pull *pull, const struct node_state *state,
+                        uint32_t slot) {
+    return map_find(&pull->unlisted, member_at(state, slot)->record->name_hash) != NULL;
+}
+
+/* A table may be an old snapshot, whose later changes come as datagrams. So only the digest proves
+ * that the peer lacks the owners that it has not sent. */
+static bool is_exact_copy(const struct owner_pull *pull, const struct node_state *state) {
+    uint64_t digest = 0;
+    for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
+        digest += is_unlisted(pull, state, slot) ? 0 : dead_owner_hash(state, slot);
+    }
+    return digest == pull->peer.dead_owners;
 }
 
 static void finish_pull(struct owner_sync *sync, struct node_state *state,
                         owner_drop_function *drop, void *context) {
     const struct owner_pull *pull = sync->pull;
-    const bool is_overruled = pull->is_authoritative && !has_authority(state);
-    for (uint32_t index = 0, slot;
-         is_overruled && (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
-        if (map_find(&pull->unlisted, member_at(state, slot)->record->name_hash) != NULL) {
-            drop(context, slot);
+    if (!pull->peer.is_authoritative || has_authority(state)) {
+        note_success(sync, state, false);
+    } else if (is_exact_copy(pull, state)) {
+        for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
+            if (is_unlisted(pull, state, slot)) {
+                drop(context, slot);
+            }
         }
+        note_success(sync, state, true);
     }
-    note_success(sync, state, pull->is_authoritative);
 }
 
 void owner_sync_step(struct owner_sync *sync, struct node_state *state, const struct pulls *pulls,

@@ -183,6 +183,17 @@ Test(ownership, the_delay_starts_again_when_a_majority_returns) {
     expect_rings(all(), 0x01f);
 }
 
+Test(ownership, a_node_that_rejoins_removes_no_member_on_old_evidence) {
+    form(6, 1);
+    host_stop(5);
+    hosts_run(DEATH);
+    cr_assert_eq(henge_node_leave(hosts[4].node, HOSTS_WAIT_MS), HENGE_OK);
+    hosts_run(2 * DELAY);
+    far_side = 0x010;
+    (void)host_join(4, 0, 2 * SECOND);
+    cr_assert_eq(ring_of(4), all());
+}
+
 Test(ownership, a_zone_that_fails_slowly_keeps_half_of_its_members) {
     form(12, 3);
     for (int i = 2; i <= 8; i += 3) {
@@ -309,6 +320,17 @@ Test(ownership, an_old_data_dir_does_not_bring_back_departed_members) {
     run_unchanged(DELAY, 0x00d, 0x00f);
     expect_rings(all(), 0x00f);
     cr_assert(henge_node_has_majority(hosts[1].node));
+}
+
+Test(ownership, a_restarted_node_learns_of_a_leave_that_it_missed) {
+    use_data_dirs();
+    form(5, 1);
+    host_stop(1);
+    cr_assert_eq(henge_node_leave(hosts[4].node, HOSTS_WAIT_MS), HENGE_OK);
+    host_stop(4);
+    boot(1, 0);
+    hosts_run(3 * SECOND);
+    expect_rings(all(), 0x00f);
 }
 
 Test(ownership, a_damaged_file_is_set_aside) {

@@ -75,3 +75,15 @@ Test(reachable, a_node_that_nobody_reaches_leaves_the_ring_until_somebody_does) 
     expect_state(cluster, HENGE_RING_ACTIVE);
     cluster_destroy(cluster);
 }
+
+Test(reachable, a_node_without_a_rejoin_hold_still_knows_that_it_is_unreachable) {
+    struct cluster *cluster = cluster_create(703);
+    cluster->settings.rejoin_hold_ns = 0;
+    cluster_form(cluster, 4);
+    report_self_reachable(cluster->nodes[2].membership, false, cluster->now_ns);
+    cluster->nodes[2].is_dirty = true;
+    cluster_run(cluster, 10 * NS_PER_S);
+    cr_assert_not(membership_is_self_reachable(cluster->nodes[2].membership));
+    expect_state(cluster, HENGE_RING_ACTIVE);
+    cluster_destroy(cluster);
+}
