@@ -2,11 +2,12 @@
 #include "tests/oracle/data/liveness.h"
 #include "tests/oracle/data/application.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 #include "tests/oracle/data/writes.h"
 #include <inttypes.h>
 
-enum { CHECK_MS = 1000, DEADLINE_MS = 300000 };
+enum { CHECK_MS = 1000, OPERATOR_MS = 60000, DEADLINE_MS = 300000 };
 
 /* The conditions are polled. Only past the deadline is one that does not hold a failure. */
 static bool is_overdue;
@@ -135,6 +136,28 @@ static bool is_converged(void) {
            holds_for_all(is_active, roster) && is_data_in_place(roster);
 }
 
+/* If every node that saw a member leave has restarted, they can all take it for a dead owner, which
+ * the storage policy keeps. Only an operator knows better. Nodes that disagree get no such help. */
+static void evict_retired_owners(void) {
+    const member_set roster = world_roster();
+    member_set kept = ~roster;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (set_has(roster, i)) {
+            const struct member *member = &world.members[i];
+            kept &= member->state == MEMBER_SERVING ? view_ring_members(member) : 0;
+        }
+    }
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (set_has(kept, i)) {
+            struct member *member = &world.members[__builtin_ctz(roster)];
+            tally("members", "evicted after a forgotten leave");
+            trace(member, "evicts %s", world.members[i].name);
+            member_enter(member);
+            require(henge_node_evict(member->node, world.members[i].name), "henge_node_evict");
+        }
+    }
+}
+
 bool liveness_converge(uint64_t quiet_ms) {
     const uint64_t ranges = (uint64_t)world.stores_used * world.parameters.vnodes * WEIGHT_MAX;
     /* At worst every member hands every range to each owner and fills it, and does so again after
@@ -145,6 +168,9 @@ bool liveness_converge(uint64_t quiet_ms) {
     for (is_overdue = false; !is_overdue;) {
         world_run(CHECK_MS);
         is_overdue = world.now_ms - start_ms >= DEADLINE_MS;
+        if (world.parameters.has_storage_policy && (world.now_ms - start_ms) % OPERATOR_MS == 0) {
+            evict_retired_owners();
+        }
         if (is_converged()) {
             const uint64_t converged_ms = world.now_ms;
             world_run(quiet_ms);
