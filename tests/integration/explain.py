@@ -45,6 +45,15 @@ class Explain(DaemonTest):
         self.henge("n1", "evict", "n3")
         self.expect("explain n3", "EVICTED", "owns no keys", "moved to its successors")
 
+    def test_a_dead_member_that_the_storage_policy_keeps_beyond_the_delay(self):
+        for name in "n1", "n2", "n3":
+            self.start(name, "--ring-policy", "storage", "--ring-removal-delay-ms", "100",
+                       "--suspicion-tolerance-ms", "0")
+        self.owners(3)
+        self.daemons["n3"].kill()
+        self.expect("explain n3", "still owns", "withholding removals", "henge evict --dead",
+                    without=["quick restart"])
+
     def test_weights_states_roles_tokens_and_metadata(self):
         self.start("n1", "--ring-roles", "db,cache", "--role", "db")
         self.start("n2", "--role", "cache", "--weight", "2", "--meta", "rack=r 1\u202e2",

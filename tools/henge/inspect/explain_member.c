@@ -198,6 +198,10 @@ static void mismatch_explain(const struct subject *subject, FILE *out) {
             "The ring does not reflect its current state, because a new ring would exceed a size\n"
             "limit (see ring_too_large below).\n",
             out);
+    } else if (is_dead && explain_has_condition(subject->document, "removals_withheld")) {
+        fputs("It keeps its ranges although it is dead, because the storage policy is withholding\n"
+              "removals (see removals_withheld below). Lookups mark it as down meanwhile.\n",
+              out);
     } else if (is_dead && delay_ms > 0) {
         fprintf(out,
                 "A dead member keeps its ranges for ring.removal_delay_ms (%.15g s), so a quick\n"
