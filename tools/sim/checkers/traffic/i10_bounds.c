@@ -53,7 +53,12 @@ static void deinit(struct watch *watch, void *state) {
 static struct window *window_of(const struct watch *watch, struct bounds *own, uint32_t host) {
     struct window *window = &own->windows[host];
     if (watch->now_ns - window->begun_ns >= WINDOW_NS) {
-        *window = (struct window){.begun_ns = watch->now_ns};
+        /* The storage policy keeps peers pinging a deaf host for long, so more than INBOX_ALLOWED
+         * packets may reach it together when the fault ends. */
+        const bool is_held =
+            watch->is_storage && watch->hosts[host].fault_ns[SIM_DEAF] >= watch->now_ns;
+        *window =
+            (struct window){.begun_ns = watch->now_ns, .received = is_held ? window->received : 0};
     }
     return window;
 }
