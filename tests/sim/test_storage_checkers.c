@@ -1,5 +1,5 @@
-/* I30 to I32 on whole runs, in which the checkers expect other settings than the nodes have, so that
- * they must object. stability_mutants.c breaks the rules themselves, also that of I33. */
+/* I30 to I32 on whole runs, in which the checkers expect other settings than the nodes have, so
+ * that they must object. stability_mutants.c breaks the rules themselves, also that of I33. */
 #include "tools/sim/checkers/checkers.h"
 #include "tools/sim/engine/engine.h"
 #include <criterion/criterion.h>
@@ -31,7 +31,8 @@ static uint64_t violated_with(enum deception deception) {
     sim_run(sim, 80 * NS_PER_S);
     checkers_finish(checkers);
     uint64_t violated = 0;
-    for (uint8_t number = 1; number <= CHECKERS_INVARIANTS; number++) {
+    for (size_t i = 0; i < CHECKERS_INVARIANTS; i++) {
+        const uint8_t number = checkers_invariants[i].number;
         violated |= checkers_violations_of(checkers, number) > 0 ? CHECKERS_BIT(number) : 0;
     }
     checkers_destroy(checkers);

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-
 enum {
     LATER_BYTES_MAX = 16,      /* behind the known ones */
     LATER_UNKNOWN_ONE_IN = 16, /* so often a message of unknown type goes along */
