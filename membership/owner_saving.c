@@ -34,7 +34,8 @@ uint64_t membership_owners_digest(const struct membership *membership) {
          slot++) {
         digest += is_saved(state, slot) ? hash_of(member_at(state, slot)) : 0;
     }
-    return digest;
+    /* The time of confirmation is saved too, whenever it starts or stops advancing. */
+    return digest != 0 ? digest + (dead_owners_age(state).confirmed_ms == 0) : 0;
 }
 
 static struct update update_of(const struct node_state *state, uint32_t slot) {
@@ -55,12 +56,15 @@ struct saved_owners *membership_save_owners(const struct membership *membership,
         }
     }
     struct saved_owners *saved =
-        saved_owners_create(memory, size > 0 ? sizeof(uint64_t) + size : 0);
+        saved_owners_create(memory, size > 0 ? 3 * sizeof(uint64_t) + size : 0);
     if (saved == NULL || size == 0) {
         return saved;
     }
     struct bytes_writer writer = bytes_writer_of(saved->bytes, saved->size);
     bytes_put_u64(&writer, state->settings.ring_parameters);
+    const bool is_current = dead_owners_age(state).confirmed_ms == 0;
+    bytes_put_u64(&writer, is_current ? node_state_wall_ms(state) : state->confirmed_ms);
+    bytes_put_u64(&writer, state->founded_ms);
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         if (is_saved(state, slot)) {
             const struct update update = update_of(state, slot);
@@ -116,12 +120,17 @@ enum henge_status membership_restore_owners(struct membership *membership,
     }
     struct bytes_reader reader = bytes_reader_of(saved->bytes, saved->size);
     const uint64_t ring_parameters = bytes_get_u64(&reader);
+    const uint64_t confirmed_ms = bytes_get_u64(&reader);
+    const uint64_t founded_ms = bytes_get_u64(&reader);
     if (!is_well_formed(reader)) {
         return HENGE_CORRUPT;
     }
     if (ring_parameters != state->settings.ring_parameters) {
         return HENGE_CONFLICT;
     }
+    state->confirmed_ms = time_earlier(confirmed_ms, node_state_wall_ms(state));
+    state->founded_ms =
+        confirmed_ms != 0 ? time_earlier(founded_ms, state->confirmed_ms) : TIME_NEVER;
     bool is_complete = true;
     struct update update;
     struct record_fields fields;

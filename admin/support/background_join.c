@@ -77,7 +77,7 @@ static void failure_log(struct background_join *join) {
         admin_log(
             HENGE_LOG_WARN,
             "%s will keep retrying its seeds every second; until one answers, it is a single-node "
-            "cluster and owns every key",
+            "cluster",
             name);
     } else {
         admin_log(HENGE_LOG_INFO, "%s has no seed other than itself; waiting for other members",

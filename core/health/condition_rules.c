@@ -115,6 +115,12 @@ static bool not_joined_holds(const struct henge_node *node, uint64_t now_ns) {
            counter_get(&node->gossip->counters.is_joined) == 0;
 }
 
+/* Otherwise the ring keeps the members that this node cannot reach. */
+static bool rings_follow_deaths(const struct henge_node *node) {
+    return node->gossip->topology == NULL &&
+           node->gossip->settings.ring_removal_delay_ns != UNTIL_REMOVED;
+}
+
 static void not_joined_describe(const struct henge_node *node, struct henge_condition_state *out) {
     const char *seeds = inputs_of(node)->seeds;
     if (membership_join_is_incomplete(node->gossip->membership)) {
@@ -124,7 +130,7 @@ static void not_joined_describe(const struct henge_node *node, struct henge_cond
         return;
     }
     CONDITION_CAUSE(out, "%s has not joined its cluster%s: no seed%s%s%s has answered",
-                    node->config.name, node->gossip->topology == NULL ? " and owns every key" : "",
+                    node->config.name, rings_follow_deaths(node) ? " and owns every key" : "",
                     seeds[0] != '\0' ? " (" : "", seeds, seeds[0] != '\0' ? ")" : "");
     CONDITION_REMEDY(out, "see the log for details, or run 'henge join HOST:PORT' "
                           "with the address of a live member");
@@ -196,7 +202,8 @@ static void no_majority_describe(const struct henge_node *node, struct henge_con
                     "%" PRIu64 " of %" PRIu64 " %s are unreachable from %s: either they are "
                     "down, or the network is partitioned%s%s",
                     unreachable, unreachable + count.alive, is_of_all ? "members" : "owners",
-                    node->config.name, is_managed ? "" : " and other nodes own the same keys",
+                    node->config.name,
+                    rings_follow_deaths(node) ? " and other nodes own the same keys" : "",
                     has_newcomers ? "; owners that have joined since cannot make up for them" : "");
     if (!advise_on_dead_members(node, out)) {
         CONDITION_REMEDY(

@@ -24,7 +24,13 @@ bool down_members_are_awaited(const struct henge_node *node) {
 }
 
 void down_members_await(struct henge_node *node, uint64_t now_ns) {
-    node->down.grace_end_ns = now_ns + HENGE_MISSING_GRACE_MS * NS_PER_MS;
+    const struct gossip_node_settings *settings = &node->gossip->settings;
+    /* With the storage policy they are in the ring, so they only get the time for a join. */
+    const bool are_in_ring =
+        settings->ring_removal_delay_ns == UNTIL_REMOVED && node->gossip->installed == NULL;
+    node->down.grace_end_ns =
+        now_ns + (are_in_ring ? SILENT_PERIODS * settings->membership.probe_period_ns
+                              : HENGE_MISSING_GRACE_MS * NS_PER_MS);
 }
 
 bool down_member_counts(const struct henge_node *node, const struct missing_member *member) {

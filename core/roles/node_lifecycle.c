@@ -15,6 +15,7 @@
 #include "core/runtime/versions.h"
 #include "membership/state/record_marks.h"
 #include "base/hash.h"
+#include "base/log.h"
 #include "core/config/config.h"
 #include "core/background/maintenance.h"
 #include "core/background/view_publisher.h"
@@ -68,6 +69,12 @@ static void on_change(void *context, const struct member_change *change) {
     struct henge_node *node = context;
     if (node->gossip == NULL) {
         return; /* the node's own first record, while the node is being created */
+    }
+    if (change->is_removed && !change->was_removed && !change->is_new) {
+        log_write(&node->runtime->log, HENGE_LOG_INFO,
+                  "%s: %s has been dead for the removal delay, so its keys move to other members",
+                  node->config.name,
+                  membership_member(node->gossip->membership, change->slot)->record->name);
     }
     down_members_sample(node);
     condition_inputs_note(node, change);

@@ -44,6 +44,18 @@ static double load_per_point(const struct shape *shape, uint64_t zone_points,
     return full_rounds * one_copy + (drawn < one_copy ? drawn : one_copy);
 }
 
+/* `ratio` is the expected load as a multiple of the share. Random tokens spread a load unevenly: among
+ * m members of p points each, the relative variance is (1 - 1 / m) / p. A ring with fewer points
+ * than the default is uneven by choice, which must not block all removals. */
+static bool is_overload(double ratio, uint64_t member_points, uint64_t sharing_points) {
+    enum { DEVIATIONS = 4, POINTS_MIN = 100 };
+    const double others = 1 - (double)member_points / (double)sharing_points;
+    const double variance = others / (double)max_of(member_points, (uint64_t)POINTS_MIN);
+    const double headroom = REMOVAL_PEAK_MAX / ratio - 1;
+    return ratio > REMOVAL_LOAD_MAX * ROUNDING ||
+           headroom * headroom < DEVIATIONS * DEVIATIONS * variance;
+}
+
 enum removal_limit removal_limit_of(const struct ring_weights *ring, struct replication replication,
                                     uint32_t zone, uint64_t points) {
     ASSERT(points > 0 && points <= ring->zone_points[zone]);
@@ -60,9 +72,13 @@ enum removal_limit removal_limit_of(const struct ring_weights *ring, struct repl
         const double share = replication.replicas / (double)ring->complete_points;
         for (uint32_t i = 0; i < ring->zones; i++) {
             const uint64_t rest = ring->zone_points[i] - (i == zone ? points : 0);
-            const double load = rest > 0 ? load_per_point(&after, rest, replication) : 0;
+            if (rest == 0) {
+                continue;
+            }
+            const double load = load_per_point(&after, rest, replication);
+            const uint64_t sharing = after.zones <= replication.replicas ? rest : after.points;
             /* A zone that is too small anyway does not block removals that leave it alone. */
-            if (load > REMOVAL_LOAD_MAX * share * ROUNDING &&
+            if (is_overload(load / share, points, sharing) &&
                 load > load_per_point(&before, ring->zone_points[i], replication) * ROUNDING) {
                 return REMOVAL_OVERLOAD;
             }

@@ -13,7 +13,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { REMOVAL_REPLICAS_MAX = 8, REMOVAL_LOAD_MAX = 2 /* times a member's share */ };
+enum { REMOVAL_REPLICAS_MAX = 8 };
+
+/* As multiples of a member's share: its expected load, and what chance may make of that. */
+#define REMOVAL_LOAD_MAX 2.0
+#define REMOVAL_PEAK_MAX 2.5
 
 /* Why a dead owner is kept beyond its delay. */
 enum removal_limit {

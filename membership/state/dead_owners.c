@@ -45,6 +45,17 @@ uint64_t dead_owners_digest(const struct node_state *state) {
     return digest;
 }
 
+struct list_age dead_owners_age(const struct node_state *state) {
+    if (state->confirmed_ms == 0) {
+        return (struct list_age){UINT64_MAX, UINT64_MAX};
+    }
+    /* Only a list that is the majority's now has the age 0, even if the clock was set back. */
+    const uint64_t now_ms = time_later(node_state_wall_ms(state), state->confirmed_ms + 1);
+    return (struct list_age){state->authority_ns <= state->now_ns ? 0
+                                                                  : now_ms - state->confirmed_ms,
+                             now_ms - state->founded_ms};
+}
+
 /* The record of the generation that died may never have arrived. The one before is dead too. */
 struct update dead_owner_update(const struct node_state *state, uint32_t slot, struct update held) {
     const struct record *record = member_at(state, slot)->record;

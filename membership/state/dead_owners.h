@@ -11,6 +11,12 @@
 
 #include "membership/state/node_state.h"
 
+/* How long ago the list was last and first known to be the majority's (owner_sync.h). Both are
+ * UINT64_MAX if it never was. */
+struct list_age {
+    uint64_t confirmed_ms, founded_ms;
+};
+
 /* True if the member is DEAD, and another has taken its place (replacements.h). */
 bool dead_owner_is_replaced(const struct node_state *state, uint32_t slot);
 bool dead_owner_is_listed(const struct node_state *state, uint32_t slot);
@@ -21,6 +27,7 @@ uint64_t dead_owner_hash(const struct node_state *state, uint32_t slot);
 /* The sum of those hashes. Equal on two nodes that list the same records, and agree on which are
  * removed. */
 uint64_t dead_owners_digest(const struct node_state *state);
+struct list_age dead_owners_age(const struct node_state *state);
 /* A listed owner as an update that always has its record. */
 struct update dead_owner_update(const struct node_state *state, uint32_t slot, struct update held);
 

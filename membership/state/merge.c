@@ -235,8 +235,7 @@ static bool is_dead_owner(const struct node_state *state, const struct update *u
                           const struct record_fields *fields, const struct tombstone *tombstone) {
     const int order =
         tombstone != NULL ? liveness_compare(&update->liveness, &tombstone->liveness) : 1;
-    if (update->liveness.status != HENGE_DEAD || fields == NULL ||
-        !forgetting_has_spare_slots(state)) {
+    if (update->liveness.status != HENGE_DEAD || fields == NULL) {
         return false;
     }
     /* owner_sync.h has already decided to trust the sender. */
@@ -248,7 +247,7 @@ static bool is_dead_owner(const struct node_state *state, const struct update *u
                                                                       state->now_ns) >=
                                                          state->settings.removal_delay_ns);
     return update->has_age && update->age_ms * NS_PER_MS < state->settings.removal_delay_ns &&
-           !is_over;
+           !is_over && forgetting_has_spare_slots(state);
 }
 
 static struct merge_result merge_unknown(struct node_state *state, const struct update *update,

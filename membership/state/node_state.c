@@ -64,6 +64,7 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .wall_ns = now_ns,
                             .forget_ns = TIME_NEVER,
                             .authority_ns = TIME_NEVER,
+                            .founded_ms = TIME_NEVER,
                             .owners = {.is_forming = true, .first_proposal_ns = TIME_NEVER},
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),

@@ -123,9 +123,12 @@ struct node_state {
     uint64_t now_ns;
     struct outbox *outbox;
     uint64_t created_ns;
-    uint64_t wall_ns;       /* the time at which settings.wall_ms was read */
-    uint64_t forget_ns;     /* when the next pass of forgetting.h is due */
-    uint64_t authority_ns;  /* from when its dead owners prevail: owner_sync.h */
+    uint64_t wall_ns;   /* the time at which settings.wall_ms was read */
+    uint64_t forget_ns; /* when the next pass of forgetting.h is due */
+    /* These three belong to owner_sync.h. */
+    uint64_t authority_ns;  /* from when its list of dead owners is the majority's, or TIME_NEVER */
+    uint64_t confirmed_ms;  /* when it last was, by the wall clock, or 0 */
+    uint64_t founded_ms;    /* when it first was, on any node, or TIME_NEVER */
     uint64_t name_hash;     /* of this node */
     bool has_yielded;       /* this node has lost its name to another process, and stays silent */
     bool is_overloaded;     /* membership_overloaded */

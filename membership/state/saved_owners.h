@@ -5,6 +5,8 @@
  * owners that it last knew, all DEAD until it hears from them.
  *
  *     u64  hash of the ring parameters
+ *     u64  when the list was last the majority's (owner_sync.h), in ms since 1970, or 0
+ *     u64  when it first was; ignored if it never was
  *     ...  an update with a record for each live or listed owner (wire.h)
  *
  * The struct is immutable, and may be passed to another thread. */

@@ -58,12 +58,13 @@ static uint64_t expiry_time(const struct node_state *state, const struct suspici
            suspicion_timeout_ns(reporters - 1, k, scan->timeouts.min_ns, scan->timeouts.max_ns);
 }
 
-/* When to recheck a suspicion that has too few reporters. The suspect may have refuted it, with
- * only this node missing the refutation. */
+/* When to recheck a suspicion that lasts long, because it has too few reporters or is tolerated.
+ * The suspect may have refuted it, with only this node missing the refutation. */
 static uint64_t recheck_time(struct node_state *state, struct suspicion *suspicion, uint64_t min_ns,
                              bool can_expire, bool *is_due_out) {
     if (!state->settings.profile->is_suspicion_verified ||
-        (can_expire && suspicion->reporters_count == state->suspicions.reporters_max)) {
+        (can_expire && suspicion->reporters_count == state->suspicions.reporters_max &&
+         state->settings.tolerance_ns == 0)) {
         return TIME_NEVER;
     }
     if (suspicion->gossiped_ns + min_ns <= state->now_ns) {

@@ -4,7 +4,7 @@
 #include "membership/wire/wire.h"
 #include <string.h>
 
-enum { COMPARE_IS_ANSWER = 1, COMPARE_HAS_DEAD_OWNERS = 2, COMPARE_IS_AUTHORITATIVE = 4 };
+enum { COMPARE_IS_ANSWER = 1, COMPARE_HAS_DEAD_OWNERS = 2 };
 
 void comparison_deinit(struct comparison *comparison, const struct node_state *state) {
     memory_release(state->memory, comparison->differences,
@@ -88,7 +88,6 @@ static void put(struct bytes_writer *writer, const struct comparison *comparison
                 const struct node_state *state, uint8_t flags) {
     if (node_state_keeps_dead_owners(state)) {
         flags |= COMPARE_HAS_DEAD_OWNERS;
-        flags |= state->authority_ns <= state->now_ns ? COMPARE_IS_AUTHORITATIVE : 0;
     }
     bytes_put_u8(writer, flags);
     bytes_put_u64(writer, comparison->ring);
@@ -99,6 +98,9 @@ static void put(struct bytes_writer *writer, const struct comparison *comparison
     }
     if ((flags & COMPARE_HAS_DEAD_OWNERS) != 0) {
         bytes_put_u64(writer, dead_owners_digest(state));
+        const struct list_age age = dead_owners_age(state);
+        bytes_put_u64(writer, age.confirmed_ms);
+        bytes_put_u64(writer, age.founded_ms);
     }
 }
 
@@ -167,10 +169,11 @@ uint32_t comparison_receive(struct comparison *comparison, struct node_state *st
                                .heard_ns = state->now_ns};
     const uint8_t flags = get(&incoming->reader, state, &other);
     *compared_out = (struct compared){.has_other_ring = other.ring != comparison->ring,
-                                      .lists_dead_owners = (flags & COMPARE_HAS_DEAD_OWNERS) != 0,
-                                      .is_authoritative = (flags & COMPARE_IS_AUTHORITATIVE) != 0};
+                                      .lists_dead_owners = (flags & COMPARE_HAS_DEAD_OWNERS) != 0};
     if (compared_out->lists_dead_owners) {
         compared_out->dead_owners = bytes_get_u64(&incoming->reader);
+        compared_out->list_age.confirmed_ms = bytes_get_u64(&incoming->reader);
+        compared_out->list_age.founded_ms = bytes_get_u64(&incoming->reader);
     }
     /* Streams carry no COMPARE, and a node that has left has no ring worth comparing. */
     if (!incoming_validate(state, incoming, !incoming->reader.failed) ||

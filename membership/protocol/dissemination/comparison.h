@@ -9,6 +9,7 @@
 #define MEMBERSHIP_PROTOCOL_DISSEMINATION_COMPARISON_H
 
 #include "membership/protocol/exchange/message_io.h"
+#include "membership/state/dead_owners.h"
 #include "membership/state/diagnosis.h"
 #include "membership/state/settings.h"
 
@@ -50,8 +51,9 @@ struct comparison {
 /* What a peer's COMPARE says. The last three fields are for owner_sync.h. */
 struct compared {
     bool has_other_ring;
-    bool lists_dead_owners, is_authoritative;
+    bool lists_dead_owners;
     uint64_t dead_owners; /* dead_owners_digest */
+    struct list_age list_age;
 };
 
 void comparison_deinit(struct comparison *comparison, const struct node_state *state);

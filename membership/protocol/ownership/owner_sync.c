@@ -6,13 +6,31 @@
 
 enum { ASK_PERIODS = 2 };
 
+/* Of a peer's list, relative to this node's. */
+enum list_rank { RANK_OLDER, RANK_EQUAL, RANK_NEWER };
+
 struct owner_pull {
     struct compared peer;
+    enum list_rank rank;
     struct map unlisted; /* this node's dead owners that the peer has not sent, by name hash */
 };
 
-static bool has_authority(const struct node_state *state) {
-    return state->authority_ns <= state->now_ns;
+/* Nodes that lose their majority together notice it at different times, hence the margin. A cluster
+ * that was founded after the other list's last confirmation has never known that list. */
+static bool supersedes(const struct node_state *state, struct list_age list,
+                       struct list_age other) {
+    const uint64_t margin_ms = SETTLING_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
+    return other.confirmed_ms > list.confirmed_ms &&
+           other.confirmed_ms - list.confirmed_ms > margin_ms &&
+           (other.confirmed_ms == UINT64_MAX || list.founded_ms + margin_ms >= other.confirmed_ms);
+}
+
+static enum list_rank rank_of(const struct node_state *state, struct list_age peer) {
+    const struct list_age own = dead_owners_age(state);
+    if (supersedes(state, peer, own)) {
+        return RANK_NEWER;
+    }
+    return supersedes(state, own, peer) ? RANK_OLDER : RANK_EQUAL;
 }
 
 void owner_sync_deinit(struct owner_sync *sync, const struct node_state *state) {
@@ -29,12 +47,21 @@ void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, 
     } else if (state->authority_ns == TIME_NEVER || state->authority_ns < majority_ns) {
         state->authority_ns = majority_ns + delay_ns;
     }
+    if (state->authority_ns <= state->now_ns) {
+        state->confirmed_ms = node_state_wall_ms(state);
+        state->founded_ms = time_earlier(state->founded_ms, state->confirmed_ms);
+    }
 }
 
-/* This node's list now includes a peer's. */
-static void note_success(struct owner_sync *sync, struct node_state *state, bool is_authoritative) {
+/* This node's list is the same as a peer's, and so at least as recent. */
+static void note_match(struct owner_sync *sync, struct node_state *state, struct list_age peer) {
+    const uint64_t now_ms = node_state_wall_ms(state);
     sync->due_ns = TIME_NEVER;
-    if (is_authoritative && state->authority_ns != TIME_NEVER) {
+    if (peer.confirmed_ms < now_ms && peer.founded_ms < now_ms) {
+        state->confirmed_ms = time_later(state->confirmed_ms, now_ms - peer.confirmed_ms);
+        state->founded_ms = time_earlier(state->founded_ms, now_ms - peer.founded_ms);
+    }
+    if (peer.confirmed_ms == 0 && state->authority_ns != TIME_NEVER) {
         state->authority_ns = time_earlier(state->authority_ns, state->now_ns);
     }
 }
@@ -45,7 +72,8 @@ static bool begin_pull(struct owner_sync *sync, struct node_state *state, struct
     if (sync->pull == NULL) {
         return false;
     }
-    *sync->pull = (struct owner_pull){*compared, map_of(state->memory, HENGE_MEMORY_MEMBER)};
+    *sync->pull = (struct owner_pull){*compared, rank_of(state, compared->list_age),
+                                      map_of(state->memory, HENGE_MEMORY_MEMBER)};
     for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
         if (!map_set(&sync->pull->unlisted, member_at(state, slot)->record->name_hash, slot)) {
             return false;
@@ -62,7 +90,7 @@ void owner_sync_compared(struct owner_sync *sync, struct node_state *state, stru
         return;
     }
     if (compared->dead_owners == dead_owners_digest(state)) {
-        note_success(sync, state, compared->is_authoritative);
+        note_match(sync, state, compared->list_age);
     } else if (sync->next_pull_ns <= state->now_ns) {
         sync->next_pull_ns =
             state->now_ns + node_state_scaled_ns(state, state->settings.probe_period_ns);
@@ -90,9 +118,9 @@ bool owner_sync_receive(struct owner_sync *sync, const struct node_state *state,
     if (MUTANT(DEAD_OWNERS_NOT_PULLED)) {
         return false;
     }
-    /* A node that has not compared its list yet needs the owners for its first ring. */
-    return is_pulled ? sync->pull->peer.is_authoritative || !has_authority(state)
-                     : sync->due_ns != TIME_NEVER && !has_authority(state);
+    /* A node without a list of its own needs the owners for its first ring. */
+    return is_pulled ? sync->pull->rank != RANK_OLDER
+                     : sync->due_ns != TIME_NEVER && state->confirmed_ms == 0;
 }
 
 static bool is_unlisted(const struct owner_pull *pull, const struct node_state *state,
@@ -113,15 +141,15 @@ static bool is_exact_copy(const struct owner_pull *pull, const struct node_state
 static void finish_pull(struct owner_sync *sync, struct node_state *state,
                         owner_drop_function *drop, void *context) {
     const struct owner_pull *pull = sync->pull;
-    if (!pull->peer.is_authoritative || has_authority(state)) {
-        note_success(sync, state, false);
+    if (pull->rank != RANK_NEWER) {
+        sync->due_ns = TIME_NEVER;
     } else if (is_exact_copy(pull, state)) {
         for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
             if (is_unlisted(pull, state, slot)) {
                 drop(context, slot);
             }
         }
-        note_success(sync, state, true);
+        note_match(sync, state, pull->peer.list_age);
     }
 }
 

@@ -5,17 +5,17 @@
  * It asks for that comparison after it has started or been absent.
  *
  * A peer that lacks an owner may never have known it, or may have forgotten it after an eviction.
- * Lists are therefore united, unless exactly one of them is *authoritative*:
+ * So each list has an age: the time since it was last known to be the majority's.
  *
- *     This node     The peer      This node
- *     yes or no     the same      adds the peer's owners to its own
- *     no            yes           copies the peer's list, and drops the owners that it lacks
- *     yes           no            merges only what concerns its own owners
+ *     The peer's list is    This node
+ *     as old, or unrelated  adds the peer's owners to its own
+ *     newer                 copies it, and drops the owners that it lacks
+ *     older                 merges only what concerns its own owners
  *
- * A list becomes authoritative once its node has had a majority for long enough to remove any
- * owner, or by matching an authoritative one, and stays so until the majority is lost. One node can
- * thus restore the list of a cluster that has restarted, but an old data_dir cannot bring back the
- * members that a running cluster has dropped. Gossip thread only. */
+ * A list is the majority's once its node has had a majority for long enough to remove any owner, or
+ * has matched such a list, and until the majority is lost. One node can thus restore the list of a
+ * cluster that has restarted blank, but an old data_dir cannot bring back the members that the
+ * cluster has dropped since. Wall clocks matter only across a restart. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
 #define MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
 

@@ -194,8 +194,8 @@ Test(ownership, a_node_that_rejoins_removes_no_member_on_old_evidence) {
     cr_assert_eq(ring_of(4), all());
 }
 
-Test(ownership, a_zone_that_fails_slowly_keeps_half_of_its_members) {
-    form(12, 3);
+Test(ownership, a_zone_that_fails_slowly_keeps_enough_members) {
+    form(15, 3);
     for (int i = 2; i <= 8; i += 3) {
         host_stop(i);
         hosts_run(DEATH + DELAY);
@@ -214,13 +214,13 @@ Test(ownership, a_zone_that_fails_slowly_keeps_half_of_its_members) {
 
 Test(ownership, a_replacement_lifts_the_bound) {
     form(12, 3);
-    crash(0x124);
+    crash(0x024);
     hosts_run(DEATH + DELAY);
-    cr_assert_eq(__builtin_popcount(ring_of(0)), 10);
+    cr_assert_eq(__builtin_popcount(ring_of(0)), 11);
     set(count, "zone", "z2");
     boot(count++, 0);
     hosts_run(20 * SECOND);
-    expect_rings(all(), all() & ~0x124U);
+    expect_rings(all(), all() & ~0x024U);
 }
 
 Test(ownership, a_role_keeps_enough_owners) {
@@ -267,7 +267,9 @@ Test(ownership, a_cluster_restarts_with_its_ring) {
     crash(all());
     for (int i = 0; i < count; i++) {
         boot(i, 0);
-        run_unchanged(20 * SECOND, all(), all());
+        run_unchanged(5 * SECOND, all(), all());
+        cr_assert_eq(has(i, "members_down"), i < count - 1);
+        run_unchanged(15 * SECOND, all(), all());
         cr_assert_eq(henge_node_has_majority(hosts[0].node), i >= 3);
     }
     run_unchanged(2 * DELAY, all(), all());
@@ -290,11 +292,12 @@ Test(ownership, a_restart_with_saved_owners_disturbs_no_member) {
 Test(ownership, one_saved_list_restores_the_dead_to_a_blank_cluster) {
     set(1, "data_dir", directory);
     form(6, 3);
+    hosts_run(DELAY);
     crash(all());
     boot(0, 0);
     boot(3, 0);
     boot(4, 0);
-    hosts_run(DELAY / 2);
+    hosts_run(2 * DELAY);
     boot(1, 0);
     hosts_run(15 * SECOND);
     expect_rings(all(), all());
@@ -320,6 +323,37 @@ Test(ownership, an_old_data_dir_does_not_bring_back_departed_members) {
     run_unchanged(DELAY, 0x00d, 0x00f);
     expect_rings(all(), 0x00f);
     cr_assert(henge_node_has_majority(hosts[1].node));
+}
+
+Test(ownership, newer_files_prevail_when_the_whole_cluster_restarts) {
+    use_data_dirs();
+    form(8, 1);
+    hosts_run(DELAY);
+    cr_assert_eq(henge_node_maintain(hosts[1].node), HENGE_OK);
+    host_stop(1);
+    hosts_run(DEATH);
+    cr_assert_eq(henge_node_leave(hosts[7].node, HOSTS_WAIT_MS), HENGE_OK);
+    hosts_run(5 * SECOND);
+    crash(all());
+    boot(1, 1);
+    for (int i = 0; i < 5; i += 1 + (i == 0)) {
+        boot(i, 1);
+    }
+    hosts_run(10 * SECOND);
+    run_unchanged(DELAY / 2, all(), 0x07f);
+}
+
+Test(ownership, a_full_table_keeps_its_dead_owners) {
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.members_max = 8;
+    }
+    form(8, 1);
+    crash(0x0e0);
+    hosts_run(DEATH);
+    host_stop(2);
+    boot(2, 0);
+    hosts_run(2 * SECOND);
+    expect_rings(all(), all());
 }
 
 Test(ownership, a_restarted_node_learns_of_a_leave_that_it_missed) {

@@ -71,7 +71,9 @@ static bool check_majority(const struct eviction *eviction, const char *subject)
         return false;
     }
     json_t *conditions = health_conditions(info, NULL);
-    const bool is_minority = json_find_named(conditions, "no_majority") != NULL ||
+    /* A node that has just restarted knows that it lacks a majority before it raises an alarm. */
+    const bool is_minority = json_is_false(json_object_get(info, "has_majority")) ||
+                             json_find_named(conditions, "no_majority") != NULL ||
                              json_find_named(conditions, "isolated") != NULL;
     if (is_minority) {
         (void)command_fail("warning: %s cannot reach a majority of the cluster. If the network is "

@@ -14,14 +14,14 @@ struct row {
 static const struct row rows[] = {
     {{3}, {3, false}, 0, REMOVAL_TOO_FEW_OWNERS},
     {{5}, {3, false}, 2, REMOVAL_TOO_FEW_OWNERS},
-    {{20}, {3, false}, 10, REMOVAL_OVERLOAD},
+    {{20}, {3, false}, 8, REMOVAL_OVERLOAD},
     {{2, 2, 2}, {3, false}, 2, REMOVAL_ALLOWED}, /* the last one takes its zone with it */
     {{3, 3, 3}, {3, false}, 1, REMOVAL_OVERLOAD},
-    {{20, 20, 20}, {3, false}, 10, REMOVAL_OVERLOAD},
+    {{20, 20, 20}, {3, false}, 8, REMOVAL_OVERLOAD},
     {{20, 20, 20}, {1, false}, 20, REMOVAL_ALLOWED},
-    {{20, 20}, {3, false}, 10, REMOVAL_OVERLOAD}, /* an application may use two replicas */
-    {{20, 20, 20}, {6, true}, 10, REMOVAL_OVERLOAD},
-    {{10, 10, 10, 10}, {3, false}, 6, REMOVAL_OVERLOAD},
+    {{20, 20}, {3, false}, 8, REMOVAL_OVERLOAD}, /* an application may use two replicas */
+    {{20, 20, 20}, {6, true}, 8, REMOVAL_OVERLOAD},
+    {{10, 10, 10, 10}, {3, false}, 4, REMOVAL_OVERLOAD},
     {{9, 9, 9, 9, 9, 9, 9, 9}, {3, false}, 9, REMOVAL_ALLOWED},
     {{1, 1, 1, 1}, {3, false}, 1, REMOVAL_ALLOWED},
     {{4, 20, 20}, {3, false}, 0, REMOVAL_OVERLOAD}, /* it is overloaded already */
