@@ -179,6 +179,7 @@ static void commit(struct henge_transfers *transfers, struct change *change, boo
         swap(&transfers->owns[which], &change->owns[which]);
     }
     swap(&transfers->owned, &change->owned);
+    transfers->is_departing &= !transfers->self->is_in_ring[HENGE_RING_NEXT];
     if (change->lost.count > 0) {
         transfers->is_quiesced = false;
         transfers->released_view = 0;

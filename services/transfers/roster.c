@@ -70,12 +70,16 @@ static void take_self(struct henge_transfers *transfers, const struct henge_view
         !MUTANT(RETURNS_WITHOUT_FETCHING)) {
         transfers->has_missed_writes = true;
     }
-    /* A drain ends with the loss of this disk, so every owner must have read it. */
-    const bool starts_draining =
-        member->ring_state == HENGE_RING_DRAINING && self->state != HENGE_RING_DRAINING;
-    for (uint32_t i = 0; starts_draining && i < transfers->peers.count; i++) {
+    /* A drain ends with the loss of this disk, so every owner must have read it. Reads count only
+     * once the member is out of the next ring, which an installed ring can delay: until then, it
+     * may be the only next owner that stores a write. */
+    const bool is_departing =
+        member->ring_state == HENGE_RING_DRAINING && !self->is_in_ring[HENGE_RING_NEXT];
+    for (uint32_t i = 0; is_departing && !transfers->is_departing && i < transfers->peers.count;
+         i++) {
         debts_owe_all(transfers, transfers->peers.all[i]);
     }
+    transfers->is_departing = is_departing;
     if (member->ring_state != self->state) {
         transfers->state_ns = 0;
     }

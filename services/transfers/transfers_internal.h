@@ -128,6 +128,7 @@ struct henge_transfers {
     bool has_outsiders;    /* a store is up on a member that is not in the current ring */
     bool has_legacy;       /* a member that is up predates handoffs */
     bool has_had_peers;    /* another member has been known */
+    bool is_departing;     /* it is DRAINING, and outside the next ring */
     bool missing_changed;  /* since they were last reported to the link */
     bool reaches_holders;  /* most of the peers that own or hold a range are ALIVE */
     _Atomic bool sees_majority;

@@ -32,6 +32,9 @@ henge_sim_test(data_oracle TIER ci PROGRAM data_oracle ARGUMENTS --seeds ${seeds
 henge_seeds(seeds 20)
 henge_sim_test(data_oracle_storage_policy TIER ci
     PROGRAM data_oracle ARGUMENTS --policy storage --seeds ${seeds})
+# An installed ring keeps a draining member in the next ring, where it takes a write alone.
+henge_sim_test(data_oracle_delayed_drain TIER ci
+    PROGRAM data_oracle ARGUMENTS --policy storage --seed 2739 --seeds 2)
 
 henge_seeds(seeds 60)
 henge_sim_test(data_oracle_managed TIER ci PROGRAM data_oracle ARGUMENTS --managed --seeds ${seeds})
