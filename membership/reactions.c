@@ -23,11 +23,13 @@ static bool should_gossip(struct membership *membership, const struct merge_resu
                           enum merge_origin origin) {
     const struct member_transition *transition = &result->transition;
     /* Records from a snapshot or a sync are not gossiped, since other nodes can fetch them in the
-     * same way. There are two exceptions: a suspicion must reach the suspect, and a revival must
-     * reach every node that considers the member dead. */
+     * same way. The exceptions cannot wait for that. A suspicion must reach the suspect, a revival
+     * every node that considers the member dead, and a restart every node that is about to. */
     if (origin == MERGE_SYNC) {
+        const bool is_urgent =
+            transition_revives_slot(transition) || transition_replaces_process(transition);
         return membership->state.settings.profile->is_sync_full || result->is_downgraded ||
-               (transition_revives_slot(transition) && !transition_ends_waiting(transition));
+               (is_urgent && !transition_ends_waiting(transition));
     }
     /* The members of a join burst are announced together, in an OFFER. */
     if (transition_admits(transition) && !transition_refutes_death(transition) &&

@@ -12,6 +12,7 @@ void table_init(struct table *table, struct memory *memory, struct record_store 
                             .max = max < TABLE_SLOTS_MAX ? max : TABLE_SLOTS_MAX,
                             .free_first = NO_SLOT,
                             .store = store,
+                            .lowest_generation = UINT64_MAX,
                             .fingerprint_since_ns = now_ns};
 }
 
@@ -198,6 +199,9 @@ void table_count(struct table *table, uint32_t slot) {
     }
     if (!is_live(member)) {
         return;
+    }
+    if (member_generation(member) < table->lowest_generation) {
+        table->lowest_generation = member_generation(member);
     }
     uint64_t share = member->record->share;
     table->sums[table_bucket(member->record->name_hash)] += share;

@@ -53,9 +53,9 @@ struct table {
     uint32_t joining;            /* live members in that ring state */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
     uint64_t fingerprint;
-    uint64_t fingerprint_since_ns; /* set by change.c */
-    uint64_t highest_generation;
-    bool has_changes; /* since table_changes_clear */
+    uint64_t fingerprint_since_ns;                  /* set by change.c */
+    uint64_t lowest_generation, highest_generation; /* ever; the former among live members */
+    bool has_changes;                               /* since table_changes_clear */
 };
 
 void table_init(struct table *table, struct memory *memory, struct record_store *store,

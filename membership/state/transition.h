@@ -51,6 +51,12 @@ static inline bool transition_revives_slot(const struct member_transition *trans
            transition->after.status < HENGE_DEAD;
 }
 
+/* A member in the table is live in a new generation. */
+static inline bool transition_replaces_process(const struct member_transition *transition) {
+    return transition->from == HELD_IN_TABLE && transition->after.status < HENGE_DEAD &&
+           transition->after.generation != transition->before.generation;
+}
+
 /* A restarted node has heard of an owner that it knew only from its saved list. */
 static inline bool transition_ends_waiting(const struct member_transition *transition) {
     return transition->from == HELD_IN_TABLE && transition->is_before_unconfirmed;

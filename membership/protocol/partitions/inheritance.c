@@ -42,10 +42,18 @@ bool inheritance_is_uninformed(const struct inheritance *inheritance,
            2 * (uint64_t)inheritance->voters < head_count_total(state->owners.groups[GROUP_VOTERS]);
 }
 
+/* True if a process of this generation did not start together with this node. */
+static bool is_senior(const struct node_state *state, uint64_t generation) {
+    const uint64_t lead_ms = FETCH_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
+    return generation + lead_ms < member_generation(member_own(state));
+}
+
 bool inheritance_is_still_asking(const struct inheritance *inheritance,
                                  const struct node_state *state) {
-    return inheritance->fetched == 0 || (state->owners.groups[GROUP_OWNERS].suspect > 0 &&
-                                         inheritance_is_uninformed(inheritance, state));
+    const bool may_have_missed_fault = state->owners.groups[GROUP_OWNERS].suspect > 0 ||
+                                       is_senior(state, state->table.lowest_generation);
+    return inheritance->fetched == 0 ||
+           (may_have_missed_fault && inheritance_is_uninformed(inheritance, state));
 }
 
 bool inheritance_lacks_voters(const struct inheritance *inheritance,
@@ -73,8 +81,15 @@ static bool is_wanted(const struct inheritance *inheritance, const struct node_s
 
 uint64_t inheritance_deadline(const struct inheritance *inheritance, const struct node_state *state,
                               enum side side) {
-    return inheritance->source != 0 || is_wanted(inheritance, state, side) ? inheritance->due_ns
-                                                                           : TIME_NEVER;
+    if (inheritance->source != 0) {
+        return inheritance->due_ns;
+    }
+    /* A node may find most of its cluster only after its first peer has answered. */
+    const bool is_urgent =
+        inheritance->fetched > 0 && inheritance_is_uninformed(inheritance, state);
+    return is_wanted(inheritance, state, side)
+               ? (is_urgent ? inheritance->urgent_ns : inheritance->due_ns)
+               : TIME_NEVER;
 }
 
 static bool can_answer(const struct member *member) {
@@ -86,17 +101,15 @@ static bool can_answer(const struct member *member) {
  * 0 if there is none. */
 static uint64_t choose_source(struct node_state *state) {
     const struct table *table = &state->table;
-    const uint64_t lead_ms = FETCH_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
     const uint64_t first = random_below(&state->random, table->live_count + 1);
     uint64_t source = 0;
     for (uint32_t i = 0; i < table->live_count && i < CANDIDATES_MAX; i++) {
         const struct member *member =
             member_at(state, table->live[(first + i) % table->live_count]);
-        const bool is_senior =
-            member_generation(member) + lead_ms < member_generation(member_own(state));
-        if ((is_senior || source == 0) && can_answer(member)) {
+        const bool is_preferred = is_senior(state, member_generation(member));
+        if ((is_preferred || source == 0) && can_answer(member)) {
             source = member->record->name_hash;
-            if (is_senior) {
+            if (is_preferred) {
                 break;
             }
         }
@@ -114,11 +127,9 @@ static uint32_t age_min_ms(const struct inheritance *inheritance, const struct n
 
 static void end_fetch(struct inheritance *inheritance, const struct node_state *state) {
     inheritance->source = 0;
-    const bool is_urgent =
-        inheritance->fetched > 0 && inheritance_is_uninformed(inheritance, state);
-    inheritance->due_ns =
-        state->now_ns + (is_urgent ? node_state_scaled_ns(state, suspicion_answer_ns(state))
-                                   : FETCH_PERIODS * state->settings.probe_period_ns);
+    inheritance->urgent_ns =
+        state->now_ns + node_state_scaled_ns(state, suspicion_answer_ns(state));
+    inheritance->due_ns = state->now_ns + FETCH_PERIODS * state->settings.probe_period_ns;
 }
 
 void inheritance_step(struct inheritance *inheritance, struct node_state *state, enum side side) {

@@ -20,6 +20,7 @@
 struct inheritance {
     uint64_t met_ns;        /* when this node met its cluster, or TIME_NEVER */
     uint64_t due_ns;        /* the earliest time for the next request */
+    uint64_t urgent_ns;     /* the same while this node is uninformed */
     uint64_t source;        /* the name hash of the peer that is being asked, or 0 */
     uint64_t heard;         /* that of the last other peer to send any message */
     uint32_t cursor;        /* of the page that it is being asked for */
@@ -38,7 +39,8 @@ bool inheritance_is_open(const struct inheritance *inheritance, const struct nod
 /* True until a peer has answered that knew most of the voters that this node knows. */
 bool inheritance_is_uninformed(const struct inheritance *inheritance,
                                const struct node_state *state);
-/* True until a list has arrived. During a fault, its peer must have known most voters. */
+/* True until a list has arrived. During a fault, or in a cluster that is older than this node, its
+ * peer must have known most voters. */
 bool inheritance_is_still_asking(const struct inheritance *inheritance,
                                  const struct node_state *state);
 /* True while a peer knows of more voters than this node has found. */
