@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "membership/membership_internal.h"
+#include "membership/state/dead_owners.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/isolation.h"
 #include "membership/state/leave_proof.h"
@@ -304,7 +305,7 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
     }
     struct update eviction = {
         .name_hash = member->record->name_hash,
-        .liveness = {member_generation(member), VERSION_MAX, HENGE_LEFT},
+        .liveness = {dead_owner_generation(member), VERSION_MAX, HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
     const struct merge_result result = membership_merge(membership, &eviction, MERGE_COMMAND);

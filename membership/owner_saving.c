@@ -16,13 +16,14 @@ static bool is_saved(const struct node_state *state, uint32_t slot) {
                                         : dead_owner_is_listed(state, slot));
 }
 
-/* Metadata and generations change often, and an old copy of them does no harm. */
+/* Covers what a restart depends on. Metadata changes often, and an old copy of it does no harm. */
 static uint64_t hash_of(const struct member *member) {
     const struct record *record = member->record;
     const size_t labels_bytes = (size_t)(record_zone(record) - record->name) + record->zone_bytes;
     const uint64_t numbers = (uint64_t)record->weight << 32 | (uint64_t)record->vnodes << 16 |
                              (uint64_t)record->ring_state << 8 | member->is_removed;
     uint64_t hash = hash64_seeded(record->name, labels_bytes, numbers);
+    hash = hash64_pair(hash, dead_owner_generation(member));
     hash = hash64_seeded(record_choices(record), record->choices_bytes, hash);
     return hash64_seeded(&record->address, sizeof(record->address), hash);
 }
@@ -74,15 +75,15 @@ struct saved_owners *membership_save_owners(const struct membership *membership,
     return saved;
 }
 
-/* An owner that was live may still be running, and must not be declared dead. So it is restored as
- * the generation before its own, which is certainly dead, and which any update supersedes. */
+/* A removal is final for its incarnation, so only that is restored as it was. */
 static bool restore(struct membership *membership, struct update update,
                     struct record_fields *fields) {
     struct node_state *state = &membership->state;
-    const bool was_live = update.liveness.status < HENGE_DEAD;
-    if (was_live) {
+    const bool is_awaited = !update.liveness.is_removed;
+    if (is_awaited && update.liveness.version != VERSION_OF_RESTORED) {
         fields->generation -= fields->generation > 1;
-        update.liveness = (struct liveness){.generation = fields->generation, .status = HENGE_DEAD};
+        update.liveness =
+            (struct liveness){fields->generation, VERSION_OF_RESTORED, .status = HENGE_DEAD};
     }
     update.known = record_store_get(state->store, fields);
     if (update.known == NULL) {
@@ -91,7 +92,7 @@ static bool restore(struct membership *membership, struct update update,
     const struct merge_result result = merge_update(state, &update, fields, MERGE_SYNC, 0);
     record_release(state->store, update.known);
     struct missing_member *entry = missing_find(&state->owners.missing, update.name_hash);
-    if (was_live && entry != NULL) {
+    if (is_awaited && entry != NULL) {
         struct missing_member awaited = *entry;
         awaited.kind = MISSING_AWAITED;
         awaited.cause = HENGE_CAUSE_MISSING;

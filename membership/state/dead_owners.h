@@ -5,11 +5,23 @@
  * A *kept* owner is still in the ring. A *removed* one is not, but it remains part of the cluster
  * whose size bounds further removals (removal_limits.h). Both are *listed*: they stay in the table,
  * with their records, however long they have been dead. A return, a leave or an eviction ends
- * either state. Without the policy, no dead member is listed. Gossip thread only. */
+ * either state. Without the policy, no dead member is listed.
+ *
+ * An owner that a node restores after a restart (saved_owners.h) may be running, and must not be
+ * declared dead. So it is listed under the generation before its own, which is certainly dead and
+ * which any update supersedes, and marked with VERSION_OF_RESTORED. Gossip thread only. */
 #ifndef MEMBERSHIP_STATE_DEAD_OWNERS_H
 #define MEMBERSHIP_STATE_DEAD_OWNERS_H
 
 #include "membership/state/node_state.h"
+
+#define VERSION_OF_RESTORED (VERSION_OF_LEAVE - 1)
+
+/* The latest generation that the member is known to have had. */
+static inline uint64_t dead_owner_generation(const struct member *member) {
+    return member_generation(member) +
+           (member->status == HENGE_DEAD && member->version == VERSION_OF_RESTORED);
+}
 
 /* How long ago the list was last and first known to be the majority's (owner_sync.h). Both are
  * UINT64_MAX if it never was. */

@@ -279,8 +279,15 @@ Test(ownership, a_cluster_restarts_with_its_ring) {
 Test(ownership, a_restart_with_saved_owners_disturbs_no_member) {
     use_data_dirs();
     form(6, 3);
-    host_stop(2);
-    boot(2, 0);
+    for (int restart = 0; restart < 2; restart++) {
+        size_t down;
+        host_stop(2);
+        cr_assert_eq(host_start(2), HENGE_OK);
+        cr_assert_eq(henge_node_maintain(hosts[2].node), HENGE_OK);
+        cr_assert_eq(henge_down_members_get(hosts[2].node, NULL, 0, &down), HENGE_OK);
+        cr_assert_eq(down, 0);
+        cr_assert_eq(host_join(2, 0, HOSTS_WAIT_MS), HENGE_OK);
+    }
     cr_assert(henge_node_has_majority(hosts[2].node));
     run_unchanged(DELAY, all(), all());
     for (int i = 0; i < count; i++) {
@@ -341,6 +348,28 @@ Test(ownership, newer_files_prevail_when_the_whole_cluster_restarts) {
     }
     hosts_run(10 * SECOND);
     run_unchanged(DELAY / 2, all(), 0x07f);
+}
+
+Test(ownership, a_late_member_undoes_no_removal_or_eviction) {
+    use_data_dirs();
+    form(10, 1);
+    for (int i = 8; i < count; i++) {
+        host_stop(i);
+        boot(i, 0);
+    }
+    hosts_run(5 * SECOND);
+    crash(all() & ~0x080U);
+    hosts_run(5 * DEATH); /* so the last member saves the others as dead */
+    host_stop(7);
+    for (int i = 0; i < 7; i++) {
+        boot(i, 0);
+    }
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h9"), HENGE_OK);
+    hosts_run(2 * DELAY);
+    expect_rings(all(), 0x07f);
+    boot(7, 0);
+    hosts_run(5 * SECOND);
+    run_unchanged(DELAY / 2, all(), 0x0ff);
 }
 
 Test(ownership, a_full_table_keeps_its_dead_owners) {

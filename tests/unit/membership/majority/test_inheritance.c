@@ -43,6 +43,21 @@ static struct listing fetch(uint32_t requester, uint32_t age_min_ms) {
     return listing;
 }
 
+Test(inheritance, a_node_that_finds_an_older_cluster_asks_again_and_vouches_for_no_list) {
+    start(2);
+    run(0);
+    deliver_owners(1, only_page, NULL, 0);
+    run(SECOND / 2);
+    clear_sent();
+    for (uint32_t number = 2; number < 9; number++) {
+        peers[number].generation = START_MS - HOUR;
+        announce(number);
+    }
+    run(0);
+    cr_assert_eq(owners->count, 1);
+    cr_assert_eq(fetch(1, 0).header.voters, 2);
+}
+
 /* The format. */
 
 Test(inheritance, a_truncated_message_is_rejected_as_a_whole) {

@@ -4,6 +4,7 @@
  * No node may hold more than the subject has issued: by its own table, or by its detector, whose
  * version is ahead of the table for a moment. An operator's EVICT is an exception. So is an owner
  * that a node restores under the storage policy, as dead in the generation before its own. */
+#include "membership/state/dead_owners.h"
 #include "tools/sim/checkers/checker.h"
 
 /* The detector hears of a new generation a little after gossip has taken it, so for this long its
@@ -40,7 +41,8 @@ static void generation_ended(struct watch *watch, uint32_t host) {
 }
 
 static bool is_restored(const struct watch *watch, const struct sight *sight) {
-    return watch->is_storage && sight->status >= HENGE_DEAD && sight->version == 0 &&
+    return watch->is_storage && sight->status >= HENGE_DEAD &&
+           sight->version == VERSION_OF_RESTORED &&
            watch_find_issued(watch, sight->subject, sight->generation + 1) != NULL;
 }
 
