@@ -44,9 +44,9 @@ static double load_per_point(const struct shape *shape, uint64_t zone_points,
     return full_rounds * one_copy + (drawn < one_copy ? drawn : one_copy);
 }
 
-/* `ratio` is the expected load as a multiple of the share. Random tokens spread a load unevenly: among
- * m members of p points each, the relative variance is (1 - 1 / m) / p. A ring with fewer points
- * than the default is uneven by choice, which must not block all removals. */
+/* `ratio` is the expected load as a multiple of the share. Random tokens spread a load unevenly:
+ * among m members of p points each, the relative variance is (1 - 1 / m) / p. A ring with fewer
+ * points than the default is uneven by choice, which must not block all removals. */
 static bool is_overload(double ratio, uint64_t member_points, uint64_t sharing_points) {
     enum { DEVIATIONS = 4, POINTS_MIN = 100 };
     const double others = 1 - (double)member_points / (double)sharing_points;

@@ -251,8 +251,11 @@ static void follow_status(struct node_state *state, const struct member_change *
             add_from_table(state, change, MISSING_LEFT);
             owner_list_propose(state);
         }
-    } else if (entry != NULL && entry->kind == MISSING_DEAD) {
+    } else if (entry != NULL && (entry->kind == MISSING_DEAD ||
+                                 (entry->kind == MISSING_AWAITED && !change->is_new))) {
+        /* The member keeps its vote, also if it was only awaited so far. */
         struct missing_member current = *entry;
+        current.kind = MISSING_DEAD;
         current.id.generation = record->held_generation;
         current.address = record->address;
         current.is_uncorroborated = false;

@@ -372,6 +372,23 @@ Test(ownership, a_late_member_undoes_no_removal_or_eviction) {
     run_unchanged(DELAY / 2, all(), 0x0ff);
 }
 
+Test(ownership, restarts_give_a_minority_no_majority) {
+    use_data_dirs();
+    form(6, 1);
+    far_side = 0x078;
+    hosts_run(DEATH);
+    boot(count++, 3);
+    for (int i = 3; i < count; i++) {
+        hosts_run(10 * SECOND);
+        host_stop(i);
+        boot(i, i == 3 ? 4 : 3);
+        for (int tick = 0; tick < 30; tick++) {
+            hosts_run(SECOND / 10);
+            cr_assert_not(henge_node_has_majority(hosts[i].node), "h%d", i);
+        }
+    }
+}
+
 Test(ownership, a_full_table_keeps_its_dead_owners) {
     for (int i = 0; i < HOSTS_MAX; i++) {
         hosts[i].config.members_max = 8;
