@@ -129,9 +129,11 @@ enum henge_status membership_restore_owners(struct membership *membership,
     if (ring_parameters != state->settings.ring_parameters) {
         return HENGE_CONFLICT;
     }
-    state->confirmed_ms = time_earlier(confirmed_ms, node_state_wall_ms(state));
-    state->founded_ms =
-        confirmed_ms != 0 ? time_earlier(founded_ms, state->confirmed_ms) : TIME_NEVER;
+    /* A time in the future means that the clock is wrong, so the list's age is unknown. */
+    if (confirmed_ms != 0 && confirmed_ms <= node_state_wall_ms(state)) {
+        state->confirmed_ms = confirmed_ms;
+        state->founded_ms = time_earlier(founded_ms, confirmed_ms);
+    }
     bool is_complete = true;
     struct update update;
     struct record_fields fields;

@@ -45,7 +45,9 @@ void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, 
     if (majority_ns == TIME_NEVER) {
         state->authority_ns = TIME_NEVER;
     } else if (state->authority_ns == TIME_NEVER || state->authority_ns < majority_ns) {
-        state->authority_ns = majority_ns + delay_ns;
+        /* A list with a history only has to be united with those of the returning members. */
+        const uint64_t settling_ns = SETTLING_PERIODS * state->settings.probe_period_ns;
+        state->authority_ns = majority_ns + (state->confirmed_ms != 0 ? settling_ns : delay_ns);
     }
     if (state->authority_ns <= state->now_ns) {
         state->confirmed_ms = node_state_wall_ms(state);

@@ -350,6 +350,25 @@ Test(ownership, newer_files_prevail_when_the_whole_cluster_restarts) {
     run_unchanged(DELAY / 2, all(), 0x07f);
 }
 
+Test(ownership, an_eviction_survives_a_second_power_failure) {
+    use_data_dirs();
+    form(8, 1);
+    hosts_run(DELAY);
+    crash(all());
+    for (int i = 0; i < 6; i++) {
+        boot(i, 0);
+    }
+    cr_assert_eq(henge_node_evict(hosts[0].node, "h6"), HENGE_OK);
+    hosts_run(DELAY / 2);
+    crash(all());
+    boot(7, 7);
+    for (int i = 0; i < 6; i++) {
+        boot(i, 7);
+    }
+    hosts_run(10 * SECOND);
+    expect_rings(all(), 0x0bf);
+}
+
 Test(ownership, a_late_member_undoes_no_removal_or_eviction) {
     use_data_dirs();
     form(10, 1);
