@@ -141,8 +141,7 @@ static bool sides_start(size_t subjects) {
             return false;
         }
     }
-    if (message_effects.serve != NULL &&
-        !server_start(message_effects.serve, &effects, client_cpu)) {
+    if (!server_start(message_effects.serve, &effects, client_cpu)) {
         return false;
     }
     report_pin_to(client_cpu); /* it may have moved to that of the servers meanwhile */
@@ -352,7 +351,7 @@ int main(int argc, char **argv) {
     sides_stop();
     size_t count = rows_compact();
     (void)alarm(0);
-    if (ok && message_effects.measure != NULL) {
+    if (ok) {
         const size_t more = message_effects.measure(effects.address, rounds, probes, rows + count);
         ok = more > 0;
         count += more;

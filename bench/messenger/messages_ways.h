@@ -87,6 +87,6 @@ struct message_effects {
 };
 enum { MESSAGE_EFFECTS_MAX = 16, MESSAGE_PROBES_MAX = 10000 };
 
-extern const struct message_effects message_effects; /* messages_beside.c; may be empty */
+extern const struct message_effects message_effects; /* messages_beside.c */
 
 #endif
