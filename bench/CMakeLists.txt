@@ -6,7 +6,8 @@ add_custom_target(bench_commit
         -DOUTPUT=${HENGE_COMMIT_DIR}/report_commit.h -P ${CMAKE_CURRENT_SOURCE_DIR}/common/commit.cmake
     BYPRODUCTS ${HENGE_COMMIT_DIR}/report_commit.h)
 
-add_library(bench_report STATIC common/columns.c common/quantity.c common/report.c common/report_text.c)
+add_library(bench_report STATIC common/columns.c common/labels.c common/quantity.c common/report.c
+    common/report_text.c)
 target_include_directories(bench_report PRIVATE ${HENGE_COMMIT_DIR})
 target_link_libraries(bench_report PUBLIC base PkgConfig::JANSSON)
 add_dependencies(bench_report bench_commit)
@@ -83,7 +84,7 @@ add_executable(bench_cluster
     cluster/results/curves.c cluster/results/output.c cluster/results/page.c
     cluster/results/record.c cluster/results/request.c cluster/results/results.c
     cluster/results/input.c cluster/results/json_file.c cluster/results/sweep.c cluster/results/table.c
-    cluster/results/run_report.c cluster/results/timeline.c)
+    cluster/results/run_report.c cluster/results/timeline.c cluster/results/wording.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons runtime Threads::Threads)
 # Scenarios hook into the library at link time, so that the library itself has no fault injection.

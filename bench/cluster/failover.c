@@ -33,8 +33,8 @@ static const char help[] =
     "  first write  a write that began after the fault is acknowledged by a quorum\n"
     "\n"
     "N members in gossip mode, one of which has traffic with the victim:\n"
-    "  suspected      as above\n"
-    "  not up on 99%  henge_view_is_up is false on 99% of the others\n"
+    "  suspected       as above\n"
+    "  skipped by 99%  henge_view_is_up is false on 99% of the others\n"
     "\n"
     "  --nodes N   size of the gossip cluster, at least 3 (100)\n"
     "  --rounds N  faults per case (3)\n"
@@ -297,6 +297,11 @@ static size_t rows_of(const struct fault *fault, struct report_row *rows) {
     return count;
 }
 
+static const struct label labels[] = {
+    {"*: not up on 99%", "*: skipped by 99%"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     const struct report_number numbers[] = {{"nodes", &nodes, NODES_MAX},
                                             {"rounds", &rounds, ROUNDS_MAX},
@@ -306,6 +311,7 @@ int main(int argc, char **argv) {
     struct rlimit files;
     size_t count = 0;
     bool json = false;
+    report_set_labels(labels);
     const int code = report_options(argc, argv, "failover", help, numbers, &json);
     if (code >= 0) {
         return code;

@@ -12,12 +12,14 @@ static const struct {
 } ladders[] = {{1000, {"ns", "us", "ms", "s"}},
                {1000, {"slowed ns", "slowed us", "slowed ms", "slowed s"}},
                {1024, {"bytes", "KiB", "MiB", "GiB"}},
+               {1024, {"bytes/s", "KiB/s", "MiB/s", "GiB/s"}},
                {1000, {"B", "kB", "MB", "GB"}}};
 
 /* The JSON has released words for counts and ratios that a reader does not need. */
 static const char *plain_unit(const char *unit) {
     static const char *const replacements[][2] = {
-        {"in all", ""}, {"times", "x"}, {"of due", "x"}, {"of share", "x"}, {"of minimum", "x"}};
+        {"in all", ""}, {"events", ""},    {"rings", ""},   {"members", ""},   {"partitions", ""},
+        {"times", "x"}, {"x, range", "x"}, {"of due", "x"}, {"of share", "x"}, {"of minimum", "x"}};
     for (size_t i = 0; i < sizeof(replacements) / sizeof(replacements[0]); i++) {
         if (strcmp(unit, replacements[i][0]) == 0) {
             return replacements[i][1];
@@ -62,11 +64,23 @@ static const char *space_before(const char *unit) {
     return unit[0] == '\0' || unit[0] == '%' || unit[0] == '/' || strcmp(unit, "x") == 0 ? "" : " ";
 }
 
+static const char *singular(const char *unit) {
+    static const char *const forms[][2] = {
+        {"bytes", "byte"}, {"bytes/s", "byte/s"}, {"packets", "packet"}, {"packets/s", "packet/s"}};
+    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+        if (strcmp(unit, forms[i][0]) == 0) {
+            return forms[i][1];
+        }
+    }
+    return unit;
+}
+
 const char *quantity_text(double value, const char *unit, char text[QUANTITY_BYTES]) {
     const struct quantity_scale scale = quantity_scale(value, unit);
     char number[NUMBER_BYTES];
     number_write(value * scale.factor, number, sizeof(number));
-    snprintf(text, QUANTITY_BYTES, "%s%s%s", number, space_before(scale.unit), scale.unit);
+    snprintf(text, QUANTITY_BYTES, "%s%s%s", number, space_before(scale.unit),
+             strcmp(number, "1") == 0 ? singular(scale.unit) : scale.unit);
     return text;
 }
 

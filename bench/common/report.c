@@ -19,14 +19,15 @@ enum { COMMON_OPTIONS = 4, WAITING_PERCENT = 25, WAITING_MS_MIN = 100 };
 static int pinned_cpu = -1;
 static bool shows_all;
 static const struct report_headline *main_results;
+static const struct label *row_labels;
 static uint64_t begin_ns;
 
 static bool take_number(const char *bench, const struct report_number *number, const char *text) {
     char *end = NULL;
     const size_t value = strtoul(text, &end, 10);
     if (*text < '0' || *text > '9' || *end != '\0' || value == 0 || value > number->max) {
-        fprintf(stderr, "henge bench %s: '%s' is not a number from 1 to %zu\n", bench, text,
-                number->max);
+        fprintf(stderr, "henge bench %s: --%s: '%s' is not a number from 1 to %zu\n", bench,
+                number->name, text, number->max);
         return false;
     }
     *number->value = value;
@@ -74,6 +75,10 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 
 void report_set_headlines(const struct report_headline *headlines) {
     main_results = headlines;
+}
+
+void report_set_labels(const struct label *labels) {
+    row_labels = labels;
 }
 
 bool report_shows_all(void) {
@@ -263,6 +268,6 @@ void report_print(const char *bench, const char *n_name, const struct report_row
         return;
     }
     report_print_heading(bench);
-    report_text_print(n_name, rows, count, shows_all ? NULL : main_results);
+    report_text_print(n_name, rows, count, shows_all ? NULL : main_results, row_labels);
     print_cpu_warning();
 }

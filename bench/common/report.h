@@ -5,6 +5,7 @@
 #ifndef BENCH_COMMON_REPORT_H
 #define BENCH_COMMON_REPORT_H
 
+#include "bench/common/labels.h"
 #include "bench/common/report_row.h"
 #include <jansson.h>
 #include <stdbool.h>
@@ -30,8 +31,11 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 void report_pin(void);
 void report_pin_to(int cpu);
 
-/* Borrows the list. A program that sets none shows every row under its name. */
+/* Borrows the list. A program that sets none shows every row. */
 void report_set_headlines(const struct report_headline *headlines);
+/* Borrows the list, which rewords the names of rows and references in the full table. An
+ * empty label for a reference omits the comparison. */
+void report_set_labels(const struct label *labels);
 /* Whether --all was given. */
 bool report_shows_all(void);
 

@@ -8,7 +8,8 @@
 
 static json_t *comparison_of(const struct report_row *row, const char *reference) {
     char ratio[QUANTITY_BYTES];
-    if (reference == NULL || row->reference == NULL || !isfinite(report_ratio_of(row))) {
+    if (reference == NULL || reference[0] == '\0' || row->reference == NULL ||
+        !isfinite(report_ratio_of(row))) {
         return json_string("");
     }
     return json_sprintf("%sx %s%s", quantity_number(report_ratio_of(row), ratio),
@@ -20,9 +21,9 @@ enum column { LABEL, SIZE, VALUE, SPREAD, COMPARISON, COLUMNS };
 static void line_add(json_t *lines, const struct report_row *row, const char *label,
                      const char *reference) {
     char value[QUANTITY_BYTES], range[QUANTITY_BYTES];
+    json_t *size = row->n > 0 ? json_sprintf("%llu", (unsigned long long)row->n) : json_string("");
     json_array_append_new(
-        lines, json_pack("[sosso]", label, json_sprintf("%llu", (unsigned long long)row->n),
-                         quantity_text(row->value, row->unit, value),
+        lines, json_pack("[sosso]", label, size, quantity_text(row->value, row->unit, value),
                          quantity_range(row->value, row->low, row->high, row->unit, range),
                          comparison_of(row, reference)));
 }
@@ -63,14 +64,16 @@ static void header_insert(json_t *lines, const char *n_name) {
 }
 
 void report_text_print(const char *n_name, const struct report_row *rows, size_t count,
-                       const struct report_headline *headlines) {
+                       const struct report_headline *headlines, const struct label *labels) {
     json_t *lines = json_array();
     for (size_t i = 0; headlines != NULL && headlines[i].row != NULL; i++) {
         headline_add(lines, &headlines[i], rows, count);
     }
     const bool shows_all = json_array_size(lines) == 0;
     for (size_t i = 0; shows_all && i < count; i++) {
-        line_add(lines, &rows[i], rows[i].name, rows[i].reference);
+        char label[ROW_LABEL_BYTES], reference[ROW_LABEL_BYTES];
+        line_add(lines, &rows[i], label_of(labels, rows[i].name, label),
+                 rows[i].reference != NULL ? label_of(labels, rows[i].reference, reference) : NULL);
     }
     const size_t shown = json_array_size(lines);
     header_insert(lines, n_name);

@@ -213,6 +213,20 @@ static const struct report_headline headlines[] = {
     {"serf agent: CPU at rest", "serf's idle CPU", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"henged: *", "henged: *"},
+    {"serf agent: *", "serf agent: *"},
+    {"first answer", "time to the first response"},
+    {"its CPU until then", "CPU time until then"},
+    {"all members", "time until it knows all members"},
+    {"resident", "resident memory"},
+    {"private", "private memory"},
+    {"shared", "shared memory"},
+    {"wake-ups", "idle wake-ups"},
+    {"CPU at rest", "idle CPU"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     size_t members = 1000;
     size_t agents = 50;
@@ -227,6 +241,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     struct measured all[SUBJECTS] = {{.subject = &subject_henged, .members = members},
                                      {.subject = &subject_serf, .members = agents}};
     size_t count = 0;

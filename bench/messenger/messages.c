@@ -326,6 +326,18 @@ static const struct report_headline headlines[] = {
     {"probe, all messages: p99", "  under full load", "without load"},
     {0}};
 
+static const struct label labels[] = {
+    {"one way: encrypted / *", "one way: encrypted / * (spread is min .. max)"},
+    {"* / bare", "* / bare (spread is min .. max)"},
+    {"parity", ""},
+    {"probe, no messages: *", "probe without load: *"},
+    {"probe, all messages: *", "probe under full load: *"},
+    {"probe, 80 % of them: *", "probe under 80% load: *"},
+    {"all take messages*", "requests, all receivers reading*"},
+    {"one takes none*", "requests, one receiver stalled*"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     bool json = false;
     size_t rounds = ROUNDS, probes = 0;
@@ -339,6 +351,7 @@ int main(int argc, char **argv) {
         return exit_code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     (void)signal(SIGALRM, on_alarm);
     (void)alarm(ANSWER_SECONDS);
     const size_t subjects = probes > 0 ? 0 : message_subjects_count;

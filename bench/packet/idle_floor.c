@@ -93,10 +93,16 @@ static const char help[] =
     "  --json       one JSON object instead of the table\n"
     "  --help       this text\n";
 
+static const struct label labels[] = {
+    {"at rest", "idle"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     size_t sockets = 5000;
     bool json = false;
     const struct report_number numbers[] = {{"sockets", &sockets, SOCKETS_MAX}, {NULL, NULL, 0}};
+    report_set_labels(labels);
     const int exit_code = report_options(argc, argv, "idle_floor", help, numbers, &json);
     if (exit_code != -1) {
         return exit_code;

@@ -317,6 +317,13 @@ static const struct report_headline headlines[] = {
     {"asleep, 64 B", "  to a sleeping thread", "a bare futex"},
     {0}};
 
+static const struct label labels[] = {
+    {"one thread, *", "within one thread, *"},
+    {"two threads, *", "to a spinning thread, *"},
+    {"asleep, *", "to a sleeping thread, *"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     bool json = false;
     int cpus[2];
@@ -325,6 +332,7 @@ int main(int argc, char **argv) {
         return exit_code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (!world_create()) {
         fputs("henge bench queue: out of memory\n", stderr);
         return 1;

@@ -147,6 +147,14 @@ static const struct report_headline headlines[] = {
     {"open", "Decrypting a packet", "libsodium alone"},
     {0}};
 
+static const struct label labels[] = {
+    {"seal", "encrypt"},
+    {"open", "decrypt"},
+    {"seal, over a copy", "encrypt"},
+    {"bare AEAD", "libsodium alone"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     static const uint8_t key[32] = {1, 2, 3};
     bool json = false;
@@ -155,6 +163,7 @@ int main(int argc, char **argv) {
         return exit_code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (seal_keyring_init(&world.keyring, key, "bench") != HENGE_OK) {
         fputs("henge bench seal: cannot initialize libsodium\n", stderr);
         return 1;

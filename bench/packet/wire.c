@@ -263,6 +263,19 @@ static const struct report_headline headlines[] = {
     {"allocations in all of this", "Allocations", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"records, *", "member records, *"},
+    {"liveness, *", "liveness updates, *"},
+    {"received, *", "received, *"},
+    {"a word merged, *", "one update merged, *"},
+    {"no news", "already known"},
+    {"all news", "new"},
+    {"news", "new"},
+    {"  a *", "  per *"},
+    {"allocations in all of this", "allocations during the run"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     bool json = false;
     const int exit_code = report_options(argc, argv, "wire", help, NULL, &json);
@@ -270,6 +283,7 @@ int main(int argc, char **argv) {
         return exit_code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (!wire_world_create(&world)) {
         fputs("henge bench wire: out of memory\n", stderr);
         wire_world_destroy(&world);

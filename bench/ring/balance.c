@@ -134,6 +134,20 @@ static const struct report_headline headlines[] = {
     {"choosing", "Choosing the tokens of a new member", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"*, plain", "*, random tokens"},
+    {"*, chosen", "*, chosen tokens"},
+    {"replaced: *", "* after replacements"},
+    {"changes: *", "* during changes"},
+    {"primaries", "highest primary load"},
+    {"replicas", "highest replica load"},
+    {"moved by weights", "keys moved by weight changes"},
+    {"moved by *", "keys moved by *"},
+    {"the least that must move", "the minimum"},
+    {"choosing", "choosing the tokens of a new member"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     bool json = false;
     size_t changes = 1000;
@@ -143,6 +157,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     static const size_t sizes[] = {100, 1000};
     static struct table table;
     report_pin();

@@ -205,6 +205,17 @@ static const struct report_headline headlines[] = {
     {"wrong routes of n", "Wrong routes, of n checked", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"with a refresh before each", "follower's lookup, each after a refresh"},
+    {"memory while loading it", "peak memory while loading a view"},
+    {"delay to n followers", "delay until all n followers have a change"},
+    {"longest of n delays", "longest such delay, of n changes"},
+    {"kills of the publisher", "times that the publisher was killed"},
+    {"wrong routes of n", "wrong routes, of n checked"},
+    {"member", "a member's lookup"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     size_t members = 1000, rounds = 31, followers = 32, changes = 100;
     const struct report_number numbers[] = {{"members", &members, 10000},
@@ -218,6 +229,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     char directory[] = "/dev/shm/henge-bench-XXXXXX", path[64];
     if (mkdtemp(directory) == NULL) {
         perror(directory);

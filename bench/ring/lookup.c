@@ -44,8 +44,8 @@ static const char *const guide =
     "                the time for those reads is subtracted\n"
     "  eytzinger, maglev, jump  alternative algorithms, cited in bench/ring/lookup_peers.h\n"
     "  inline        henge/inline.h\n"
-    "  in sections   a new read-side critical section for every eight lookups\n"
-    "  empty section begin, load the view and end, compared with the load alone\n\n"
+    "  critical section  henge_reader_begin and henge_reader_end; an empty one is compared with\n"
+    "                the load of the view alone\n\n"
     "All results include loop overhead and one function call per lookup, on both sides.\n";
 
 struct options {
@@ -205,6 +205,12 @@ static const struct report_headline headlines[] = {
     {"view_route(3), throughput", "The same with their liveness", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"owner_hash, in sections of 8", "owner_hash, 8 per critical section"},
+    {"empty section", "empty critical section"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     struct options options = {.rounds = 15, .lookups = 200000};
     const struct report_number numbers[] = {{"rounds", &options.rounds, ROUNDS_MAX},
@@ -216,6 +222,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (options.members != 0 && !is_size(options.members)) {
         return 2;
     }

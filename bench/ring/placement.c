@@ -268,6 +268,21 @@ static const struct report_headline headlines[] = {
     {"lookup", "Lookup", "the ring"},
     {0}};
 
+static const struct label labels[] = {
+    {"fresh: *", "new cluster: *"},
+    {"after: *", "after the changes: *"},
+    {"peers", "most peers of a member"},
+    {"fatal pairs", "pairs of failures that lose a quorum"},
+    {"primaries", "highest primary load"},
+    {"replicas", "highest replica load"},
+    {"primaries, one down", "highest primary load with one member down"},
+    {"planning", "planning time"},
+    {"record", "record size"},
+    {"moved by a *, worst", "data moved by the worst *"},
+    {"lookup, against one load", "lookup"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     bool json = false;
     struct options options = {.changes = 1000, .weight_max = 3};
@@ -281,6 +296,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (options.members > 0 && options.members <= FLEET_REPLICAS) {
         fprintf(stderr, "henge bench placement: --members must be at least 4\n");
         return 2;

@@ -256,6 +256,13 @@ static const struct report_headline headlines[] = {
     {"bytes per point", "Memory per virtual node", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"weight, *", "weight change, *"},
+    {"sort", "radix sort of the tokens"},
+    {"bytes per point", "memory per virtual node"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     size_t rounds = 25;
     bool json = false;
@@ -265,6 +272,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     report_pin();
     static struct report_row rows[ROWS_COUNT];
     for (size_t i = 0; i < SIZES_COUNT; i++) {

@@ -33,8 +33,8 @@ struct options {
 static const char help[] =
     "usage: henge bench route [--all] [--json] [--members N] [--down N] [--batch N] [--rounds N]\n\n"
     "Measures nanoseconds from a 16-byte key to the address of the first live owner of three,\n"
-    "compared with Maglev at equal work, and with the single owner of ketama, Maglev and jump\n"
-    "hash. It also compares how the ring and Maglev place replicas.\n\n"
+    "compared with Maglev at equal work. --all adds how Maglev places replicas, and the lookup of\n"
+    "a single owner with Maglev, jump hash and, in a build with libmemcached, ketama.\n\n"
     "  --all        show every result, and a legend\n"
     "  --json       print one JSON object instead of the table\n"
     "  --members N  members, with 100 virtual nodes each, 1..10000 (1000)\n"
@@ -50,13 +50,13 @@ static const char legend[] =
     "  route, endpoint, locate  the henge_view functions of these names\n"
     "  member        henge_members_by_slot\n"
     "  nearby        locate with HENGE_LOCATE_NEARBY\n"
-    "  live maglev   the work of locate: a section, the first live owner of three, an endpoint\n"
-    "  maglev, jump  with henge's key hash and a flat array of addresses\n"
+    "  equal work    like locate: a critical section, the first live owner of three, an endpoint\n"
+    "  Maglev, jump  a single owner, with henge's key hash and a flat array of addresses\n"
     "  ketama        libmemcached's, with MD5; at most 100 members, which is its limit\n"
     "  warm          independent calls, which the processor overlaps\n"
     "  dependent     each call waits for the result of the previous one\n"
     "  cold          between calls, 16 random cache lines of 32 MiB are read for each key\n"
-    "  peak load     the replicas of the busiest member, relative to the mean\n"
+    "  replica load  the replicas of the busiest member, relative to the mean\n"
     "  moved         the copies that move, relative to those that the new member receives\n";
 
 static struct route_key keys[KEYS];
@@ -252,6 +252,19 @@ static const struct report_headline headlines[] = {
     {"ring, moved by a join", "Moved by a join, relative to the minimum", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"*, warm", "*, warm caches"},
+    {"*, cold", "*, cold caches"},
+    {"*, dependent", "*, dependent calls"},
+    {"*, peak load", "*, highest replica load"},
+    {"*, moved by a join", "*, copies moved by a join"},
+    {"* in batches", "* in batches"},
+    {"live maglev", "Maglev at equal work"},
+    {"maglev", "Maglev"},
+    {"jump", "jump hash"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     struct options options = {.members = 1000, .batch = 32, .rounds = 15};
     const struct report_number numbers[] = {{"members", &options.members, ROUTE_MEMBERS_MAX},
@@ -264,6 +277,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     if (options.down > options.members) {
         fprintf(stderr, "henge bench route: --down must not exceed --members\n");
         return 2;

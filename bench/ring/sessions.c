@@ -151,6 +151,13 @@ static const struct report_headline headlines[] = {
     {"longest turn", "Longest single call", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"sweep", "finding the sessions that move"},
+    {"longest turn", "longest single call"},
+    {"ranges", "finding the ranges that move"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     size_t rounds = 25;
     size_t members = 1000;
@@ -162,6 +169,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     report_pin();
     static struct report_row rows[ROWS_COUNT];
     for (size_t i = 0; i < SIZES_COUNT; i++) {

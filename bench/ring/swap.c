@@ -382,6 +382,13 @@ static const struct report_headline headlines[] = {
     {"swaps", "Rings swapped", NULL},
     {0}};
 
+static const struct label labels[] = {
+    {"quiet: *", "without swaps: *"},
+    {"swapped: *", "during swaps: *"},
+    {"swaps", "rings swapped"},
+    {0},
+};
+
 int main(int argc, char **argv) {
     static const size_t sizes[] = {100, 1000};
     enum { SIZES_COUNT = sizeof(sizes) / sizeof(sizes[0]), ROWS = SIZES_COUNT * ROWS_PER_SIZE };
@@ -394,6 +401,7 @@ int main(int argc, char **argv) {
         return code;
     }
     report_set_headlines(headlines);
+    report_set_labels(labels);
     struct random random = random_of_seed(1);
     for (size_t i = 0; i < HASHES; i++) {
         world.hashes[i] = random_u64(&random);

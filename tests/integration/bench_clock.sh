@@ -25,11 +25,11 @@ expect() {
 
 short=(--phases update --updates 1 --idle 1)
 run 0 --clock slowed-bootstrap --all "${short[@]}"
-expect '^  bootstrap: all see all +[0-9.]+ slowed m?s'
-expect '^  bootstrap: wall time +[0-9.]+ m?s'
-expect '^  bootstrap: CPU per pair of nodes +[0-9.]+ [num]s'
-expect '^  bootstrap: false suspicions +0( |$)'
-expect '^  update: p99 +[0-9.]+ m?s'
+expect '^  Bootstrap: all nodes know all members +[0-9.]+ slowed m?s'
+expect '^  Bootstrap: wall time +[0-9.]+ m?s'
+expect '^  Bootstrap: CPU per pair of nodes +[0-9.]+ [num]s'
+expect '^  Bootstrap: false suspicions +0( |$)'
+expect '^  Update: reaches 99% of the nodes +[0-9.]+ m?s'
 
 run 0 --clock slowed --runtimes 2 --threads 1 --json "${short[@]}"
 expect '"clock": ?"slowed"'

@@ -293,9 +293,18 @@ class Report(Case):
     def test_all_shows_every_result_but_no_goal(self) -> None:
         Path("r.json").write_text(SAVED_RUN.read_text())
         report = self.bench("--read r.json --all")
-        for row in load("r.json")["rows"]:
-            self.assertIn(f"  {row['name']}  ", report)
+        labels = {line.split("  ")[1] for line in report.splitlines() if line.startswith("  ")}
+        self.assertEqual(len(labels), len(load("r.json")["rows"]))
+        self.assertFalse(labels & {row["name"] for row in load("r.json")["rows"]})
         self.assertNotRegex(report, r"\bmet\b|<=")
+
+    def test_text_has_labels_and_percentages_but_csv_has_the_recorded_results(self) -> None:
+        save_runs("r.json", [0], rows=[
+            {"name": "scenario: requests.failed", "value": 0.0523, "unit": ""}])
+        for flags in ("--all", "--metric requests.failed", "--metric Scenario"):
+            self.assertRegex(self.bench(f"--read r.json {flags} --csv r.csv"),
+                             r"Scenario: failed requests +5\.23%")
+            self.assertRegex(Path("r.csv").read_text(), r"(?s)scenario: requests\.failed.*0\.0523")
 
     def test_values_are_scaled_and_only_repeated_ones_have_a_spread(self) -> None:
         save_runs("r.json", [0], rows=[

@@ -70,7 +70,7 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge bench", 2, "missing command; see 'henge bench --help'"},
         {"henge bench bogus", 2, "bogus"},
         {"henge bench --help", 0, "henge bench NAME"},
-        {"henge bench lookup --rounds 0", 2, "'0'"},
+        {"henge bench lookup --rounds 0", 2, "--rounds: '0'"},
         {"henge bench route --members 10 --down 3 --rounds 1 --json", 0, "locate_many, cold"},
         {"henge bench swap --rounds 1 --json", 0, "\"bench\""},
         {"henge bench ring_change --rounds 1 --json", 0, "\"bench\""},

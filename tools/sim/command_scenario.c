@@ -54,7 +54,8 @@ static bool read_scenario(struct scenario *scenario, const struct command *comma
     size_t bytes;
     char *text = read_file(command->scenario, &bytes);
     if (text == NULL) {
-        return scenario_fail(scenario, "scenario %s: %s (--list shows the built-in ones)",
+        return scenario_fail(scenario,
+                             "scenario %s: %s ('henge sim --list' shows the built-in ones)",
                              command->scenario, strerror(errno));
     }
     bool ok = make_plain(scenario, command->scenario, text, bytes) &&

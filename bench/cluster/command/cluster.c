@@ -3,8 +3,9 @@
  * N nodes run in this process, each with a UDP and a TCP port on 127.0.1.x, an identity and a view
  * that is read. Packets are real and encrypted. The phases use only the API in include/henge.
  *
- * Reading the results. `nodes` is N. A single measurement has no spread; crashes, joins and leaves
- * are repeated, and show quartiles. CPU time is this process's, without the measuring thread.
+ * The results are named here as in the JSON; results/wording.c has their labels. A single
+ * measurement has no spread; crashes, joins and leaves are repeated, and show quartiles. CPU time
+ * is this process's, without the measuring thread.
  * "Others' share" is the CPU time that other processes used while the cluster was idle: the higher
  * it is, the less reliable the run. "All agree" means that every node considers exactly the running
  * nodes ALIVE and none SUSPECT, and that all have the same member and ring fingerprints.

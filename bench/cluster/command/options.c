@@ -80,7 +80,7 @@ static const char results_help[] =
     "  --html FILE      write a page with scaling curves, distributions and timelines\n"
     "  --svg FILE       write one chart: a run's timeline, or a sweep's first metric\n"
     "  --metric TEXT    in reports and charts, show the results with TEXT in their names\n"
-    "                   (the main results)\n"
+    "                   or, failing that, their labels (the main results)\n"
     "  --all            show every result; the same as --metric all\n";
 
 static bool has_threads; /* --threads or --set threads was given */

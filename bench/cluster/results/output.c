@@ -191,8 +191,9 @@ static bool metric_check(const struct results *results) {
     json_t *selected = results_selected(results);
     const bool is_found = results_request.metric == NULL || json_array_size(selected) > 0;
     json_decref(selected);
-    return is_found || request_error("--metric: no result has '%s' in its name; --all lists them",
-                                     results_request.metric);
+    return is_found ||
+           request_error("--metric: no result has '%s' in its name or label; --all lists them",
+                         results_request.metric);
 }
 
 bool output_finish(const struct results *results) {

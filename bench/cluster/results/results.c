@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/plain_text.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/wording.h"
 #include "bench/common/report.h"
 #include <math.h>
 #include <string.h>
@@ -458,6 +459,18 @@ struct summary summary_of(const json_t *runs, const json_t *metric) {
     return summary;
 }
 
+static json_t *selected_by_label(const struct results *results, const char *wanted) {
+    json_t *selected = json_array(), *metric;
+    char label[ROW_LABEL_BYTES];
+    size_t i;
+    json_array_foreach(results->metrics, i, metric) {
+        if (strcasestr(wording_label(metric, label), wanted) != NULL) {
+            json_array_append(selected, metric);
+        }
+    }
+    return selected;
+}
+
 json_t *results_selected(const struct results *results) {
     const char *wanted = results_request.metric;
     json_t *selected = json_array(), *metric;
@@ -469,7 +482,12 @@ json_t *results_selected(const struct results *results) {
                 json_array_append(selected, metric);
             }
         }
-        return selected;
+        if (json_array_size(selected) > 0) {
+            return selected;
+        }
+        /* Names come first, so that rewording a label cannot change what a script selects. */
+        json_decref(selected);
+        return selected_by_label(results, wanted);
     }
     for (size_t headline = 0; headline < HEADLINES; headline++) {
         json_array_foreach(results->metrics, i, metric) {

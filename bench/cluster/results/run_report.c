@@ -2,60 +2,52 @@
  * results, or those that --metric selects. See formats.h. */
 #include "bench/cluster/results/formats.h"
 #include "bench/cluster/results/request.h"
+#include "bench/cluster/results/wording.h"
 #include "bench/common/columns.h"
 #include "bench/common/quantity.h"
 #include <string.h>
 
 enum { DETAILS = 2, TEXT_BYTES = 4 * QUANTITY_BYTES };
 
-enum conversion {
-    AS_RECORDED,
-    SHARE,         /* a fraction, shown as a percentage */
-    SHARE_OF_CORE, /* microseconds of CPU time per second */
-    PER_SECOND
-};
-
 /* A row of the run that qualifies a result. It is omitted if it is missing or zero. */
 struct detail {
     const char *words, *row;
-    enum conversion conversion;
 };
 
 /* A line of the report, which is omitted if the run lacks its row. */
 struct line {
     const char *label; /* NULL: a blank line */
     const char *row;
-    enum conversion conversion;
     bool omits_zero;
     struct detail details[DETAILS];
 };
 
 static const struct line report_lines[] = {
-    {"Failed requests", "scenario: requests.failed", SHARE,
-     .details = {{"peak", "scenario: requests.failed_peak", SHARE},
-                 {"the last after", "scenario: requests.failed_until_ms", AS_RECORDED}}},
-    {"Requests diverted from a healthy owner", "scenario: requests.diverted", SHARE,
-     .details = {{"peak", "scenario: requests.diverted_peak", SHARE},
-                 {"the last after", "scenario: requests.diverted_until_ms", AS_RECORDED}}},
+    {"Failed requests", "scenario: requests.failed",
+     .details = {{"peak", "scenario: requests.failed_peak"},
+                 {"the last after", "scenario: requests.failed_until_ms"}}},
+    {"Requests diverted from a healthy owner", "scenario: requests.diverted",
+     .details = {{"peak", "scenario: requests.diverted_peak"},
+                 {"the last after", "scenario: requests.diverted_until_ms"}}},
     {0},
     {"Crash skipped by all routes", "scenario: flag_all_ms.median",
-     .details = {{"slowest", "scenario: flag_all_ms.max", AS_RECORDED}}},
+     .details = {{"slowest", "scenario: flag_all_ms.max"}}},
     {"Crash declared by all nodes", "scenario: detect_all_ms.median",
-     .details = {{"slowest", "scenario: detect_all_ms.max", AS_RECORDED}}},
+     .details = {{"slowest", "scenario: detect_all_ms.max"}}},
     {"Undetected crashes, summed over nodes", "scenario: undetected", .omits_zero = true},
     {"Update reaches a node", "scenario: dissemination_ms.median",
-     .details = {{"slowest", "scenario: dissemination_ms.max", AS_RECORDED}}},
+     .details = {{"slowest", "scenario: dissemination_ms.max"}}},
     {"Undelivered updates, summed over nodes", "scenario: undelivered", .omits_zero = true},
     {"Reachable members flagged as down", .row = "scenario: impact.reachable.flagged",
-     .details = {{"within the majority:", "scenario: impact.majority.flagged", AS_RECORDED}}},
+     .details = {{"within the majority:", "scenario: impact.majority.flagged"}}},
     {"Reachable members considered dead", .row = "scenario: impact.reachable.dead",
-     .details = {{"within the majority:", "scenario: impact.majority.dead", AS_RECORDED}}},
+     .details = {{"within the majority:", "scenario: impact.majority.dead"}}},
     {"False deaths of unaffected members", "scenario: false_positives", .omits_zero = true},
     {0},
-    {"Keys moved", "scenario: impact.reachable.keys_moved", SHARE,
-     .details = {{"necessary:", "scenario: impact.reachable.keys_necessary", SHARE},
-                 {"within the majority:", "scenario: impact.majority.keys_moved", SHARE}}},
-    {"Copies moved, relative to all keys", "scenario: copies.moved", .conversion = SHARE},
+    {"Keys moved", "scenario: impact.reachable.keys_moved",
+     .details = {{"necessary:", "scenario: impact.reachable.keys_necessary"},
+                 {"within the majority:", "scenario: impact.majority.keys_moved"}}},
+    {"Copies moved, relative to all keys", .row = "scenario: copies.moved"},
     {"Ring changes on one node, at most", .row = "scenario: impact.reachable.rings_per_node"},
     {"Last ring change after the faults", "scenario: impact.settled_ms", .omits_zero = true},
     {"Nodes with a wrong ring at the end", "scenario: impact.wrong_rings", .omits_zero = true},
@@ -63,14 +55,14 @@ static const struct line report_lines[] = {
     {"Cluster forms", .row = "bootstrap: all see all"},
     {"False deaths while it forms", "bootstrap: false deaths", .omits_zero = true},
     {"Memory per node", "memory per node, resident",
-     .details = {{"as a separate process:", "single node: resident", AS_RECORDED}}},
-    {"Idle CPU per node", "idle: CPU per node and second", .conversion = SHARE_OF_CORE},
-    {"Idle traffic per node", "idle: bytes sent per node, second", PER_SECOND,
-     .details = {{"or", "idle: packets per node and second", PER_SECOND}}},
+     .details = {{"as a separate process:", "single node: resident"}}},
+    {"Idle CPU per node", .row = "idle: CPU per node and second"},
+    {"Idle traffic per node", "idle: bytes sent per node, second",
+     .details = {{"or", "idle: packets per node and second"}}},
     {"False deaths while idle", "idle: verdicts", .omits_zero = true},
     {0},
     {"Update reaches half of the nodes", "update: p50",
-     .details = {{"99%:", "update: p99", AS_RECORDED}, {"all:", "update: max", AS_RECORDED}}},
+     .details = {{"99%:", "update: p99"}, {"all:", "update: max"}}},
     {"Join reaches all nodes", .row = "join: all have it"},
     {"Leave reaches all nodes", .row = "leave: all have it LEFT"},
     {0},
@@ -80,7 +72,7 @@ static const struct line report_lines[] = {
     {"Hinted crash skipped by all routes", .row = "hint: all flag it down"},
     {"All agree after a tenth crashes", .row = "kill of a tenth: all agree"},
     {"Rolling restart, until all agree", "restart of all: all agree",
-     .details = {{"spread over", "restart of all: wanted within", AS_RECORDED}}},
+     .details = {{"spread over", "restart of all: wanted within"}}},
     {"Nodes in sync during churn", .row = "churn: share that agreed, mean"},
     {"Traffic under false hints, relative to idle", .row = "flood about all: traffic to idle"},
     {"Deaths caused by false hints", "flood: deaths", .omits_zero = true},
@@ -100,22 +92,9 @@ static double row_value(const json_t *row) {
     return json_fraction(row, "value", 0);
 }
 
-static const char *value_text(const json_t *row, enum conversion conversion,
-                              char text[TEXT_BYTES]) {
-    const char *unit = json_text(row, "unit", "");
-    char quantity[QUANTITY_BYTES];
-    switch (conversion) {
-    case SHARE:
-        return quantity_text(100 * row_value(row), "%", text);
-    case SHARE_OF_CORE:
-        return quantity_text(row_value(row) / 1e4, "% of a core", text);
-    case PER_SECOND:
-        snprintf(text, TEXT_BYTES, "%s/s", quantity_text(row_value(row), unit, quantity));
-        return text;
-    case AS_RECORDED:
-        break;
-    }
-    return quantity_text(row_value(row), unit, text);
+static const char *value_text(const json_t *row, char text[TEXT_BYTES]) {
+    const struct shown_unit unit = wording_unit(row);
+    return quantity_text(unit.factor * row_value(row), unit.name, text);
 }
 
 static void remark_add(char remarks[TEXT_BYTES], const char *words, const char *value) {
@@ -127,17 +106,18 @@ static void remark_add(char remarks[TEXT_BYTES], const char *words, const char *
 /* Returns the cells of a line: its label, its value, and remarks. */
 static json_t *cells_of(const json_t *run, const struct line *line, const json_t *row) {
     const double median = row_value(row);
+    const struct shown_unit unit = wording_unit(row);
     char value[TEXT_BYTES], text[TEXT_BYTES], remarks[TEXT_BYTES] = "";
-    value_text(row, line->conversion, value);
-    quantity_range(median, json_fraction(row, "low", median), json_fraction(row, "high", median),
-                   json_text(row, "unit", ""), text);
+    value_text(row, value);
+    quantity_range(unit.factor * median, unit.factor * json_fraction(row, "low", median),
+                   unit.factor * json_fraction(row, "high", median), unit.name, text);
     if (text[0] != '\0') {
         remark_add(remarks, "quartiles", text);
     }
     for (const struct detail *detail = line->details; detail < line->details + DETAILS; detail++) {
         const json_t *other = row_named(run, detail->row);
         if (row_value(other) > 0) {
-            remark_add(remarks, detail->words, value_text(other, detail->conversion, text));
+            remark_add(remarks, detail->words, value_text(other, text));
         }
     }
     if (results_request.metric != NULL && json_flag(row, "cpu_limited")) {
@@ -165,12 +145,12 @@ static json_t *main_results(const json_t *run) {
     return lines;
 }
 
-/* These keep the names and the shares of the JSON, which --metric matches. */
 static json_t *selected_results(const struct results *results, const json_t *run) {
     json_t *selected = results_selected(results), *lines = json_array(), *metric;
     size_t i;
     json_array_foreach(selected, i, metric) {
-        const struct line line = {.label = json_text(metric, "name", "")};
+        char label[ROW_LABEL_BYTES];
+        const struct line line = {.label = wording_label(metric, label)};
         if (run_row(run, metric) != NULL) {
             json_array_append_new(lines, cells_of(run, &line, run_row(run, metric)));
         }

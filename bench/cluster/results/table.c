@@ -1,6 +1,6 @@
 /* bench/cluster/results/table.c - sweeps and comparisons as text. See formats.h. */
 #include "bench/cluster/results/formats.h"
-#include "bench/cluster/results/request.h"
+#include "bench/cluster/results/wording.h"
 #include "bench/common/quantity.h"
 #include <math.h>
 #include <string.h>
@@ -12,20 +12,21 @@ static const char legend[] = "Values are medians, followed by the range and the 
 
 static const char *cell_text(struct summary summary, const json_t *metric, char cell[CELL_BYTES]) {
     char median[QUANTITY_BYTES], range[QUANTITY_BYTES];
-    const char *unit = json_text(metric, "unit", "");
+    const struct shown_unit unit = wording_unit(metric);
     if (summary.count == 0) {
         return "not measured";
     }
-    quantity_range(summary.median, summary.least, summary.most, unit, range);
-    snprintf(cell, CELL_BYTES, "%s (%s%sn=%zu)%s", quantity_text(summary.median, unit, median),
-             range, range[0] != '\0' ? ", " : "", summary.count,
-             summary.is_cpu_limited ? " CPU-limited" : "");
+    quantity_text(unit.factor * summary.median, unit.name, median);
+    quantity_range(unit.factor * summary.median, unit.factor * summary.least,
+                   unit.factor * summary.most, unit.name, range);
+    snprintf(cell, CELL_BYTES, "%s (%s%sn=%zu)%s", median, range, range[0] != '\0' ? ", " : "",
+             summary.count, summary.is_cpu_limited ? " CPU-limited" : "");
     return cell;
 }
 
-/* Results that were selected by name are shown by name. */
-static const char *heading_of(const json_t *metric) {
-    return results_request.metric != NULL ? json_text(metric, "name", "") : metric_title(metric);
+static void heading_write(FILE *out, const json_t *metric) {
+    char label[ROW_LABEL_BYTES];
+    fprintf(out, "%s\n", wording_label(metric, label));
 }
 
 static int labels_width(json_t *points) {
@@ -62,7 +63,7 @@ void table_write(FILE *out, const struct results *results) {
     char cell[CELL_BYTES];
     size_t i;
     json_array_foreach(selected, i, metric) {
-        fprintf(out, "%s\n", heading_of(metric));
+        heading_write(out, metric);
         json_object_foreach(results->points, label, runs) {
             fprintf(out, "  %-*s  %s\n", width, label,
                     cell_text(summary_of(runs, metric), metric, cell));
@@ -81,12 +82,12 @@ static const json_t *metric_find(const json_t *runs, const char *name) {
     return metric;
 }
 
-static void change_write(FILE *out, struct summary first, struct summary second) {
+static void change_write(FILE *out, struct summary first, struct summary second, double factor) {
     const double change = second.median - first.median;
     if (fabs(first.median) > 0) {
         fprintf(out, "%+.1f%%", 100 * change / fabs(first.median));
     } else {
-        fprintf(out, "%+g", change);
+        fprintf(out, "%+g", factor * change);
     }
     if (first.count < SPREAD_RUNS_MIN || second.count < SPREAD_RUNS_MIN) {
         fputs(", too few runs to judge", out);
@@ -112,7 +113,8 @@ static void pair_write(FILE *out, const json_t *const runs[2], const char *name)
     } else if (strcmp(units[0], units[1]) != 0) {
         fputs("not comparable: different clocks", out);
     } else {
-        change_write(out, summaries[0], summaries[1]);
+        change_write(out, summaries[0], summaries[1],
+                     wording_unit(metric_find(runs[0], name)).factor);
     }
     fputc('\n', out);
 }
@@ -133,7 +135,7 @@ void table_write_comparison(FILE *out, const struct results *first, const struct
         if (json_find_named(selected, name) != metric) {
             continue; /* already shown */
         }
-        fprintf(out, "%s\n", heading_of(metric));
+        heading_write(out, metric);
         json_object_foreach(points, label, unused) {
             const json_t *const runs[2] = {json_object_get(first->points, label),
                                            json_object_get(second->points, label)};
