@@ -85,11 +85,11 @@ static bool is_healthy(const struct node_state *state, uint32_t slot) {
 
 bool report_may_be_stale(const struct recent_returns *returns, const struct node_state *state,
                          uint32_t slot, const struct update *update, uint64_t sender) {
-    if (is_silent(state, slot)) {
-        return is_away(state, sender);
-    }
     if (!is_credible(state, sender)) {
         return true;
+    }
+    if (is_silent(state, slot)) {
+        return false;
     }
     if (state->settings.profile->is_suspicion_verified && is_healthy(state, slot) &&
         may_be_on_other_side(returns, state, sender)) {

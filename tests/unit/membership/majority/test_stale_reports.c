@@ -88,13 +88,13 @@ Test(stale_reports, the_subjects_own_fault_is_no_reason_for_doubt) {
     cr_assert_not(is_stale(HENGE_DEAD, SENDER));
 }
 
-Test(stale_reports, the_death_of_a_silent_subject_is_doubted_only_if_the_sender_is_away) {
+/* This node may have missed the refutation, and a sender that receives nothing certainly has. */
+Test(stale_reports, the_death_of_a_silent_subject_is_doubted_only_if_the_sender_is_not_credible) {
     form(9);
     suspect(SUBJECT);
     skip(3 * SECOND);
-    suspect(SENDER);
     cr_assert_not(is_stale(HENGE_DEAD, SENDER));
-    skip(3 * SECOND);
+    suspect(SENDER);
     cr_assert(is_stale(HENGE_DEAD, SENDER));
 }
 
