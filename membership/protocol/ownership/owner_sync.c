@@ -16,13 +16,17 @@ struct owner_pull {
 };
 
 /* Nodes that lose their majority together notice it at different times, hence the margin. A cluster
- * that was founded after the other list's last confirmation has never known that list. */
+ * that was founded after the other list's last confirmation has never known that list. A list of
+ * unknown age may be more recent than any but the present majority's. */
 static bool supersedes(const struct node_state *state, struct list_age list,
                        struct list_age other) {
     const uint64_t margin_ms = SETTLING_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
+    if (other.confirmed_ms == UINT64_MAX) {
+        return list.confirmed_ms == 0;
+    }
     return other.confirmed_ms > list.confirmed_ms &&
            other.confirmed_ms - list.confirmed_ms > margin_ms &&
-           (other.confirmed_ms == UINT64_MAX || list.founded_ms + margin_ms >= other.confirmed_ms);
+           list.founded_ms + margin_ms >= other.confirmed_ms;
 }
 
 static enum list_rank rank_of(const struct node_state *state, struct list_age peer) {
@@ -55,7 +59,7 @@ void owner_sync_follow_majority(struct node_state *state, uint64_t majority_ns, 
     }
 }
 
-/* This node's list is the same as a peer's, and so at least as recent. */
+/* This node's list includes all of a peer's, and so is at least as recent. */
 static void note_match(struct owner_sync *sync, struct node_state *state, struct list_age peer) {
     const uint64_t now_ms = node_state_wall_ms(state);
     sync->due_ns = TIME_NEVER;
@@ -140,6 +144,14 @@ static bool is_exact_copy(const struct owner_pull *pull, const struct node_state
     return digest == pull->peer.dead_owners;
 }
 
+/* A list says nothing about an owner that this process has seen alive since its confirmation. */
+static bool is_later_than(const struct node_state *state, uint32_t slot, struct list_age list) {
+    const struct missing_member *entry =
+        missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash);
+    return !entry->is_inherited &&
+           (state->now_ns - entry->since_ns) / NS_PER_MS < list.confirmed_ms;
+}
+
 static void finish_pull(struct owner_sync *sync, struct node_state *state,
                         owner_drop_function *drop, void *context) {
     const struct owner_pull *pull = sync->pull;
@@ -147,7 +159,8 @@ static void finish_pull(struct owner_sync *sync, struct node_state *state,
         sync->due_ns = TIME_NEVER;
     } else if (is_exact_copy(pull, state)) {
         for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
-            if (is_unlisted(pull, state, slot)) {
+            if (is_unlisted(pull, state, slot) &&
+                !is_later_than(state, slot, pull->peer.list_age)) {
                 drop(context, slot);
             }
         }

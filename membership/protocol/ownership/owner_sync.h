@@ -9,7 +9,7 @@
  *
  *     The peer's list is    This node
  *     as old, or unrelated  adds the peer's owners to its own
- *     newer                 copies it, and drops the owners that it lacks
+ *     newer                 copies it, and drops the owners that it lacks, unless they died later
  *     older                 merges only what concerns its own owners
  *
  * A list is the majority's once its node has settled in a majority or has matched such a list, and
