@@ -98,7 +98,10 @@ static bool awaits_first_side(const struct membership *membership) {
 void majority_step(struct membership *membership, uint64_t watermark_ns) {
     struct node_state *state = &membership->state;
     struct own_side *side = &membership->own_side;
-    if (membership->inheritance.met_ns == TIME_NEVER && has_met_members(membership)) {
+    const uint64_t met_ns = membership->inheritance.met_ns;
+    /* A node that has met only routers meets its real cluster with the first owner. */
+    if (met_ns == TIME_NEVER ? has_met_members(membership)
+                             : met_ns < state->owners.first_owner_ns) {
         inheritance_begin(&membership->inheritance, state, 0);
     }
     if (state->owners.first_proposal_ns != TIME_NEVER && is_confirmation_urgent(membership)) {

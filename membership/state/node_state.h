@@ -88,6 +88,7 @@ struct owner_list {
     uint32_t changes;              /* of the entries; wraps around */
     bool is_placed;                /* an installed ring or a managed topology names the owners */
     bool is_forming;               /* new owners need no confirmation yet */
+    uint64_t first_owner_ns;       /* when the list last ceased to be empty */
     /* The changes that await confirmation. The first is TIME_NEVER if there are none. */
     uint64_t first_proposal_ns, last_proposal_ns;
 };

@@ -277,6 +277,12 @@ void owner_list_follow(struct node_state *state, const struct member_change *cha
     if (change->is_new || change->payload_changed) {
         flags->owns_keys = owns_keys(state, record->name, record_has_weight(record));
     }
+    /* Routers alone have no voters who could confirm an owner. */
+    if (flags->owns_keys && !was_owner && change->status != HENGE_LEFT &&
+        head_count_total(state->owners.groups[GROUP_OWNERS]) == 0) {
+        state->owners.is_forming = true;
+        state->owners.first_owner_ns = state->now_ns;
+    }
     if (change->slot != 0 && !(was_live && is_live)) {
         follow_status(state, change);
     }

@@ -214,6 +214,17 @@ static bool put_newcomer(struct bytes_writer *writer, uint64_t name_hash) {
                           &(struct wire_owner){.kind = OWNER_NEWCOMER, .name_hash = name_hash});
 }
 
+/* The vote of a dead owner is in its entry. */
+static bool is_newcomer(const struct node_state *state, uint32_t slot) {
+    const struct slot *flags = &state->table.slots[slot];
+    if (!flags->owns_keys || flags->is_confirmed) {
+        return false;
+    }
+    const struct missing_member *entry =
+        missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash);
+    return entry == NULL || !entry->is_confirmed || entry->is_replaced;
+}
+
 static bool put_newcomers(const struct node_state *state, uint64_t requester, uint32_t *index,
                           struct bytes_writer *writer) {
     /* The request may have overtaken the gossip about its sender. */
@@ -222,10 +233,8 @@ static bool put_newcomers(const struct node_state *state, uint64_t requester, ui
         (void)put_newcomer(writer, requester);
     }
     for (; *index < state->table.count; ++*index) {
-        const struct slot *flags = &state->table.slots[*index];
-        const struct member *member = member_at(state, *index);
-        if (flags->owns_keys && !flags->is_confirmed &&
-            !put_newcomer(writer, member->record->name_hash)) {
+        if (is_newcomer(state, *index) &&
+            !put_newcomer(writer, member_at(state, *index)->record->name_hash)) {
             return false;
         }
     }

@@ -391,6 +391,46 @@ Test(ownership, a_late_member_undoes_no_removal_or_eviction) {
     run_unchanged(DELAY / 2, all(), 0x0ff);
 }
 
+Test(ownership, a_late_member_erases_no_newcomer) {
+    use_data_dirs();
+    form(8, 1);
+    hosts_run(DELAY);
+    crash(0x007);
+    hosts_run(DEATH); /* so the lists of the others have a later date */
+    crash(0x0f8);
+    for (int i = 0; i < 3; i++) {
+        boot(i, 0);
+    }
+    boot(count++, 0);
+    hosts_run(5 * SECOND);
+    host_stop(8);
+    hosts_run(DEATH);
+    boot(7, 0);
+    run_unchanged(DELAY, 0x007, all());
+    expect_rings(all(), all());
+}
+
+Test(ownership, routers_that_start_first_take_no_votes_from_the_owners) {
+    use_data_dirs();
+    form(7, 1);
+    hosts_run(DELAY);
+    crash(all());
+    for (int i = 7; i < 9; i++) {
+        hosts[i].config.weight = 0;
+        boot(i, 7);
+    }
+    hosts_run(30 * SECOND);
+    for (int i = 0; i < 4; i++) {
+        cr_assert_not(henge_node_has_majority(hosts[7].node) && i > 0);
+        boot(i, 7);
+        hosts_run(4 * SECOND);
+    }
+    for (int i = 0; i < 9; i++) {
+        cr_assert(!is_running(i) || henge_node_has_majority(hosts[i].node), "h%d", i);
+    }
+    expect_rings(0x18f, all());
+}
+
 Test(ownership, restarts_give_a_minority_no_majority) {
     use_data_dirs();
     form(6, 1);
