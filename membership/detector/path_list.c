@@ -143,6 +143,10 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
         }
     } else if (!peers_is_probed(before->status)) {
         path_retries_wake(detector);
+        /* Sweeps have skipped it while it was dead. */
+        if (flags == 0 && has_broken_path(paths)) {
+            (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
+        }
     } else if (known->version > before->version) {
         paths_reached_by_others(detector, slot);
     }

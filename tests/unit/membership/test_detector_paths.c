@@ -191,6 +191,17 @@ Test(paths, are_reported_when_the_queue_has_space) {
     cr_assert_eq(flags_of(1), 0);
 }
 
+Test(paths, are_checked_when_a_peer_that_the_sweep_skipped_is_revived) {
+    world.drops = drops_from_odd_nodes;
+    world_know(0, 3, world.nodes[3].generation, 0, HENGE_DEAD);
+    hint(1);
+    world_run(10 * PERIOD);
+    cr_assert_eq(flags_of(3), 0);
+    world_know(0, 3, world.nodes[3].generation, 1, HENGE_ALIVE);
+    world_run(PERIOD);
+    cr_assert_neq(flags_of(3) & PATH_UNREACHABLE, 0);
+}
+
 static void restart_behind_the_cut(uint8_t status) {
     cut_and_hint();
     world_run(5 * PERIOD);
