@@ -147,7 +147,7 @@ class Handlers(DaemonTest):
     def test_a_second_signal_does_not_wait_for_handlers(self):
         daemon, handler = self.start_stubborn_handler()
         daemon.terminate()
-        self.logged("SIGTERM: leaving")
+        self.logged("SIGTERM: stopping")
         time.sleep(0.1)  # an earlier signal would count as a duplicate
         daemon.terminate()
         self.until("the handler is dead", lambda: process_state(handler) in (None, "Z"))

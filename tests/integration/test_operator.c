@@ -247,7 +247,7 @@ Test(operator, ends_a_daemon_by_closing_its_terminal) {
     cr_assert_eq(kill(daemons[0].pid, SIGHUP), 0);
     expect_log(&daemons[0], "SIGHUP: reloading the settings");
     close(screen);
-    expect_log(&daemons[0], "the terminal was closed: leaving");
+    expect_log(&daemons[0], "the terminal was closed: stopping");
     cr_assert_eq(waitpid(daemons[0].pid, &status, 0), daemons[0].pid);
     cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "%d", status);
     daemons[0].pid = 0;
@@ -275,7 +275,7 @@ static int code_after_two_signals(const struct daemon *seed) {
     /* The shell's child is unshare, and its child is henged. */
     snprintf(command, sizeof(command), "kill -TERM $(pgrep -P $(pgrep -P %d))", (int)shell);
     cr_assert_eq(daemon_run(command, NULL, 0), 0);
-    expect_log(&b, "SIGTERM: leaving");
+    expect_log(&b, "SIGTERM: stopping");
     daemon_sleep_ms(1200); /* an earlier signal would count as the same request */
     daemon_run(command, NULL, 0);
     cr_assert_eq(waitpid(shell, NULL, 0), shell);
