@@ -15,12 +15,16 @@ struct owner_pull {
     struct map unlisted; /* this node's dead owners that the peer has not sent, by name hash */
 };
 
-/* Nodes that lose their majority together notice it at different times, hence the margin. A cluster
- * that was founded after the other list's last confirmation has never known that list. A list of
- * unknown age may be more recent than any but the present majority's. */
+/* Nodes that lose their majority together notice it at different times, hence this margin. */
+static uint64_t settling_ms(const struct node_state *state) {
+    return SETTLING_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
+}
+
+/* A cluster that was founded after the other list's last confirmation has never known that list. A
+ * list of unknown age may be more recent than any but the present majority's. */
 static bool supersedes(const struct node_state *state, struct list_age list,
                        struct list_age other) {
-    const uint64_t margin_ms = SETTLING_PERIODS * state->settings.probe_period_ns / NS_PER_MS;
+    const uint64_t margin_ms = settling_ms(state);
     if (other.confirmed_ms == UINT64_MAX) {
         return list.confirmed_ms == 0;
     }
@@ -144,12 +148,12 @@ static bool is_exact_copy(const struct owner_pull *pull, const struct node_state
     return digest == pull->peer.dead_owners;
 }
 
-/* A list says nothing about an owner that this process has seen alive since its confirmation. */
-static bool is_later_than(const struct node_state *state, uint32_t slot, struct list_age list) {
-    const struct missing_member *entry =
-        missing_find(&state->owners.missing, member_at(state, slot)->record->name_hash);
-    return !entry->is_inherited &&
-           (state->now_ns - entry->since_ns) / NS_PER_MS < list.confirmed_ms;
+/* True if the owner has started since this node's list was last confirmed. A peer that lacks it has
+ * probably never known it, instead of having forgotten it. A saved list may be of any age. */
+static bool is_recent_addition(const struct node_state *state, uint32_t slot) {
+    const struct member *member = member_at(state, slot);
+    return member->version != VERSION_OF_RESTORED && !member->is_removed &&
+           member_generation(member) + settling_ms(state) > state->confirmed_ms;
 }
 
 static void finish_pull(struct owner_sync *sync, struct node_state *state,
@@ -159,8 +163,7 @@ static void finish_pull(struct owner_sync *sync, struct node_state *state,
         sync->due_ns = TIME_NEVER;
     } else if (is_exact_copy(pull, state)) {
         for (uint32_t index = 0, slot; (slot = dead_owners_next(state, &index)) != NO_SLOT;) {
-            if (is_unlisted(pull, state, slot) &&
-                !is_later_than(state, slot, pull->peer.list_age)) {
+            if (is_unlisted(pull, state, slot) && !is_recent_addition(state, slot)) {
                 drop(context, slot);
             }
         }

@@ -410,6 +410,34 @@ Test(ownership, a_late_member_erases_no_newcomer) {
     expect_rings(all(), all());
 }
 
+Test(ownership, a_new_cluster_keeps_its_dead_when_it_joins_an_older_one) {
+    form(6, 1);
+    hosts_run(DELAY);
+    for (; count < 10; count++) {
+        boot(count, 6);
+    }
+    hosts_run(2 * SECOND);
+    host_stop(9);
+    hosts_run(DEATH);
+    cr_assert_eq(host_join(6, 0, HOSTS_WAIT_MS), HENGE_OK);
+    hosts_run(10 * SECOND);
+    expect_rings(all(), all());
+}
+
+Test(ownership, a_member_that_joined_a_minority_and_died_is_kept) {
+    form(7, 1);
+    hosts_run(DELAY);
+    far_side = 0x0e0;
+    hosts_run(DEATH);
+    boot(count++, 6);
+    hosts_run(5 * SECOND);
+    host_stop(7);
+    hosts_run(DEATH / 4);
+    far_side = 0;
+    run_unchanged(DELAY / 3, 0x060, all());
+    expect_rings(all(), all());
+}
+
 Test(ownership, routers_that_start_first_take_no_votes_from_the_owners) {
     use_data_dirs();
     form(7, 1);
