@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "core/node/gossip_drivers.h"
+#include "membership/state/owner_list.h"
 
 #define PAUSE_MAX_NS (500 * NS_PER_MS)
 
@@ -290,6 +291,19 @@ uint64_t gossip_node_deadline(struct gossip_node *node) {
 void gossip_node_publish_ordered(struct gossip_node *node, uint64_t now_ns) {
     gossip_view_publish_ordered(node, now_ns);
     gossip_node_count(node);
+}
+
+enum henge_status gossip_node_restore_owners(struct gossip_node *node,
+                                             const struct saved_owners *saved, uint64_t now_ns) {
+    node->now_ns = now_ns;
+    const enum henge_status status = membership_restore_owners(node->membership, saved, now_ns);
+    /* The application must not see a ring of this node alone. */
+    if (node->installed == NULL &&
+        missing_count(&membership_owner_list(node->membership)->missing) > 0) {
+        publication_ring_installed(&node->publication, now_ns);
+        gossip_node_publish_ordered(node, now_ns);
+    }
+    return status;
 }
 
 void gossip_node_count(struct gossip_node *node) {

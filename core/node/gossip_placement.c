@@ -5,7 +5,6 @@
  * the membership. That list also has a version, so that all nodes revert. */
 #include "core/node/gossip_drivers.h"
 #include "core/node/gossip_node.h"
-#include "membership/state/owner_list.h"
 #include <string.h>
 
 struct ring_source gossip_node_ring_source(const struct gossip_node *node, uint64_t now_ns) {
@@ -100,19 +99,6 @@ enum henge_status gossip_node_adopt_topology(struct gossip_node *node, const voi
     return status != HENGE_OK ? status
                               : membership_install_topology(node->membership, cluster_id, epoch,
                                                             bytes, size, now_ns);
-}
-
-enum henge_status gossip_node_restore_owners(struct gossip_node *node,
-                                             const struct saved_owners *saved, uint64_t now_ns) {
-    node->now_ns = now_ns;
-    const enum henge_status status = membership_restore_owners(node->membership, saved, now_ns);
-    /* The application must not see a ring of this node alone. */
-    if (node->installed == NULL &&
-        missing_count(&membership_owner_list(node->membership)->missing) > 0) {
-        publication_ring_installed(&node->publication, now_ns);
-        gossip_node_publish_ordered(node, now_ns);
-    }
-    return status;
 }
 
 void gossip_placement_deinit(struct gossip_node *node) {
