@@ -109,9 +109,8 @@ void owner_removals_step(struct owner_removals *removals, struct node_state *sta
             state->now_ns - max_of(majority_ns, removals->outage_ns) >= delay_ns &&
             state->table.slots[0].owns_keys &&
             !are_too_many_down(kept.count + live.suspect, owners);
-        carry_out(removals, state,
-                  may_remove || MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED), remove,
-                  context);
+        const bool is_forced = MUTANT(REMOVED_IN_MINORITY) || MUTANT(REMOVALS_UNBOUNDED);
+        carry_out(removals, state, may_remove || is_forced, remove, context);
     }
 }
 

@@ -8,7 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SECOND = 1000, DELAY = 60 * SECOND, DEATH = 40 * SECOND };
+#define SECOND UINT64_C(1000)
+#define DELAY (60 * SECOND)
+#define DEATH (40 * SECOND)
 
 static int count;
 static unsigned far_side; /* a bit for each host beyond the partition */
@@ -82,8 +84,8 @@ static void expect_rings(unsigned observers, unsigned members) {
     }
 }
 
-static void run_unchanged(int ms, unsigned observers, unsigned members) {
-    for (; ms > 0; ms -= SECOND / 2) {
+static void run_unchanged(uint64_t ms, unsigned observers, unsigned members) {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += SECOND / 2) {
         expect_rings(observers, members);
         hosts_run(SECOND / 2);
     }
