@@ -22,7 +22,8 @@ for path in $(grep -ohE '(\./|`)(admin|tools|docs|servers|examples|tests|cmake|b
 done
 
 # A command of the manual stands in a block that tests/integration/page.py types.
-untyped=$(grep -nE '^    henged? ' README.md docs/*.md) && fail "no test types these: $untyped"
+untyped=$(awk '/^```sh$/ { on = 1 } /^```$/ { on = 0 } !on { print FILENAME ":" FNR ":" $0 }' README.md docs/*.md |
+    grep -E '^[^:]*:[0-9]*:    henged? ') && fail "no test types these: $untyped"
 
 for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do
     grep -rqw "$name" tests || fail "SECURITY.md names the test $name, which is not there"

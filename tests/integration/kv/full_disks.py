@@ -49,7 +49,8 @@ class Writer:
         return replies.count("OK")
 
     def delete(self, keys):
-        assert set(self.client.pipeline([("del", key) for key in keys])) == {1}
+        replies = set(self.client.pipeline([("del", key) for key in keys]))
+        assert replies == {1}, replies
         for key in keys:
             del self.values[key]
 
