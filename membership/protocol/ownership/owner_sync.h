@@ -15,8 +15,8 @@
  * A list is the majority's once its node has settled in a majority or has matched such a list, and
  * until the majority is lost. A new cluster first waits for the removal delay. One node can thus
  * restore the list of a cluster that has restarted blank, but an old data_dir cannot bring back the
- * members that the cluster has dropped since. Wall clocks date the saved lists, and tell a new owner from a forgotten one. Gossip
- * thread only. */
+ * members that the cluster has dropped since. Wall clocks date the saved lists, and tell a new
+ * owner from a forgotten one. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
 #define MEMBERSHIP_PROTOCOL_OWNERSHIP_OWNER_SYNC_H
 
