@@ -134,11 +134,12 @@ uint64_t majority_deadline(const struct membership *membership) {
 
 static void inherit_eviction(struct membership *membership, const struct wire_owner *item,
                              const struct incoming_message *incoming) {
-    const struct update eviction = {.name_hash = item->name_hash,
-                                    .liveness = {item->generation, VERSION_MAX, HENGE_LEFT},
-                                    .has_age = true,
-                                    .age_ms = item->age_ms,
-                                    .proof = {.kind = PROOF_EVICTED, .evictor = item->evictor}};
+    const struct update eviction = {
+        .name_hash = item->name_hash,
+        .liveness = {item->generation, VERSION_MAX, .status = HENGE_LEFT},
+        .has_age = true,
+        .age_ms = item->age_ms,
+        .proof = {.kind = PROOF_EVICTED, .evictor = item->evictor}};
     struct record_fields scratch;
     (void)membership_apply(membership, &eviction, &scratch, MERGE_SYNC, incoming);
 }

@@ -305,7 +305,7 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
     }
     struct update eviction = {
         .name_hash = member->record->name_hash,
-        .liveness = {dead_owner_generation(member), VERSION_MAX, HENGE_LEFT},
+        .liveness = {dead_owner_generation(member), VERSION_MAX, .status = HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
     const struct merge_result result = membership_merge(membership, &eviction, MERGE_COMMAND);
@@ -327,7 +327,7 @@ enum henge_status membership_evict_forgotten(struct membership *membership, uint
         return HENGE_NOT_FOUND;
     }
     const struct update eviction = {.name_hash = name_hash,
-                                    .liveness = {generation, VERSION_MAX, HENGE_LEFT},
+                                    .liveness = {generation, VERSION_MAX, .status = HENGE_LEFT},
                                     .proof = {.kind = PROOF_EVICTED, .evictor = state->name_hash}};
     if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_CHANGED) {
         return HENGE_NOT_FOUND;

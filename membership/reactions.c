@@ -306,8 +306,9 @@ struct merge_result membership_apply(struct membership *membership, const struct
 bool membership_declare_dead(struct membership *membership, uint32_t slot) {
     struct node_state *state = &membership->state;
     const struct member *member = member_at(state, slot);
-    struct update update = {.name_hash = member->record->name_hash,
-                            .liveness = {member_generation(member), member->version, HENGE_DEAD}};
+    struct update update = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), member->version, .status = HENGE_DEAD}};
     const struct merge_cause cause = {.update = &update,
                                       .origin = MERGE_DETECTED,
                                       .is_shared_death = suspicion_expiry_is_shared(state, slot)};

@@ -14,7 +14,7 @@ static struct merge_result merge_status(struct membership *membership, const str
                                         uint32_t version, uint8_t status,
                                         enum merge_origin origin) {
     struct update update = {.name_hash = member->record->name_hash,
-                            .liveness = {member_generation(member), version, status}};
+                            .liveness = {member_generation(member), version, .status = status}};
     if (status == HENGE_SUSPECT) {
         update.reporters_count = 1;
         update.reporters[0] = membership->state.name_hash;
@@ -104,7 +104,8 @@ static bool handle_fingerprint(struct membership *membership, const struct membe
 static void handle_own_death(struct membership *membership, const struct member *reporter,
                              const struct detector_report *report) {
     if (report->generation == member_generation(member_own(&membership->state))) {
-        const struct update death = {.liveness = {report->generation, report->version, HENGE_DEAD}};
+        const struct update death = {
+            .liveness = {report->generation, report->version, .status = HENGE_DEAD}};
         returns_declared_dead(membership, &death,
                               reporter != NULL ? reporter->record->name_hash : 0);
     }

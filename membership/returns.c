@@ -39,7 +39,7 @@ static void notice_schedule(struct membership *membership, const struct member *
     const struct return_notice notice = {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), is_refuted ? transition->before.version : 0,
-                     HENGE_ALIVE},
+                     .status = HENGE_ALIVE},
         .dead_ms = update_age_ms(dead_ns),
         .was_kept = was_kept(membership, member, dead_ns),
         .had_majority = had_majority,

@@ -61,7 +61,7 @@ static struct membership *node_create(struct wire_world *world, uint32_t number)
         struct bytes_writer writer = bytes_writer_of(encoded, sizeof(encoded));
         record_encode(&writer, &fields);
         const struct update update = {.name_hash = hash64(name, fields.name_bytes),
-                                      .liveness = {GENERATION, 0, HENGE_ALIVE},
+                                      .liveness = {GENERATION, 0, .status = HENGE_ALIVE},
                                       .encoded = encoded,
                                       .encoded_bytes = (uint16_t)bytes_written(&writer)};
         const struct merge_result result =

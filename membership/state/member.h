@@ -18,8 +18,8 @@ struct liveness {
     uint64_t generation;
     uint32_t version;
     uint8_t status; /* enum henge_member_status */
-    bool
-        is_removed; /* only with DEAD: a majority has taken it out of the ring (owner_removals.h) */
+    /* Only with DEAD: a majority has taken it out of the ring (owner_removals.h). */
+    bool is_removed;
 };
 
 /* One member. `record` is NULL in an unused slot. */

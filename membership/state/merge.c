@@ -307,7 +307,7 @@ static bool downgrade_unproven(const struct member *member, struct update *updat
         return false;
     }
     *update = (struct update){.name_hash = update->name_hash,
-                              .liveness = {held.generation, held.version, HENGE_SUSPECT},
+                              .liveness = {held.generation, held.version, .status = HENGE_SUSPECT},
                               .reporters_count = 1,
                               .reporters = {sender}};
     return true;

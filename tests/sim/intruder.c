@@ -87,7 +87,7 @@ void intruder_joins(struct sim *sim, uint32_t host) {
     record_encode(&record, &fields);
     struct wire_join join = {.ring_parameters = OTHER_PARAMETERS, .request_id = 1};
     struct update update = {.name_hash = head.source_name_hash,
-                            .liveness = {head.source_generation, 0, HENGE_ALIVE},
+                            .liveness = {head.source_generation, 0, .status = HENGE_ALIVE},
                             .encoded = encoded,
                             .encoded_bytes = (uint16_t)bytes_written(&record)};
     wire_join_put(&writer, &join);

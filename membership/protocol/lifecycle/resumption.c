@@ -29,7 +29,7 @@ bool resumption_holds_back(struct node_state *state, const struct update *update
         return false;
     }
     const struct update offer = {.name_hash = former->name_hash,
-                                 .liveness = {former->generation, 0, HENGE_ALIVE},
+                                 .liveness = {former->generation, 0, .status = HENGE_ALIVE},
                                  .encoded = former->encoded,
                                  .encoded_bytes = former->encoded_bytes,
                                  .notice = {.kind = NOTICE_RESUME}};

@@ -21,7 +21,7 @@ bool challenge_send(struct node_state *state, uint32_t slot, uint32_t version) {
     const struct member *member = member_at(state, slot);
     const struct update suspicion = {
         .name_hash = member->record->name_hash,
-        .liveness = {member_generation(member), version, HENGE_SUSPECT}};
+        .liveness = {member_generation(member), version, .status = HENGE_SUSPECT}};
     return token_bucket_is_half_full(&state->replies, state->now_ns) &&
            message_send_update_to(state, &suspicion, member) &&
            token_bucket_take(&state->replies, state->now_ns);
@@ -77,10 +77,11 @@ static void drop(struct challenges *challenges, uint32_t index) {
 }
 
 static struct update suspicion_of_report(const struct deferred_report *report) {
-    return (struct update){.name_hash = report->name_hash,
-                           .liveness = {report->generation, report->version, HENGE_SUSPECT},
-                           .reporters_count = 1,
-                           .reporters = {report->reporter}};
+    return (struct update){
+        .name_hash = report->name_hash,
+        .liveness = {report->generation, report->version, .status = HENGE_SUSPECT},
+        .reporters_count = 1,
+        .reporters = {report->reporter}};
 }
 
 void challenges_step(struct challenges *challenges, struct node_state *state, uint64_t watermark_ns,

@@ -71,7 +71,7 @@ void return_notice_acknowledge(struct node_state *state, const struct update *up
                                const struct incoming_message *incoming) {
     const struct update acknowledgement = {
         .name_hash = state->name_hash,
-        .liveness = {update->liveness.generation, 0, HENGE_ALIVE},
+        .liveness = {update->liveness.generation, 0, .status = HENGE_ALIVE},
         .notice = {.kind = NOTICE_ACK, .id = update->notice.id}};
     if (token_bucket_take(&state->replies, state->now_ns)) {
         (void)message_send_update(state, &acknowledgement, &incoming->source->address);

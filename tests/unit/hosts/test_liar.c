@@ -8,7 +8,7 @@ TestSuite(liar, .fini = hosts_end, .timeout = 280);
 
 static struct update about(int host, uint64_t generation, uint32_t version, uint8_t status) {
     return (struct update){.name_hash = hash64_text(hosts[host].config.name),
-                           .liveness = {generation, version, status}};
+                           .liveness = {generation, version, .status = status}};
 }
 
 /* The record of host 1 under another name. */
@@ -21,7 +21,8 @@ static struct record_fields fields_named(const char *name) {
 }
 
 static void announce(const struct record_fields *fields, int to) {
-    lie_update((struct update){.liveness = {fields->generation, 0, HENGE_ALIVE}}, fields, to);
+    lie_update((struct update){.liveness = {fields->generation, 0, .status = HENGE_ALIVE}}, fields,
+               to);
 }
 
 Test(liar, a_member_survives_verdicts_at_the_highest_and_lowest_incarnations) {
@@ -54,10 +55,11 @@ Test(liar, a_million_announced_members_leave_the_memory_flat, TIER_CI_SANITIZED_
             const struct record_fields fields = fields_named(name);
             struct bytes_writer record = bytes_writer_of(encoded, sizeof(encoded));
             record_encode(&record, &fields);
-            wire_update_put(&writer,
-                            &(struct update){.liveness = {fields.generation, 0, (uint8_t)(i % 3)},
-                                             .encoded = encoded,
-                                             .encoded_bytes = (uint16_t)bytes_written(&record)});
+            wire_update_put(
+                &writer,
+                &(struct update){.liveness = {fields.generation, 0, .status = (uint8_t)(i % 3)},
+                                 .encoded = encoded,
+                                 .encoded_bytes = (uint16_t)bytes_written(&record)});
         }
         lie_send(&writer, 0);
         memory = i == ANNOUNCED / 10 ? host_memory(0) : memory;
@@ -160,8 +162,9 @@ Test(liar, the_leave_of_an_invented_generation_ends_nobody_where_verdicts_are_ve
     attack_add_host(2);
     cr_assert(hosts_settle());
     struct record_fields fields = fields_named("h1");
-    const struct update leave = {.liveness = {++fields.generation, VERSION_OF_LEAVE, HENGE_LEFT},
-                                 .proof = {.kind = PROOF_OWNER}};
+    const struct update leave = {
+        .liveness = {++fields.generation, VERSION_OF_LEAVE, .status = HENGE_LEFT},
+        .proof = {.kind = PROOF_OWNER}};
     seal_one_way(leave.proof.bytes, fields.leave_commitment);
     lie_update(leave, &fields, 2);
     cr_expect_eq(host_member(2, 1)->status, HENGE_SUSPECT);

@@ -109,7 +109,7 @@ static void hear_largest(uint32_t number, uint32_t round) {
     struct bytes_writer writer = bytes_writer_of(encoded, sizeof(encoded));
     record_encode(&writer, &fields);
     hear(&(struct update){.name_hash = hash64_text(name),
-                          .liveness = {GENERATION, round, HENGE_ALIVE},
+                          .liveness = {GENERATION, round, .status = HENGE_ALIVE},
                           .encoded = encoded,
                           .encoded_bytes = sizeof(encoded)});
 }
@@ -161,7 +161,7 @@ static void fill_everything(void) {
         for (uint32_t number = 1; number < 2 * members_max; number++) {
             hear_largest(number, round);
             hear(&(struct update){.name_hash = hash64_pair(round, number),
-                                  .liveness = {GENERATION, 0, HENGE_DEAD}});
+                                  .liveness = {GENERATION, 0, .status = HENGE_DEAD}});
         }
         cr_assert_eq(henge_node_set_weight(hosts[0].node, 1), HENGE_OK); /* wakes the node */
         hosts_run(2500);

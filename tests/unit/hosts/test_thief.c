@@ -47,7 +47,7 @@ static void pose_as(int host) {
 
 static struct update about_victim(uint64_t generation, uint32_t version, uint8_t status) {
     struct update update = {.name_hash = victim()->name_hash,
-                            .liveness = {generation, version, status}};
+                            .liveness = {generation, version, .status = status}};
     for (int host = 2; status == HENGE_SUSPECT && host < 2 + REPORTERS_MAX; host++) {
         update.reporters[update.reporters_count++] = hash64_text(hosts[host].config.name);
     }
@@ -161,8 +161,9 @@ Test(thief, cannot_raise_a_generation_until_the_others_refuse_it) {
     uint64_t generation = victim()->generation;
     for (uint64_t name = 1; name <= 3; name++) {
         generation += GENERATION_AHEAD_MAX_MS - 1;
-        lie_update((struct update){.name_hash = name, .liveness = {generation, 0, HENGE_DEAD}},
-                   NULL, VICTIM);
+        lie_update(
+            (struct update){.name_hash = name, .liveness = {generation, 0, .status = HENGE_DEAD}},
+            NULL, VICTIM);
     }
     hosts[VICTIM].is_cut_off = true; /* the gossip about them is lost */
     hosts_run(1500);

@@ -208,7 +208,7 @@ Test(decoders, a_flood_of_strangers_stops_at_the_table) {
         uint8_t encoded[RECORD_ENCODED_BYTES_MAX], message[1448];
         struct bytes_writer record = bytes_writer_of(encoded, sizeof encoded);
         record_encode(&record, &fields);
-        struct update update = {.liveness = {fields.generation, 0, HENGE_ALIVE},
+        struct update update = {.liveness = {fields.generation, 0, .status = HENGE_ALIVE},
                                 .encoded = encoded,
                                 .encoded_bytes = (uint16_t)bytes_written(&record)};
         struct bytes_writer writer = bytes_writer_of(message, sizeof message);

@@ -26,8 +26,9 @@ static void call_by(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
                                   member_generation(sender)};
-    struct update update = {.name_hash = member->record->name_hash,
-                            .liveness = {member_generation(member), member->version, status}};
+    struct update update = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), member->version, .status = status}};
     if (accuser != NOBODY) {
         update.reporters[update.reporters_count++] =
             membership_member(cluster->nodes[accuser].membership, 0)->record->name_hash;

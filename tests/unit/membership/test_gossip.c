@@ -246,7 +246,7 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
     const struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
                                         member_generation(sender)};
     struct update stale = {.name_hash = member->record->name_hash,
-                           .liveness = {member_generation(member), 1, HENGE_DEAD}};
+                           .liveness = {member_generation(member), 1, .status = HENGE_DEAD}};
     uint8_t message[1448];
     struct record_fields fields;
     record_fields_of(member->record, &fields);
@@ -261,7 +261,7 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
         fields.weight = 5 + round;
         struct record *record = record_store_get(cluster->store, &fields);
         struct update news = {.name_hash = record->name_hash,
-                              .liveness = {record->generation, 3, HENGE_ALIVE},
+                              .liveness = {record->generation, 3, .status = HENGE_ALIVE},
                               .encoded = record->encoded,
                               .encoded_bytes = record->encoded_bytes};
         wire_update_put(&writer, &news);

@@ -156,9 +156,10 @@ static size_t leave_message(const struct cluster *cluster, uint8_t *bytes, size_
     const struct member *says = membership_member(cluster->nodes[sender].membership, 0);
     struct bytes_writer writer = bytes_writer_of(bytes, room);
     struct message_header head = {MESSAGE_LEAVE, says->record->name_hash, member_generation(left)};
-    struct update update = {.name_hash = left->record->name_hash,
-                            .liveness = {member_generation(left), left->version, HENGE_LEFT},
-                            .proof = leave_proof_own(&cluster->nodes[subject].membership->state)};
+    struct update update = {
+        .name_hash = left->record->name_hash,
+        .liveness = {member_generation(left), left->version, .status = HENGE_LEFT},
+        .proof = leave_proof_own(&cluster->nodes[subject].membership->state)};
     message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);

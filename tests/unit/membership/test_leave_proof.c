@@ -34,7 +34,7 @@ static void tell(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t ty
 static struct update left_of(const struct cluster *cluster, uint32_t subject, uint32_t version) {
     const struct member *member = membership_member(cluster->nodes[subject].membership, 0);
     return (struct update){.name_hash = member->record->name_hash,
-                           .liveness = {member_generation(member), version, HENGE_LEFT}};
+                           .liveness = {member_generation(member), version, .status = HENGE_LEFT}};
 }
 
 static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {

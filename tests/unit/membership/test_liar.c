@@ -16,11 +16,13 @@ static void lie(struct cluster *cluster, uint32_t victim, uint32_t way) {
     const struct member *held = cluster_look(cluster, other, victim);
     const uint64_t generation = member_generation(held);
     const struct update lies[] = {
-        {.liveness = {generation, held->version, HENGE_DEAD}},
-        {.liveness = {generation, held->version + 1000, HENGE_DEAD}},
-        {.liveness = {generation + 1, 0, HENGE_DEAD}},
-        {.liveness = {generation, VERSION_MAX, HENGE_LEFT}, .proof = {.kind = PROOF_EVICTED}},
-        {.liveness = {generation, held->version, HENGE_SUSPECT}, .reporters_count = REPORTERS_MAX}};
+        {.liveness = {generation, held->version, .status = HENGE_DEAD}},
+        {.liveness = {generation, held->version + 1000, .status = HENGE_DEAD}},
+        {.liveness = {generation + 1, 0, .status = HENGE_DEAD}},
+        {.liveness = {generation, VERSION_MAX, .status = HENGE_LEFT},
+         .proof = {.kind = PROOF_EVICTED}},
+        {.liveness = {generation, held->version, .status = HENGE_SUSPECT},
+         .reporters_count = REPORTERS_MAX}};
     struct update update = lies[way % (sizeof(lies) / sizeof(lies[0]))];
     update.name_hash = held->record->name_hash;
     for (uint32_t i = 0; i < update.reporters_count; i++) { /* it names honest members */

@@ -30,10 +30,11 @@ TestSuite(member_interning, .init = begin, .fini = end);
 
 static void first_believes(uint32_t subject, uint32_t version, uint8_t status) {
     const struct member *member = cluster_look(cluster, 0, subject);
-    const struct update update = {.name_hash = member->record->name_hash,
-                                  .liveness = {member_generation(member), version, status},
-                                  .reporters_count = status == HENGE_SUSPECT,
-                                  .reporters = {first->state.name_hash}};
+    const struct update update = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), version, .status = status},
+        .reporters_count = status == HENGE_SUSPECT,
+        .reporters = {first->state.name_hash}};
     cr_assert_eq(membership_merge(first, &update, MERGE_DETECTED).outcome, MERGE_CHANGED);
 }
 

@@ -16,7 +16,7 @@ static const uint8_t contents[3][4] = {"aaa", "aab", "zz"};
 static struct member_state any_belief(struct random *random) {
     struct member_state belief = {.liveness = {1 + random_below(random, 3),
                                                (uint32_t)random_below(random, 3),
-                                               (uint8_t)random_below(random, 4)}};
+                                               .status = (uint8_t)random_below(random, 4)}};
     if (random_below(random, 4) == 0) {
         return belief; /* without a payload */
     }
@@ -314,7 +314,7 @@ static void tell_self(struct cluster *cluster, uint64_t generation, uint32_t ver
                       uint8_t status) {
     struct membership *membership = cluster->nodes[0].membership;
     struct update update = {.name_hash = membership->state.name_hash,
-                            .liveness = {generation, version, status}};
+                            .liveness = {generation, version, .status = status}};
     uint8_t message[256];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     const struct member *sender = membership_member(cluster->nodes[1].membership, 0);

@@ -271,7 +271,7 @@ Test(name_conflict, two_contents_of_one_payload_version_are_counted_and_the_grea
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     struct message_header head = {MESSAGE_GOSSIP, 4711, 1};
     struct update update = {.name_hash = copy->name_hash,
-                            .liveness = {copy->generation, 0, HENGE_ALIVE},
+                            .liveness = {copy->generation, 0, .status = HENGE_ALIVE},
                             .encoded = copy->encoded,
                             .encoded_bytes = copy->encoded_bytes};
     message_header_put(&writer, &head);

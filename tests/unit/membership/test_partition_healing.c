@@ -128,8 +128,9 @@ static void tell_record(struct cluster *cluster, uint32_t to, uint32_t from, uin
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     struct message_header head = {type, sender->record->name_hash, member_generation(sender)};
     struct wire_records records = {.flags = RECORDS_LAST, .count = 1};
-    struct update update = {.name_hash = member->record->name_hash,
-                            .liveness = {member_generation(member), member->version, status}};
+    struct update update = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), member->version, .status = status}};
     message_header_put(&writer, &head);
     if (type == MESSAGE_RECORDS) {
         wire_records_put(&writer, &records);

@@ -233,10 +233,11 @@ Test(verdicts, a_check_that_finds_no_room_is_passed_on_later) {
 static void accuse(struct cluster *cluster, uint32_t at, uint32_t accuser, uint32_t subject) {
     struct membership *membership = cluster->nodes[at].membership;
     const struct member *member = cluster_look(cluster, at, subject);
-    struct update update = {.name_hash = member->record->name_hash,
-                            .liveness = {member_generation(member), member->version, HENGE_SUSPECT},
-                            .reporters_count = 1,
-                            .reporters = {cluster_look(cluster, at, accuser)->record->name_hash}};
+    struct update update = {
+        .name_hash = member->record->name_hash,
+        .liveness = {member_generation(member), member->version, .status = HENGE_SUSPECT},
+        .reporters_count = 1,
+        .reporters = {cluster_look(cluster, at, accuser)->record->name_hash}};
     membership->state.now_ns = cluster->now_ns;
     (void)merge_update(&membership->state, &update, NULL, MERGE_GOSSIP, update.reporters[0]);
 }

@@ -112,7 +112,7 @@ static void put_member(struct bytes_writer *writer, uint32_t number, uint32_t ve
     struct record_fields fields = fields_of(name, (uint16_t)(2000 + number));
     record_encode(&encoded, &fields);
     struct update update = {.name_hash = hash64_text(name),
-                            .liveness = {GENERATION, version, HENGE_ALIVE},
+                            .liveness = {GENERATION, version, .status = HENGE_ALIVE},
                             .encoded = record,
                             .encoded_bytes = (uint16_t)bytes_written(&encoded)};
     wire_update_put(writer, &update);

@@ -219,7 +219,7 @@ void announce(uint32_t number) {
     record_encode(&writer, &fields);
     const struct update update = {
         .name_hash = hash_of(number),
-        .liveness = {fields.generation, peers[number].version, HENGE_ALIVE},
+        .liveness = {fields.generation, peers[number].version, .status = HENGE_ALIVE},
         .encoded = encoded,
         .encoded_bytes = (uint16_t)bytes_written(&writer)};
     deliver_update(number, &update);
@@ -239,7 +239,7 @@ void set_weight(uint32_t number, uint16_t weight) {
 static void merge_status(uint32_t number, uint8_t status, struct proof proof) {
     const uint32_t version = proof.kind == PROOF_EVICTED ? VERSION_MAX : peers[number].version;
     const struct update update = {.name_hash = hash_of(number),
-                                  .liveness = {peers[number].generation, version, status},
+                                  .liveness = {peers[number].generation, version, .status = status},
                                   .proof = proof};
     if (number == 0) {
         deliver_update(1, &update);

@@ -19,7 +19,7 @@ static enum verdict outcome(void) {
 /* The sender, which knows nine voters, has considered the node dead for ten seconds. */
 static struct update notice_of(bool had_majority) {
     return (struct update){.name_hash = hash_of(0),
-                           .liveness = {START_MS, 0, HENGE_ALIVE},
+                           .liveness = {START_MS, 0, .status = HENGE_ALIVE},
                            .has_age = true,
                            .age_ms = 10 * SECOND,
                            .notice = {.kind = NOTICE_RETURNED,
@@ -35,8 +35,8 @@ static void receive_notice(uint32_t sender, bool had_majority) {
 }
 
 static void receive_death(uint32_t sender) {
-    deliver_update(
-        sender, &(struct update){.name_hash = hash_of(0), .liveness = {START_MS, 0, HENGE_DEAD}});
+    deliver_update(sender, &(struct update){.name_hash = hash_of(0),
+                                            .liveness = {START_MS, 0, .status = HENGE_DEAD}});
 }
 
 /* The members from 1 to `lost` are dead for ten seconds. */

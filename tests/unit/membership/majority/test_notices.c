@@ -21,7 +21,7 @@ static struct update next_notice(void) {
 
 static void acknowledge(uint32_t sender, uint8_t kind, uint32_t id) {
     deliver_update(sender, &(struct update){.name_hash = hash_of(1),
-                                            .liveness = {START_MS, 0, HENGE_ALIVE},
+                                            .liveness = {START_MS, 0, .status = HENGE_ALIVE},
                                             .notice = {.kind = kind, .id = id}});
 }
 
@@ -206,7 +206,7 @@ static bool answers(uint8_t kind, uint64_t generation) {
     record_encode(&writer, &fields);
     clear_sent();
     deliver_update(1, &(struct update){.name_hash = hash_of(0),
-                                       .liveness = {generation, 0, HENGE_ALIVE},
+                                       .liveness = {generation, 0, .status = HENGE_ALIVE},
                                        .encoded = encoded,
                                        .encoded_bytes = (uint16_t)bytes_written(&writer),
                                        .notice.kind = kind});

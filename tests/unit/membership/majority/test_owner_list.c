@@ -279,7 +279,7 @@ Test(owner_list, an_owner_that_enters_the_table_dead_is_a_missing_voter) {
     membership_own_fields(node, &fields);
     fields.name = "n3";
     const struct update death = {.name_hash = hash_of(3),
-                                 .liveness = {START_MS, 0, HENGE_DEAD},
+                                 .liveness = {START_MS, 0, .status = HENGE_DEAD},
                                  .has_age = true,
                                  .age_ms = 9 * SECOND,
                                  .known = record_store_get(self->store, &fields)};

@@ -146,7 +146,7 @@ static void write_record(struct kept_message *kept, const struct member *member)
     struct message_header head = {MESSAGE_GOSSIP, record->name_hash, record->generation};
     struct update update = {
         .name_hash = record->name_hash,
-        .liveness = {member_generation(member), member->version, member->status},
+        .liveness = {member_generation(member), member->version, .status = member->status},
         .encoded = record->encoded,
         .encoded_bytes = record->encoded_bytes};
     message_header_put(&writer, &head);
