@@ -11,16 +11,30 @@ struct shape {
     uint64_t points;
     uint32_t zones;                         /* that have any */
     uint64_t largest[REMOVAL_REPLICAS_MAX]; /* their points, in descending order */
+    uint64_t smallest;
 };
 
-static void shape_add(struct shape *shape, uint64_t points) {
+static inline void shape_add(struct shape *shape, uint64_t points) {
+    if (points == 0) {
+        return;
+    }
     shape->points += points;
-    shape->zones += points > 0;
-    for (uint32_t i = 0; i < REMOVAL_REPLICAS_MAX; i++) {
+    shape->zones++;
+    shape->smallest = min_of(shape->smallest, points);
+    for (uint32_t i = 0;
+         points > shape->largest[REMOVAL_REPLICAS_MAX - 1] && i < REMOVAL_REPLICAS_MAX; i++) {
         const uint64_t smaller = min_of(points, shape->largest[i]);
         shape->largest[i] = max_of(points, shape->largest[i]);
         points = smaller;
     }
+}
+
+static struct shape shape_without(const struct ring_weights *ring, uint32_t zone) {
+    struct shape shape = {.smallest = UINT64_MAX};
+    for (uint32_t i = 0; i < ring->zones; i++) {
+        shape_add(&shape, i != zone ? ring->zone_points[i] : 0);
+    }
+    return shape;
 }
 
 /* The expected copies of all keys that one point of a zone holds (ring/replicas.c).
@@ -63,13 +77,16 @@ enum removal_limit removal_limit_of(const struct ring_weights *ring, struct repl
     if (ring->members <= replication.replicas) {
         return REMOVAL_TOO_FEW_OWNERS;
     }
-    struct shape before = {0}, after = {0};
-    for (uint32_t i = 0; i < ring->zones; i++) {
-        shape_add(&before, ring->zone_points[i]);
-        shape_add(&after, ring->zone_points[i] - (i == zone ? points : 0));
-    }
+    struct shape before = shape_without(ring, zone), after = before;
+    shape_add(&before, ring->zone_points[zone]);
+    shape_add(&after, ring->zone_points[zone] - points);
     for (; replication.replicas > 0; replication.replicas--) {
         const double share = replication.replicas / (double)ring->complete_points;
+        /* The smallest zone has the highest load, which usually spares checking the others. */
+        const double highest_load = load_per_point(&after, after.smallest, replication);
+        if (!is_overload(highest_load / share, points, after.points)) {
+            continue;
+        }
         for (uint32_t i = 0; i < ring->zones; i++) {
             const uint64_t rest = ring->zone_points[i] - (i == zone ? points : 0);
             if (rest == 0) {
