@@ -20,7 +20,7 @@
  * entry is applied, or on just one.
  *
  * - Versions increase monotonically: a running node never returns to a lower one. With a data_dir,
- *   a restarted node starts with the last version that it had. Each node saves a ring on receipt;
+ *   a restarted node starts with the last version that it had. Each node saves a ring on arrival;
  *   with `threads = 0`, henge_node_maintain does so.
  * - A version identifies one ring, with the same fingerprint on every node. If the application
  *   installs different rings under one version, the conflict is logged and all nodes converge on

@@ -39,8 +39,8 @@
  * Sessions follow the ring even when it retains a member that is down, as it does during
  * ring.removal_delay_ms, with an installed ring and under a managed topology; henge_view_is_up
  * detects that case. To fail over under a managed topology, set `follows_primary`. Time in the ring
- * is sampled at polls, so an absence that starts and ends between two polls counts as an
- * interruption only if the member has restarted.
+ * is sampled at polls, so if a member leaves the ring and returns between two polls, that counts as
+ * an interruption only if it has restarted.
  *
  * A DRAINING member keeps its keys, and therefore its sessions, until it leaves. If sessions can
  * move ahead of their data, set `ring` to HENGE_RING_NEXT, which moves them off a DRAINING member
