@@ -192,8 +192,9 @@ static void receive_page(struct membership *membership, struct incoming_message 
     if (!inheritance_take_page(inheritance, state, incoming->header.source_name_hash, page)) {
         return;
     }
-    /* The page names the real newcomers. */
-    const bool starts_over = page->is_minority && is_open && has_formed_too_early(state, page);
+    /* The list names the real newcomers, starting on its first page. */
+    const bool starts_over =
+        page->cursor == 0 && page->is_minority && is_open && has_formed_too_early(state, page);
     if (starts_over) {
         state->owners.is_forming = true;
         owner_list_confirm(state, state->now_ns);

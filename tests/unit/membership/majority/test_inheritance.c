@@ -581,6 +581,23 @@ Test(inheritance, a_fragment_of_a_minority_starts_over_when_it_sees_the_real_lis
     }
 }
 
+Test(inheritance, a_later_page_does_not_give_back_the_votes_that_an_earlier_one_took) {
+    start(8);
+    run(0);
+    struct wire_owner newcomers[5];
+    for (uint32_t i = 0; i < ROWS(newcomers); i++) {
+        newcomers[i] = item_of(3 + i, OWNER_NEWCOMER);
+    }
+    struct wire_owners page = {
+        .kind = OWNERS_PAGE, .is_minority = true, .voters = 7, .next_cursor = 1};
+    deliver_owners(1, page, newcomers, ROWS(newcomers));
+    assert_group(GROUP_VOTERS, 3, 0, 0);
+    page.cursor = page.next_cursor++;
+    deliver_owners(1, page, NULL, 0);
+    cr_assert_eq(node->inheritance.cursor, page.next_cursor);
+    assert_group(GROUP_VOTERS, 3, 0, 0);
+}
+
 Test(inheritance, a_voter_that_is_evicted_leaves_no_seat_for_a_newcomer) {
     start(7);
     run(0);
