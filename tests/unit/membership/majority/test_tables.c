@@ -20,6 +20,8 @@ Test(tables, the_side_follows_from_the_head_count_and_the_sample) {
         {{320, 0, 0}, {9, 23}, 90, SIDE_UNCLEAR},
         {{320, 0, 0}, {8, 24}, 80, SIDE_MINORITY},    /* conclusive */
         {{320, 0, 316}, {30, 2}, 300, SIDE_MINORITY}, /* the two silent ones decide */
+        {{200, 120, 0}, {18, 14}, 113, SIDE_UNCLEAR}, /* suspects need no sample */
+        {{200, 120, 0}, {17, 15}, 107, SIDE_MINORITY},
     };
     for (size_t i = 0; i < ROWS(rows); i++) {
         cr_assert_eq(reached_estimate(rows[i].count, rows[i].sample), rows[i].reached, "row %zu",
