@@ -95,7 +95,6 @@ static bool may_be_forgotten(const struct membership *membership, uint32_t slot,
     return membership->own_side.history.current == SIDE_MINORITY &&
            !inheritance_is_open(&membership->inheritance, state) &&
            transition->after.generation != transition->before.generation &&
-
            owner_list_includes(state, GROUP_OWNERS, slot) &&
            has_run_for(state, member_at(state, slot),
                        SETTLING_PERIODS * state->settings.probe_period_ns);
@@ -164,12 +163,11 @@ static bool is_from_majority(const struct membership *membership, const struct n
 static void receive_return_notice(struct membership *membership, const struct update *update,
                                   uint64_t sender) {
     const struct node_state *state = &membership->state;
+    const bool had_majority = is_from_majority(membership, &update->notice, sender);
     struct death_report report;
-    if (!absence_read_notice(state, update, sender, &report)) {
-        return;
+    if (absence_read_notice(state, update, sender, had_majority, &report)) {
+        apply_report(membership, &report);
     }
-    report.had_majority = is_from_majority(membership, &update->notice, sender);
-    apply_report(membership, &report);
 }
 
 static void receive_resume(struct membership *membership, const struct record_fields *former,

@@ -19,7 +19,7 @@ uint64_t absence_relevant_since(const struct node_state *state, uint64_t dead_ns
 }
 
 bool absence_read_notice(const struct node_state *state, const struct update *update,
-                         uint64_t sender, struct death_report *report_out) {
+                         uint64_t sender, bool had_majority, struct death_report *report_out) {
     const struct notice *notice = &update->notice;
     ASSERT(notice->kind == NOTICE_RETURNED || notice->kind == NOTICE_FOUND);
     const uint64_t ago_ns = notice->ago_ms * NS_PER_MS, dead_ns = update->age_ms * NS_PER_MS;
@@ -27,10 +27,13 @@ bool absence_read_notice(const struct node_state *state, const struct update *up
     const bool is_earlier = notice->kind == NOTICE_FOUND;
     /* After an ordinary restart the node is known again immediately, and has missed nothing since
      * it started. */
-    if (ago_ns > uptime_ns ||
-        (is_earlier && uptime_ns - ago_ns < 2 * dissemination_bound_ns(state))) {
+    const uint64_t restart_ns = 2 * dissemination_bound_ns(state);
+    if (ago_ns > uptime_ns || (is_earlier && uptime_ns - ago_ns < restart_ns)) {
         return false;
     }
+    /* The earlier process cannot refute a suspicion, so a sender that has missed the restart
+     * declares it dead. If its peers correct it immediately, it has acted without them. */
+    const bool was_alone = is_earlier && dead_ns < restart_ns;
     /* A restart is not held back just because the node was slow to find its cluster. */
     const bool is_starting =
         is_earlier && uptime_ns - ago_ns < suspicion_max_ns(state, table_size(&state->table));
@@ -38,7 +41,7 @@ bool absence_read_notice(const struct node_state *state, const struct update *up
     const bool is_late = ago_ns >= SETTLING_PERIODS * state->settings.probe_period_ns;
     *report_out =
         (struct death_report){.reporter = sender,
-                              .had_majority = notice->had_majority,
+                              .had_majority = had_majority && !was_alone,
                               .is_removal = !is_starting && !is_late && !notice->was_kept &&
                                             dead_ns >= state->settings.removal_delay_ns,
                               .versions = is_earlier ? 0 : update->liveness.version + 1,

@@ -38,9 +38,10 @@ struct absence_result {
 
 /* From when on a node's side matters for a death that lasted `dead_ns` and ended at `end_ns`. */
 uint64_t absence_relevant_since(const struct node_state *state, uint64_t dead_ns, uint64_t end_ns);
-/* Interprets a return notice. Returns false if it is about an ordinary restart. */
+/* Interprets a return notice from a sender that had a majority or not. Returns false if it is about
+ * an ordinary restart. */
 bool absence_read_notice(const struct node_state *state, const struct update *update,
-                         uint64_t sender, struct death_report *report_out);
+                         uint64_t sender, bool had_majority, struct death_report *report_out);
 struct absence_result absence_reported(struct absence *absence, const struct node_state *state,
                                        const struct side_history *history,
                                        const struct recent_returns *returns,

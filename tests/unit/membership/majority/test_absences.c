@@ -120,6 +120,28 @@ Test(absences, only_a_recent_removal_of_a_running_node_starts_a_hold) {
     }
 }
 
+Test(absences, a_peer_that_has_only_missed_a_restart_speaks_for_no_majority) {
+    static const struct {
+        uint8_t kind;
+        uint32_t dead_ms, lost;
+        enum verdict verdict;
+    } rows[] = {
+        {NOTICE_FOUND, 8, 3, VERDICT_PRESENT},
+        {NOTICE_FOUND, 8, 6, VERDICT_ABSENT}, /* the node had no majority either */
+        {NOTICE_FOUND, 3000, 3, VERDICT_ABSENT},
+        {NOTICE_RETURNED, 8, 3, VERDICT_ABSENT}, /* this process has failed to refute */
+    };
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(9);
+        partition(rows[i].lost);
+        struct update update = notice_of(true);
+        update.notice.kind = rows[i].kind;
+        update.age_ms = rows[i].dead_ms;
+        deliver_update(8, &update);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
 Test(absences, an_absence_counts_once_and_reopens_the_inheritance) {
     form(5);
     receive_notice(1, true);
