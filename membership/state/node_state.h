@@ -96,7 +96,9 @@ struct owner_list {
 /* replacements.h */
 struct replacements {
     uint32_t substitutes; /* new owners that have not replaced a dead one yet */
-    /* The last owner that joined while none was missing. The generation is 0 once it is used up. */
+    /* The last owner that joined while none was missing. Its generation is 0 once it has become a
+     * substitute, and its slot is 0 once that is confirmed. */
+    uint32_t spare_slot;
     uint64_t spare_generation, spare_ns;
 };
 

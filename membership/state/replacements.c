@@ -11,18 +11,32 @@ enum { SENIORITY_MIN_MS = 10000 };
 /* For this long, the last survivor may only be restarting. */
 enum { REBOOT_PERIODS = 60 };
 
-static void note_arrival(struct node_state *state, const struct record *record) {
+static void drop_spare(struct replacements *replacements) {
+    replacements->spare_slot = 0;
+    replacements->spare_generation = 0;
+}
+
+static void note_arrival(struct node_state *state, uint32_t slot) {
     struct replacements *replacements = &state->replacements;
     if (replacements->substitutes < state->owners.vacancies && !MUTANT(LATE_SUCCESSOR_IGNORED)) {
         replacements->substitutes++;
     } else if (!MUTANT(EARLY_SUCCESSOR_IGNORED)) {
-        replacements->spare_generation = record->generation;
+        replacements->spare_slot = slot;
+        replacements->spare_generation = member_at(state, slot)->record->generation;
         replacements->spare_ns = state->now_ns;
     }
 }
 
-static void note_death(struct node_state *state, const struct record *record) {
+static void note_death(struct node_state *state, uint32_t slot) {
     struct replacements *replacements = &state->replacements;
+    /* A spare that is lost together with an owner replaces nothing, whichever of them dies first. */
+    if (slot == replacements->spare_slot) {
+        replacements->substitutes -=
+            replacements->spare_generation == 0 && replacements->substitutes > 0;
+        drop_spare(replacements);
+        return;
+    }
+    const struct record *record = member_at(state, slot)->record;
     const bool has_spare =
         replacements->spare_generation >= record->generation + SENIORITY_MIN_MS &&
         state->now_ns - replacements->spare_ns <= OVERLAP_MAX_NS;
@@ -50,12 +64,12 @@ void replacements_follow(struct node_state *state, const struct member_change *c
     /* A substitute is not needed for a member that has returned or was evicted. */
     replacements->substitutes = min_of(replacements->substitutes, state->owners.vacancies);
     if (was_owner && !is_owner) {
-        replacements->spare_generation = 0; /* it has replaced this owner, which withdrew */
+        drop_spare(replacements); /* it has replaced this owner, which withdrew */
     } else if (was_owner && change->status == HENGE_DEAD) {
-        note_death(state, record);
+        note_death(state, change->slot);
     } else if (!was_owner && is_owner && change->status < HENGE_DEAD &&
                (is_newcomer || MUTANT(REPLACED_BY_RESTART))) {
-        note_arrival(state, record);
+        note_arrival(state, change->slot);
     }
 }
 
@@ -91,6 +105,9 @@ void replacements_confirm(struct node_state *state, uint64_t before_ns) {
     }
     if (before_ns >= state->owners.last_proposal_ns) {
         state->replacements.substitutes = 0;
+    }
+    if (state->replacements.substitutes == 0 && state->replacements.spare_generation == 0) {
+        drop_spare(&state->replacements);
     }
 }
 

@@ -16,6 +16,10 @@ static void lose_weight(uint32_t number) {
     set_weight(number, 0);
 }
 
+static void restore_dead(uint32_t number) {
+    restore(number, MISSING_DEAD);
+}
+
 static void wait_s(uint32_t seconds) {
     run(seconds * SECOND);
 }
@@ -26,7 +30,7 @@ static const struct {
     struct {
         void (*action)(uint32_t argument);
         uint32_t argument;
-    } steps[6];
+    } steps[7];
     uint32_t missing;
 } histories[] = {
     {"no substitute", {{declare_dead, 1}}, 1},
@@ -34,6 +38,15 @@ static const struct {
     {"one substitute for two", {{declare_dead, 1}, {declare_dead, 2}, {boot, 9}}, 1},
     {"a substitute before the death", {{boot, 9}, {wait_s, 60}, {declare_dead, 1}}, 0},
     {"one early substitute for two", {{boot, 9}, {declare_dead, 1}, {declare_dead, 2}}, 1},
+    {"a dead early substitute", {{boot, 9}, {declare_dead, 9}, {declare_dead, 1}}, 2},
+    {"it dies before the confirmation", {{boot, 9}, {declare_dead, 1}, {declare_dead, 9}}, 2},
+    {"it dies afterwards", {{boot, 9}, {declare_dead, 1}, {wait_s, 9}, {declare_dead, 9}}, 1},
+    {"and takes no other substitute with it",
+     {{boot, 9}, {declare_dead, 1}, {wait_s, 9}, {declare_dead, 2}, {boot, 10}, {declare_dead, 9}},
+     1},
+    {"its death leaves a later substitute",
+     {{boot, 9}, {restore_dead, 20}, {boot, 10}, {declare_dead, 9}},
+     1},
     {"growth long before", {{boot, 9}, {wait_s, 3601}, {declare_dead, 1}}, 1},
     {"members that started together", {{boot, 9}, {boot, 10}, {declare_dead, 9}}, 1},
     {"it succeeded one that left", {{boot, 9}, {leave, 2}, {declare_dead, 1}}, 1},
