@@ -193,13 +193,12 @@ static void receive_page(struct membership *membership, struct incoming_message 
         return;
     }
     /* The list names the real newcomers, starting on its first page. */
-    const bool starts_over =
-        page->cursor == 0 && page->is_minority && is_open && has_formed_too_early(state, page);
+    const bool starts_over = page->cursor == 0 && is_open && has_formed_too_early(state, page);
     if (starts_over) {
         state->owners.is_forming = true;
         owner_list_confirm(state, state->now_ns);
     }
-    if (starts_over || (page->is_minority && needs_side)) {
+    if (page->is_minority && (starts_over || needs_side)) {
         own_side_presume_minority(&membership->own_side);
     }
     struct wire_owner item;

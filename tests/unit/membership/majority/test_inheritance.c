@@ -507,7 +507,7 @@ Test(inheritance, a_node_that_starts_during_a_fault_claims_nothing_until_it_know
     }
 }
 
-Test(inheritance, a_fragment_of_a_minority_starts_over_when_it_sees_the_real_list) {
+Test(inheritance, a_fragment_starts_over_when_it_sees_the_real_list) {
     enum { FRAGMENT, FROM_MAJORITY, TOO_LATE, HAS_LOSSES, SIMILAR_SIZE, CASES };
     for (int row = 0; row < CASES; row++) {
         form(3);
@@ -520,9 +520,21 @@ Test(inheritance, a_fragment_of_a_minority_starts_over_when_it_sees_the_real_lis
                                          .is_minority = row != FROM_MAJORITY,
                                          .voters = row == SIMILAR_SIZE ? 6 : 9};
         deliver_owners(3, page, NULL, 0);
-        cr_assert_eq(is_voter(8), row == FRAGMENT, "row %d", row);
+        cr_assert_eq(is_voter(8), row == FRAGMENT || row == FROM_MAJORITY, "row %d", row);
         cr_assert_eq(membership_has_majority(node), row != FRAGMENT, "row %d", row);
     }
+}
+
+/* Its few voters would never outnumber the missing ones, and it would pass on that list. */
+Test(inheritance, a_fragment_of_the_majority_keeps_the_majority_when_it_inherits_the_dead) {
+    form(2);
+    inheritance_begin(&node->inheritance, self, 0);
+    run(0);
+    for_each(2, 6, announce);
+    const struct wire_owner dead[] = {item_of(7, OWNER_DEAD), item_of(8, OWNER_DEAD)};
+    deliver_owners(3, (struct wire_owners){.kind = OWNERS_PAGE, .voters = 9}, dead, ROWS(dead));
+    assert_group(GROUP_VOTERS, 7, 0, 2);
+    cr_assert(membership_has_majority(node));
 }
 
 Test(inheritance, a_later_page_does_not_give_back_the_votes_that_an_earlier_one_took) {
