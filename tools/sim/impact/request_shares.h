@@ -28,7 +28,7 @@ struct request_shares {
     double diverted;
 };
 
-/* Takes cubic time in `count`. */
+/* Takes quadratic time in `count`. */
 struct request_shares request_shares_of(const struct owner_class *classes, uint32_t count);
 
 #endif
