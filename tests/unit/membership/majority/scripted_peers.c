@@ -257,6 +257,18 @@ void declare_dead(uint32_t number) {
     merge_status(number, HENGE_DEAD, (struct proof){0});
 }
 
+void discover_dead(uint32_t number) {
+    const struct record_fields fields = fields_of(number);
+    const struct update death = {
+        .name_hash = hash_of(number),
+        .liveness = {fields.generation, peers[number].version, .status = HENGE_DEAD},
+        .has_age = true,
+        .age_ms = 9 * SECOND,
+        .known = record_store_get(store, &fields)};
+    (void)merge_update(self, &death, &fields, MERGE_SYNC, hash_of(1));
+    record_release(store, death.known);
+}
+
 void leave(uint32_t number) {
     merge_status(number, HENGE_LEFT, (struct proof){.kind = PROOF_OWNER, .bytes = {LEAVE_SECRET}});
 }

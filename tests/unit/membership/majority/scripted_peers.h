@@ -74,6 +74,8 @@ void boot(uint32_t number);
 void set_weight(uint32_t number, uint16_t weight);
 void suspect(uint32_t number);
 void declare_dead(uint32_t number);
+/* A peer's table has an owner that is new to the node, and has been dead for nine seconds. */
+void discover_dead(uint32_t number);
 void leave(uint32_t number);
 void evict(uint32_t number);
 /* Drops a DEAD or LEFT member from the table. */

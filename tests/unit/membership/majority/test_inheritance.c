@@ -1,4 +1,5 @@
 /* test_inheritance.c - how a node asks for the list of owners, and how it answers. */
+#include "membership/state/replacements.h"
 #include "tests/unit/membership/majority/scripted_peers.h"
 
 TestSuite(inheritance, .fini = stop);
@@ -273,6 +274,19 @@ Test(inheritance, only_a_minority_names_newcomers) {
     cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 1);
     cr_assert_eq(fetch(3, 0).kinds[OWNER_NEWCOMER], 1);
     cr_assert_eq(fetch(9, 0).kinds[OWNER_NEWCOMER], 2);
+}
+
+Test(inheritance, a_dead_owner_is_named_as_a_newcomer_if_it_has_no_vote) {
+    form(4);
+    self->settings.removal_delay_ns = 100 * NS_PER_S;
+    for_each(2, 3, declare_dead);
+    discover_dead(4);
+    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 0);
+    replacements_adopt(self, &entry_of(4)->id);
+    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 1);
+    boot(5);
+    declare_dead(5);
+    cr_assert_eq(fetch(1, 0).kinds[OWNER_NEWCOMER], 2);
 }
 
 Test(inheritance, routers_and_awaited_recent_or_invalid_entries_are_not_passed_on) {

@@ -52,6 +52,17 @@ Test(notices, a_restart_a_long_suspicion_or_a_death_just_restored_causes_none) {
     cr_assert_eq(replies->count, 0);
 }
 
+Test(notices, an_owner_from_the_saved_list_does_not_return_from_a_partition) {
+    form(3);
+    self->settings.keeps_dead_owners = true;
+    discover_dead(3);
+    struct missing_member awaited = *entry_of(3);
+    awaited.kind = MISSING_AWAITED;
+    owner_list_update(self, entry_of(3), &awaited);
+    announce(3);
+    cr_assert_eq(node->recent_returns.last_ns, 0);
+}
+
 Test(notices, a_process_that_has_only_just_started_gets_one_too) {
     start(3);
     die_and_return(1);

@@ -270,6 +270,31 @@ Test(own_side, a_majority_that_returns_among_suspects_is_verified_in_full) {
     }
 }
 
+Test(own_side, a_check_from_before_the_loss_does_not_verify_a_majority) {
+    form(21);
+    for_each(1, 9, silence);
+    fail_probe();
+    run(SCREENING_MS + CHECK_MS);
+    cr_assert_not_null(node->own_side.cluster.quorum_check.result);
+    for_each(1, 12, suspect);
+    skip(100);
+    for_each(1, 11, announce);
+    const uint64_t returned_ns = self->now_ns;
+    skip(100);
+    announce(20);
+    cr_assert(membership_has_majority(node));
+    cr_assert_not(has_had_majority_since(&node->own_side.history, returned_ns));
+}
+
+Test(own_side, a_minority_that_reaches_all_its_live_members_only_screens_them) {
+    form(41);
+    for_each(1, 21, declare_dead);
+    run(SECOND);
+    fail_probe();
+    run(100);
+    cr_assert_eq(queries(), SCREENING_SAMPLE);
+}
+
 Test(own_side, a_failed_spot_check_starts_a_quorum_check) {
     const struct {
         bool are_probes_slow;

@@ -275,16 +275,7 @@ Test(owner_list, a_second_death_updates_the_generation_but_not_the_time) {
 Test(owner_list, an_owner_that_enters_the_table_dead_is_a_missing_voter) {
     form(3);
     self->settings.removal_delay_ns = 100 * NS_PER_S;
-    struct record_fields fields;
-    membership_own_fields(node, &fields);
-    fields.name = "n3";
-    const struct update death = {.name_hash = hash_of(3),
-                                 .liveness = {START_MS, 0, .status = HENGE_DEAD},
-                                 .has_age = true,
-                                 .age_ms = 9 * SECOND,
-                                 .known = record_store_get(self->store, &fields)};
-    (void)merge_update(self, &death, &fields, MERGE_SYNC, hash_of(1));
-    record_release(self->store, death.known);
+    discover_dead(3);
     assert_group(GROUP_VOTERS, 3, 0, 1);
     cr_assert_eq(self->now_ns - entry_of(3)->since_ns, 9 * NS_PER_S);
     cr_assert_eq(self->replacements.substitutes, 0);
@@ -416,4 +407,47 @@ Test(owner_list, a_voter_that_regains_its_weight_in_time_proposes_nothing) {
     skip(SECOND);
     set_weight(1, 1);
     cr_assert_eq(self->owners.last_proposal_ns, proposed_ns);
+}
+
+Test(owner_list, a_peers_table_completes_an_awaited_owner) {
+    start(3);
+    self->settings.removal_delay_ns = 100 * NS_PER_S;
+    restore(3, MISSING_AWAITED);
+    discover_dead(3);
+    assert_group(GROUP_ROLE, 3, 0, 1);
+}
+
+Test(owner_list, an_owner_that_had_left_is_missing_only_since_its_next_death) {
+    form(5);
+    leave(1);
+    skip(10 * SECOND);
+    peers[1].generation++;
+    self->settings.removal_delay_ns = 100 * NS_PER_S;
+    discover_dead(1);
+    cr_assert_eq(entry_of(1)->kind, MISSING_DEAD);
+    cr_assert_lt(self->now_ns - entry_of(1)->since_ns, 10 * NS_PER_S);
+}
+
+Test(owner_list, an_owner_that_the_cluster_no_longer_lists_is_dropped) {
+    form(3);
+    restore(3, MISSING_DEAD);
+    owner_list_drop(self, hash_of(4));
+    assert_group(GROUP_VOTERS, 3, 0, 1);
+    owner_list_drop(self, hash_of(3));
+    assert_group(GROUP_VOTERS, 3, 0, 0);
+}
+
+Test(owner_list, only_the_first_owner_among_routers_starts_a_new_list) {
+    form(2);
+    set_weight(0, 0);
+    run(10 * SECOND);
+    announce(1); /* the only owner */
+    cr_assert_not(self->owners.is_forming);
+    leave(1);
+    evict(1);
+    cr_assert_not(self->owners.is_forming);
+    set_weight(2, 0);
+    cr_assert_not(self->owners.is_forming);
+    boot(3);
+    cr_assert(self->owners.is_forming && is_voter(3));
 }

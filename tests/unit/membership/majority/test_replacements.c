@@ -47,6 +47,9 @@ static const struct {
     {"its death leaves a later substitute",
      {{boot, 9}, {restore_dead, 20}, {boot, 10}, {declare_dead, 9}},
      1},
+    {"or after the owner has returned",
+     {{boot, 9}, {declare_dead, 1}, {announce, 1}, {announce, 2}, {declare_dead, 9}, {leave, 2}},
+     1},
     {"growth long before", {{boot, 9}, {wait_s, 3601}, {declare_dead, 1}}, 1},
     {"members that started together", {{boot, 9}, {boot, 10}, {declare_dead, 9}}, 1},
     {"it succeeded one that left", {{boot, 9}, {leave, 2}, {declare_dead, 1}}, 1},
@@ -75,6 +78,38 @@ Test(replacements, each_substitute_replaces_one_dead_owner) {
         run(10 * SECOND);
         cr_assert_eq(self->owners.groups[GROUP_OWNERS].missing, histories[i].missing, "%s",
                      histories[i].name);
+    }
+}
+
+Test(replacements, an_early_substitute_must_survive_the_confirmation_of_the_death) {
+    form(40);
+    boot(40);
+    run(4 * SECOND);
+    declare_dead(1);
+    run(3 * SECOND);
+    cr_assert(is_voter(40));
+    declare_dead(40);
+    run(10 * SECOND);
+    assert_group(GROUP_OWNERS, 39, 0, 2);
+}
+
+Test(replacements, with_the_storage_policy_the_ownership_ends_with_the_removal) {
+    for (int is_forgotten = 0; is_forgotten <= 1; is_forgotten++) {
+        form(5);
+        self->settings.keeps_dead_owners = true;
+        declare_dead(1);
+        boot(5);
+        run(30 * SECOND);
+        assert_group(GROUP_OWNERS, 5, 0, 1);
+        const struct update removal = {
+            .name_hash = hash_of(1),
+            .liveness = {START_MS, peers[1].version, .status = HENGE_DEAD, .is_removed = true}};
+        (void)membership_merge(node, &removal, MERGE_GOSSIP);
+        if (is_forgotten) {
+            forget(1);
+        }
+        run(2 * SECOND);
+        assert_group(GROUP_OWNERS, 5, 0, 0);
     }
 }
 

@@ -92,7 +92,7 @@ Test(stale_reports, the_subjects_own_fault_is_no_reason_for_doubt) {
 Test(stale_reports, the_death_of_a_silent_subject_is_doubted_only_if_the_sender_is_not_credible) {
     form(9);
     suspect(SUBJECT);
-    skip(3 * SECOND);
+    suspect_for(OTHER, 3 * SECOND);
     cr_assert_not(is_stale(HENGE_DEAD, SENDER));
     suspect(SENDER);
     cr_assert(is_stale(HENGE_DEAD, SENDER));
