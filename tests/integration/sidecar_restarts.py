@@ -103,7 +103,7 @@ class Stopping(DaemonTest):
 
     def stop(self, name, status, number=signal.SIGTERM):
         self.daemons[name].send_signal(number)
-        self.assertEqual(self.daemons[name].wait(), 0)
+        self.assertEqual(self.daemons[name].wait(timeout=60), 0)
         if status == "LEFT":
             self.until(f"{name} to leave", lambda: self.member(name)["status"] == "LEFT")
         else:
@@ -176,4 +176,6 @@ class Waiting(DaemonTest):
 
 
 if __name__ == "__main__":
+    # A shell starts background jobs with SIGINT ignored, and henged would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     unittest.main()
