@@ -29,7 +29,7 @@ static void note_arrival(struct node_state *state, uint32_t slot) {
 
 static void note_death(struct node_state *state, uint32_t slot) {
     struct replacements *replacements = &state->replacements;
-    /* A spare that is lost together with an owner replaces nothing, whichever of them dies first. */
+    /* A spare that is lost along with an owner replaces nothing, whichever dies first. */
     if (slot == replacements->spare_slot) {
         replacements->substitutes -=
             replacements->spare_generation == 0 && replacements->substitutes > 0;
