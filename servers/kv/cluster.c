@@ -232,11 +232,13 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
 /* --- The node --- */
 void cluster_changed(struct cluster *cluster) {
     struct henge_event event;
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
     while (henge_events_next(cluster->events, &event) == HENGE_OK) {
-        /* Exit if another process has won a conflict over this node's name; henge logs it. */
-        cluster->is_over |= event.type == HENGE_NAME_CONFLICT &&
-                            strcmp(event.name, henge_node_name(cluster->node)) == 0;
+        /* The events only wake the server. */
     }
+    /* Exit if another process has won a conflict over this node's name; henge logs it. */
+    cluster->is_over |=
+        henge_stats_get(cluster->node, &stats) == HENGE_OK && stats.has_name_conflict != 0;
 }
 
 /* A short settle_ms is safe, because members with different rings reject each other's requests. */
@@ -293,6 +295,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         remedy_follow_up(reason);
         return false;
     }
+    cluster_changed(cluster); /* a conflict may have preceded the subscription */
     henge_reader_begin(cluster->reader, &view);
     cluster->self = henge_view_self(view);
     henge_reader_end(cluster->reader);
