@@ -10,7 +10,6 @@
 #include <string.h>
 
 enum {
-    EVENTS_CAPACITY = 1024, /* a thousand joins cause a burst of that many events */
     /* How long the HTTP port may be in use at the start. An application's thread waits meanwhile,
      * and it has taken longer than henged to get this far. */
     IN_USE_MS = 5000,
@@ -64,16 +63,12 @@ enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *nod
     former_members_open(&admin->former, &options->config);
     former_members_restore(&admin->former, node);
     known_members_open(&admin->known, &options->config, node, &admin->former);
-    /* The worker waits for joins and leaves and reports them; the library logs conditions. */
-    const uint32_t outcomes =
-        1u << HENGE_JOIN_ENDED | 1u << HENGE_LEAVE_ENDED | 1u << HENGE_CONDITIONS_CHANGED;
-    *what_out = "cannot subscribe to events";
-    status =
-        henge_events_subscribe(node, HENGE_EVENTS_ALL & ~outcomes, EVENTS_CAPACITY, &admin->events);
-    if (status != HENGE_OK) {
-        return status;
-    }
-    if (options->is_embedded) { /* the node has joined already */
+    if (admin->events == NULL) { /* the node's earlier events are gone, so start from its view */
+        *what_out = "cannot subscribe to events";
+        status = henge_events_subscribe(node, ADMIN_EVENTS, ADMIN_EVENTS_CAPACITY, &admin->events);
+        if (status != HENGE_OK) {
+            return status;
+        }
         event_feed_catch_up(admin);
     }
     messages_open(admin);

@@ -10,13 +10,22 @@
 
 #include "admin/requests/state.h"
 
-enum { ADMIN_CHECKS_PERIOD_MS = 5000 };
+enum {
+    ADMIN_CHECKS_PERIOD_MS = 5000,
+    ADMIN_EVENTS_CAPACITY = 1024 /* a thousand joins cause a burst of that many events */
+};
+
+/* The worker waits for joins and leaves and reports them; the library logs conditions. */
+#define ADMIN_EVENTS                                                                               \
+    (HENGE_EVENTS_ALL &                                                                            \
+     ~(1u << HENGE_JOIN_ENDED | 1u << HENGE_LEAVE_ENDED | 1u << HENGE_CONDITIONS_CHANGED))
 
 /* Opens the control socket and the HTTP port. Clients wait in their backlogs until a turn. */
 bool admin_listen(struct henge_admin *admin, struct reason *reason);
 
-/* Starts following the node. `topology` is as for own_topology_init. After a failure, *what_out
- * names the step. */
+/* Starts following the node, and subscribes to ADMIN_EVENTS unless the node's creator has set
+ * admin->events. `topology` is as for own_topology_init. After a failure, *what_out names the
+ * step. */
 enum henge_status admin_attach(struct henge_admin *admin, struct henge_node *node,
                                struct henge_topology *topology, const char **what_out);
 

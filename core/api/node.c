@@ -162,8 +162,38 @@ static enum henge_status node_start(struct henge_node *node, char *reason, size_
     return status;
 }
 
+/* A subscription that exists before its node starts. */
+struct first_subscription {
+    uint32_t mask;
+    size_t capacity;
+    struct henge_events **events_out;
+};
+
+/* The gossip thread does not use the list of subscriptions until the node is attached. If that
+ * fails, the thread has either never used it, or exited. */
+static enum henge_status node_start_subscribed(struct henge_node *node,
+                                               const struct first_subscription *first, char *reason,
+                                               size_t capacity) {
+    struct henge_events *events = subscription_create(node, first->mask, first->capacity);
+    if (events == NULL) {
+        snprintf(reason, capacity, "cannot subscribe to events: out of memory or descriptors");
+        endpoint_discard(node->runtime->transport, node->endpoint);
+        return HENGE_NO_MEMORY;
+    }
+    (void)subscriptions_add(node->subscriptions, events); /* the list is empty */
+    const enum henge_status status = node_start(node, reason, capacity);
+    if (status == HENGE_OK) {
+        *first->events_out = events;
+    } else {
+        subscriptions_orphan(node->subscriptions);
+        henge_events_unsubscribe(events);
+    }
+    return status;
+}
+
 static enum henge_status node_create(struct henge_runtime *runtime,
                                      const struct henge_config *config,
+                                     const struct first_subscription *first,
                                      struct henge_node **node_out, char *reason, size_t capacity) {
     struct henge_node *node = NULL;
     if (!control_is_open(&runtime->controls)) {
@@ -182,7 +212,8 @@ static enum henge_status node_create(struct henge_runtime *runtime,
     }
     status = node_prepare(node, reason, capacity);
     if (status == HENGE_OK) {
-        status = node_start(node, reason, capacity);
+        status = first != NULL ? node_start_subscribed(node, first, reason, capacity)
+                               : node_start(node, reason, capacity);
     }
     if (status == HENGE_STOPPED) {
         /* The threads may already reference the node, so it is freed with the runtime. */
@@ -199,9 +230,12 @@ static enum henge_status node_create(struct henge_runtime *runtime,
     return HENGE_OK;
 }
 
-enum henge_status henge_node_create(struct henge_runtime *runtime,
-                                    const struct henge_config *config, struct henge_node **node_out,
-                                    char *reason_out, size_t reason_bytes) {
+/* `first` may be NULL. */
+static enum henge_status node_create_checked(struct henge_runtime *runtime,
+                                             const struct henge_config *config,
+                                             const struct first_subscription *first,
+                                             struct henge_node **node_out, char *reason_out,
+                                             size_t reason_bytes) {
     char own_reason[HENGE_REASON_BYTES];
     char *reason = reason_out != NULL && reason_bytes > 0 ? reason_out : own_reason;
     size_t capacity = reason == reason_out ? reason_bytes : sizeof(own_reason);
@@ -210,13 +244,36 @@ enum henge_status henge_node_create(struct henge_runtime *runtime,
     if (status != HENGE_OK) {
         return status;
     }
+    if (first != NULL && !subscription_is_valid(first->mask, first->capacity)) {
+        snprintf(
+            reason, capacity,
+            "a subscription needs a mask with at least one event type, and a capacity of at most %d",
+            SUBSCRIPTION_CAPACITY_MAX);
+        return HENGE_INVALID;
+    }
     if (!runtime_enter(runtime)) {
         snprintf(reason, capacity, "the runtime has been destroyed");
         return HENGE_STOPPED;
     }
-    status = node_create(runtime, config, node_out, reason, capacity);
+    status = node_create(runtime, config, first, node_out, reason, capacity);
     runtime_exit(runtime);
     return status;
+}
+
+enum henge_status henge_node_create(struct henge_runtime *runtime,
+                                    const struct henge_config *config, struct henge_node **node_out,
+                                    char *reason_out, size_t reason_bytes) {
+    return node_create_checked(runtime, config, NULL, node_out, reason_out, reason_bytes);
+}
+
+enum henge_status henge_node_create_subscribed(struct henge_runtime *runtime,
+                                               const struct henge_config *config, uint32_t mask,
+                                               size_t capacity, struct henge_node **node_out,
+                                               struct henge_events **events_out, char *reason_out,
+                                               size_t reason_bytes) {
+    const struct first_subscription first = {
+        .mask = mask, .capacity = capacity, .events_out = events_out};
+    return node_create_checked(runtime, config, &first, node_out, reason_out, reason_bytes);
 }
 
 /* Destruction. */

@@ -120,8 +120,8 @@ static uint32_t capacity_of(size_t wanted) {
 }
 
 /* A queue's usable capacity is one less than its size. */
-static struct henge_events *events_make(const struct memory *runtime_memory, uint32_t mask,
-                                        size_t capacity) {
+struct henge_events *subscription_create(struct henge_node *node, uint32_t mask, size_t capacity) {
+    const struct memory *runtime_memory = &node->runtime->memory;
     struct memory first;
     memory_init(&first, &runtime_memory->allocator);
     struct henge_events *events = memory_alloc_zeroed(&first, sizeof(*events), HENGE_MEMORY_EVENT);
@@ -129,6 +129,8 @@ static struct henge_events *events_make(const struct memory *runtime_memory, uin
         return NULL;
     }
     memory_init(&events->memory, &runtime_memory->allocator);
+    atomic_init(&events->node, node);
+    events->clock = node->runtime->clock;
     events->forks = registry_forks();
     events->mask = mask | 1u << HENGE_RESYNC;
     events->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -141,22 +143,22 @@ static struct henge_events *events_make(const struct memory *runtime_memory, uin
     return events;
 }
 
+bool subscription_is_valid(uint32_t mask, size_t capacity) {
+    return (mask & HENGE_EVENTS_ALL) != 0 && capacity <= SUBSCRIPTION_CAPACITY_MAX;
+}
+
 enum henge_status henge_events_subscribe(struct henge_node *node, uint32_t mask, size_t capacity,
                                          struct henge_events **events_out) {
-    if ((mask & HENGE_EVENTS_ALL) == 0 || capacity > SUBSCRIPTION_CAPACITY_MAX) {
+    if (!subscription_is_valid(mask, capacity)) {
         return HENGE_INVALID;
     }
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
-    struct control control = {.kind = CONTROL_SUBSCRIBE};
-    enum henge_status status = HENGE_NO_MEMORY;
-    control.events = events_make(&node->runtime->memory, mask, capacity);
-    if (control.events != NULL) {
-        atomic_init(&control.events->node, node);
-        control.events->clock = node->runtime->clock;
-        status = node_control(node, &control);
-    }
+    struct control control = {.kind = CONTROL_SUBSCRIBE,
+                              .events = subscription_create(node, mask, capacity)};
+    const enum henge_status status =
+        control.events != NULL ? node_control(node, &control) : HENGE_NO_MEMORY;
     if (status == HENGE_OK) {
         *events_out = control.events;
     } else if (control.events != NULL) {

@@ -30,12 +30,17 @@ struct henge_events {
     _Atomic uint64_t lost;         /* dropped since the last RESYNC */
 };
 
-/* Gossip thread, or any thread once it has exited. */
+/* Gossip thread, or any thread before the node is attached or once that thread has exited. */
 struct subscriptions {
     struct henge_events *all[SUBSCRIPTIONS_MAX];
     uint32_t count;
     counter lost; /* in total */
 };
+
+bool subscription_is_valid(uint32_t mask, size_t capacity);
+/* Any thread. The subscription gets no events until subscriptions_add. NULL if out of memory or
+ * descriptors. */
+struct henge_events *subscription_create(struct henge_node *node, uint32_t mask, size_t capacity);
 
 enum henge_status subscriptions_add(struct subscriptions *subscriptions,
                                     struct henge_events *events);

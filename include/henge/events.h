@@ -142,6 +142,16 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_events_subscribe(struct henge_node *node, uint32_t mask, size_t capacity,
                        struct henge_events **events_out);
 
+/* Combines henge_node_create and henge_events_subscribe, so that no event is missed. A restarted
+ * node can rediscover its whole cluster before a separate call has subscribed. Use this if you act
+ * on each event instead of reading the view. Fails like either call, and then creates neither the
+ * node nor the subscription. [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_node_create_subscribed(struct henge_runtime *runtime, const struct henge_config *config,
+                             uint32_t mask, size_t capacity, struct henge_node **node_out,
+                             struct henge_events **events_out, char *reason_out,
+                             size_t reason_bytes);
+
 /* Returns a file descriptor that is readable while events may be pending, and permanently once
  * the node has been destroyed. The subscription owns it: do not read from it or close it.
  * [wait-free] */

@@ -33,8 +33,9 @@ extern "C" {
 
 struct henge_node; /* opaque */
 
-/* Creates a node in a started runtime and binds its UDP and TCP ports. Until it joins, the node is
- * a cluster of one, and its first view contains only itself.
+/* Creates a node in a started runtime and binds its UDP and TCP ports. The node starts as a cluster
+ * of one, and runs immediately: other nodes can join it, and after a restart it can find its former
+ * peers, even before this call returns.
  *
  * The name, addresses, seeds, metadata and protocol settings come from `config`; thread and
  * transport settings are those of the runtime. reason_out, which may be NULL, explains a failure.

@@ -11,6 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
+from harness.process import Process  # noqa: E402
 
 
 def process_state(pid):
@@ -91,6 +92,36 @@ class Handlers(DaemonTest):
                 break
         self.assertEqual(last, f"member-updated restarted {address}")
         self.assertEqual([call.split()[0] for call in earlier], ["member-joined"] * restarts)
+
+    def test_members_that_are_found_during_a_slow_start_run_on_join(self):
+        record = self.script("record", 'echo "$HENGE_EVENT $HENGE_MEMBER" >>calls')
+        self.start("n1")
+        self.start("n2", "--data-dir", self.work)
+        address = self.json("n2", "info")["address"]
+        self.until("n2 to save its peers", lambda: self.read("n2.peers"))
+        self.daemons["n2"].terminate()
+        self.daemons["n2"].wait(DEADLINE_S)
+        self.henge("n1", "wait", "--alive", "1")
+
+        # henged reads this file while its node is already running, so a FIFO suspends the start.
+        former = Path(self.path("n2.former"))
+        former.unlink(missing_ok=True)
+        os.mkfifo(former)
+        restarted = Process("n2", self.path("n2.log"))
+        self.addCleanup(restarted.close)
+        restarted.launch(self.command_line("n2", "--data-dir", self.work, "--bind", address,
+                                           "--on-join", record))
+        self.until("n2 to return", lambda: self.json("n1", "info")["members_alive"] == 2)
+        self.start("n3")
+        self.henge("n3", "wait", "--stable")
+        self.assertEqual(self.read("calls"), "")
+        former.write_text("[]")
+
+        expected = ["member-joined n1", "member-joined n3"]
+        self.until("both joins", lambda: sorted(self.read("calls").splitlines()) == expected)
+        history = [f"{event['event']} {event.get('name')}"
+                   for event in self.request("n2", verb="events")["events"]]
+        self.assertLessEqual(set(expected), set(history))
 
     def test_nothing_is_inherited(self):
         def ignore_signals():

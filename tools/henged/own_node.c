@@ -50,8 +50,9 @@ int own_node_open(struct own_node *own) {
     if (code != DAEMON_GO_ON) {
         return code;
     }
-    enum henge_status status = henge_node_create(own->runtime, &own->admin.options->config,
-                                                 &own->node, reason, sizeof(reason));
+    enum henge_status status = henge_node_create_subscribed(
+        own->runtime, &own->admin.options->config, ADMIN_EVENTS, ADMIN_EVENTS_CAPACITY, &own->node,
+        &own->admin.events, reason, sizeof(reason));
     if (status != HENGE_OK) {
         return startup_failed("cannot create the node", status, reason);
     }

@@ -114,3 +114,33 @@ Test(no_memory, once, .timeout = 280, TIER_CI) {
 Test(no_memory, from_then_on, .timeout = 280, TIER_CI) {
     fail_each(true);
 }
+
+Test(no_memory, a_node_and_its_subscription_are_created_together_or_not_at_all, .timeout = 280) {
+    enum henge_status status = HENGE_NO_MEMORY;
+    uint64_t allocation = 0;
+    while (status != HENGE_OK) {
+        struct henge_events *events = NULL;
+        cr_assert_lt(++allocation, 1000);
+        heap.fail_at = 0;
+        hosts_begin(1);
+        hosts[0].allocator = &allocator;
+        cr_assert_eq(host_start(0), HENGE_OK);
+        henge_node_destroy(hosts[0].node);
+        hosts[0].node = NULL;
+        heap.fail_at = heap.calls + allocation;
+        status = henge_node_create_subscribed(hosts[0].runtime, &hosts[0].config, HENGE_EVENTS_ALL,
+                                              16, &hosts[0].node, &events, NULL, 0);
+        if (status == HENGE_OK) {
+            henge_events_unsubscribe(events);
+        } else {
+            cr_assert_eq(status, HENGE_NO_MEMORY, "allocation %d", (int)allocation);
+            cr_assert(hosts[0].node == NULL && events == NULL);
+            cr_assert_eq(
+                henge_node_create(hosts[0].runtime, &hosts[0].config, &hosts[0].node, NULL, 0),
+                HENGE_OK, "allocation %d: the port is still bound", (int)allocation);
+        }
+        hosts_end();
+        cr_assert_eq(heap.bytes, 0, "allocation %d: %zu bytes leak", (int)allocation, heap.bytes);
+    }
+    cr_assert_gt(allocation, 10);
+}

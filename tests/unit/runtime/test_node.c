@@ -97,6 +97,45 @@ Test(node, a_silent_node_is_declared_dead_and_its_keys_move, .timeout = 120) {
     henge_runtime_destroy(runtime);
 }
 
+Test(node, a_subscription_from_creation_reports_members_that_arrive_first, .timeout = 120) {
+    struct henge_config config = nodes_config("a", 3);
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *a;
+    struct henge_events *events;
+    struct henge_event event;
+    cr_assert_eq(henge_node_create_subscribed(runtime, &config, 1u << HENGE_MEMBER_JOINED, 16, &a,
+                                              &events, NULL, 0),
+                 HENGE_OK);
+    (void)nodes_start(runtime, &config, "b", a);
+    cr_assert(wait_event(events, HENGE_MEMBER_JOINED, &event));
+    cr_assert_str_eq(event.name, "b", "a node does not report its own start");
+    henge_runtime_destroy(runtime);
+    cr_assert_eq(henge_events_next(events, &event), HENGE_STOPPED);
+    henge_events_unsubscribe(events);
+}
+
+Test(node, a_failed_subscription_creates_no_node, .timeout = 120) {
+    struct henge_config config = nodes_config("a", 3);
+    config.nodes_max = 1;
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *a = NULL;
+    struct henge_events *events = NULL;
+    char reason[HENGE_REASON_BYTES];
+    cr_assert_eq(
+        henge_node_create_subscribed(runtime, &config, 0, 16, &a, &events, reason, sizeof(reason)),
+        HENGE_INVALID);
+    cr_assert_not_null(strstr(reason, "mask"));
+    cr_assert_eq(henge_node_create_subscribed(runtime, &config, HENGE_EVENTS_ALL, 65537, &a,
+                                              &events, NULL, 0),
+                 HENGE_INVALID);
+    (void)nodes_start(runtime, &config, "b", NULL);
+    cr_assert_eq(
+        henge_node_create_subscribed(runtime, &config, HENGE_EVENTS_ALL, 16, &a, &events, NULL, 0),
+        HENGE_FULL);
+    cr_assert(a == NULL && events == NULL);
+    henge_runtime_destroy(runtime);
+}
+
 Test(node, a_node_that_has_left_is_not_suspected, .timeout = 120) {
     struct henge_config config = nodes_config("a", 3);
     struct henge_runtime *runtime = nodes_runtime(&config);
