@@ -120,6 +120,14 @@ static void forget(struct detector *detector, uint32_t slot) {
     }
 }
 
+/* Retries and sweeps have skipped the peer while it was dead. */
+static void revive(struct detector *detector, uint32_t slot) {
+    path_retries_wake(detector);
+    if (flags_of(detector, slot) == 0 && has_broken_path(&detector->paths)) {
+        (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
+    }
+}
+
 void paths_peer_changed(struct detector *detector, uint32_t slot,
                         const struct detector_peer *before) {
     struct paths *paths = &detector->paths;
@@ -141,14 +149,14 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
         if ((flags & PATH_BROKEN) != 0) {
             set_flags(detector, slot, (flags & ~(unsigned)PATH_BROKEN) | PATH_WAS_BROKEN);
         }
-    } else if (!peers_is_probed(before->status)) {
-        path_retries_wake(detector);
-        /* Sweeps have skipped it while it was dead. */
-        if (flags == 0 && has_broken_path(paths)) {
-            (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
+    } else {
+        if (!peers_is_probed(before->status)) {
+            revive(detector, slot);
         }
-    } else if (known->version > before->version) {
-        paths_reached_by_others(detector, slot);
+        /* Only the peer raises its version, so the update has come through other members. */
+        if (known->version > before->version) {
+            paths_reached_by_others(detector, slot);
+        }
     }
 }
 

@@ -202,6 +202,23 @@ Test(paths, are_checked_when_a_peer_that_the_sweep_skipped_is_revived) {
     cr_assert_neq(flags_of(3) & PATH_UNREACHABLE, 0);
 }
 
+/* Indirect probes fail too, so they provide no evidence. */
+static bool drops_all_from_odd_nodes(const struct world_sent *sent) {
+    return sent->from % 2 == 1;
+}
+
+Test(paths, are_broken_once_an_unreachable_peer_refutes_its_death) {
+    world.drops = drops_all_from_odd_nodes;
+    hint(1);
+    world_run(PERIOD / 2);
+    cr_assert_eq(flags_of(1), PATH_UNREACHABLE);
+    world_know(0, 1, world.nodes[1].generation, 0, HENGE_DEAD);
+    world_know(0, 1, world.nodes[1].generation, 1, HENGE_ALIVE);
+    cr_assert_eq(flags_of(1), BROKEN);
+    world_run(2 * PERIOD);
+    cr_assert_eq(unreachable_count(), NODES / 2, "a sweep has found the others");
+}
+
 static void restart_behind_the_cut(uint8_t status) {
     cut_and_hint();
     world_run(5 * PERIOD);
