@@ -39,7 +39,10 @@ void return_notices_add(struct return_notices *notices, struct node_state *state
     const bool has_earlier =
         entry != NULL && entry->liveness.generation == notice->liveness.generation;
     const uint32_t earlier_ms = has_earlier ? entry->dead_ms : 0;
-    const bool had_majority = has_earlier && entry->had_majority;
+    /* Its claim of a majority carries over only if it was about this process too. A restart can
+     * arrive late because a partition has just begun, before this node knows its side. If a real
+     * majority missed the restart, any later majority includes a member that says so. */
+    const bool had_majority = has_earlier && entry->kind == NOTICE_RETURNED && entry->had_majority;
     entry = entry != NULL ? entry : take(notices, state);
     if (entry == NULL) {
         return;

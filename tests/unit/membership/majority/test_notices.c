@@ -90,6 +90,22 @@ Test(notices, a_notice_covers_an_unacknowledged_one_for_the_same_generation) {
     cr_assert_not(next_notice().notice.had_majority);
 }
 
+Test(notices, the_majority_that_missed_a_restart_is_not_claimed_for_a_later_death) {
+    form(3);
+    declare_dead(1);
+    skip(10 * SECOND);
+    peers[1].generation++; /* restarted long ago */
+    announce(1);
+    const struct update found = next_notice();
+    cr_assert(found.notice.kind == NOTICE_FOUND && found.notice.had_majority);
+
+    declare_dead(2);
+    die_and_return(1);
+    const struct update combined = next_notice();
+    cr_assert_gt(combined.age_ms, 9 * SECOND);
+    cr_assert_not(combined.notice.had_majority);
+}
+
 Test(notices, a_member_was_kept_if_no_ring_was_built_during_a_short_death) {
     enum { NEVER, BEFORE, DURING };
     static const struct {
