@@ -82,12 +82,17 @@ bool paths_acked(struct detector *detector, uint32_t slot, bool is_by_stream) {
     return flags != 0;
 }
 
+/* A forwarded ACK can arrive after its peer has died or left. Nothing would repair that path. */
+static bool is_retried(const struct detector *detector, uint32_t slot) {
+    return path_is_tracked(peers_known(&detector->peers, peers_at(&detector->peers, slot)));
+}
+
 void paths_reached_by_others(struct detector *detector, uint32_t slot) {
     struct path_check *check = path_checks_find(&detector->paths.checks, slot);
     const unsigned flags = flags_of(detector, slot);
     if (check != NULL) {
         check->is_reached_by_others = true;
-    } else if (flags != 0 && (flags & PATH_BROKEN) == 0) {
+    } else if (flags != 0 && (flags & PATH_BROKEN) == 0 && is_retried(detector, slot)) {
         set_flags(detector, slot, flags | PATH_BROKEN);
         if ((flags & PATH_SWEPT) == 0) {
             path_sweep_begin(detector);
