@@ -270,6 +270,16 @@ Test(incidents, i21_a_returning_minority_does_not_count_immediately) {
     cr_expect(counts_absence(0));
 }
 
+Test(incidents, i21_a_member_that_restarts_into_a_returning_minority_has_changed_sides) {
+    for (uint32_t seed = 0; seed < HOSTS; seed += HOSTS - 1) {
+        begin(&checker_majority);
+        split(4, 20);
+        waits(21);
+        restart(3, seed);
+        cr_expect_eq(counts_absence(1), seed == 0);
+    }
+}
+
 Test(incidents, i21_only_counts_the_absences_of_a_leaky_cut) {
     begin(&checker_majority);
     cut((struct sim_hosts){1, 4, 1}, (struct sim_hosts){5, 1, 1}, 60);
@@ -304,6 +314,17 @@ Test(incidents, i25_a_minority_cannot_grow_into_a_majority) {
     cr_expect(claims(5, true) && claims(HOSTS, true) && claims(1, false));
     waits(100);
     cr_expect(claims(HOSTS + 1, false));
+}
+
+Test(incidents, i25_waits_for_a_join_to_complete) {
+    begin(&checker_claims);
+    split(4, 100);
+    waits(20);
+    restart(5, 4);
+    watch.hosts[5].awaits_members = true;
+    cr_expect_not(waits(3) || claims(5, true));
+    watch.hosts[5].awaits_members = false;
+    cr_expect(claims(5, true));
 }
 
 Test(incidents, i25_crashed_owners_count_until_they_may_be_replaced) {

@@ -225,6 +225,7 @@ static void note_views(struct checkers *checkers, uint32_t host) {
     }
     facts->absences = node->views.absences;
     facts->claims_majority = membership_has_majority(node->membership);
+    facts->awaits_members = membership_join_is_incomplete(node->membership);
 }
 
 static void on_step(void *context, struct sim *sim, uint32_t host) {

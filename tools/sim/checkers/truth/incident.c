@@ -233,6 +233,8 @@ void incident_sight(struct watch *watch, uint32_t host, uint32_t subject, uint8_
                cuts_are_linked(&sides->cuts, host, subject)) {
         own->has_list = true;
         own->list_ns = watch->now_ns;
+        /* Until the sides have found each other, a process is on the side that it has joined. */
+        own->contact_ns = time_later(own->contact_ns, sides->hosts[subject].contact_ns);
         /* A process that was slow to find its cluster has been on a side of its own. */
         if (watch->now_ns - watch->hosts[host].booted_ns > watch->dissemination_ns) {
             watch->incidents.is_hit[host] = true;
