@@ -29,7 +29,8 @@ static void set_flags(struct detector *detector, uint32_t slot, unsigned flags) 
         .kind = REPORT_PATH,
         .flag = local_health_is_poor(&detector->health),
         .slot = slot,
-        .number = flags & (PATH_UNREACHABLE | PATH_BROKEN),
+        .number = (flags & (PATH_UNREACHABLE | PATH_BROKEN)) |
+                  ((flags & PATH_REFUTED) != 0 ? PATH_BROKEN : 0U),
         .generation = peer != NULL ? peers_generation(&detector->peers, peer) : 0};
     if (notify(detector, &report)) {
         (void)slot_flags_set(&paths->unreachable, detector->memory, slot, flags);
@@ -87,16 +88,21 @@ static bool is_retried(const struct detector *detector, uint32_t slot) {
     return path_is_tracked(peers_known(&detector->peers, peers_at(&detector->peers, slot)));
 }
 
+static void blame_path(struct detector *detector, uint32_t slot, unsigned evidence) {
+    const unsigned flags = flags_of(detector, slot);
+    set_flags(detector, slot, flags | evidence);
+    if ((flags & PATH_SWEPT) == 0) {
+        path_sweep_begin(detector);
+    }
+}
+
 void paths_reached_by_others(struct detector *detector, uint32_t slot) {
     struct path_check *check = path_checks_find(&detector->paths.checks, slot);
     const unsigned flags = flags_of(detector, slot);
     if (check != NULL) {
         check->is_reached_by_others = true;
     } else if (flags != 0 && (flags & PATH_BROKEN) == 0 && is_retried(detector, slot)) {
-        set_flags(detector, slot, flags | PATH_BROKEN);
-        if ((flags & PATH_SWEPT) == 0) {
-            path_sweep_begin(detector);
-        }
+        blame_path(detector, slot, PATH_BROKEN);
     }
 }
 
@@ -125,10 +131,14 @@ static void forget(struct detector *detector, uint32_t slot) {
     }
 }
 
-/* Retries and sweeps have skipped the peer while it was dead. */
+/* The peer's refutation has come through other members. Retries and sweeps have skipped it while it
+ * was dead, so its path may have recovered since. After a complete partition all have, and checking
+ * every peer that returns would only delay the agreement. */
 static void revive(struct detector *detector, uint32_t slot) {
     path_retries_wake(detector);
-    if (flags_of(detector, slot) == 0 && has_broken_path(&detector->paths)) {
+    if (flags_of(detector, slot) != 0) {
+        blame_path(detector, slot, PATH_REFUTED);
+    } else if (has_broken_path(&detector->paths)) {
         (void)path_checks_begin(detector, slot, CHECK_FOR_SWEEP);
     }
 }
@@ -151,17 +161,15 @@ void paths_peer_changed(struct detector *detector, uint32_t slot,
     } else if (!peers_is_probed(known->status)) {
         /* It remains unreachable, in case a refutation arrives through other members. */
         (void)path_checks_end(detector, slot);
-        if ((flags & PATH_BROKEN) != 0) {
-            set_flags(detector, slot, (flags & ~(unsigned)PATH_BROKEN) | PATH_WAS_BROKEN);
+        const unsigned evidence = flags & (PATH_BROKEN | PATH_REFUTED);
+        if (evidence != 0) {
+            set_flags(detector, slot,
+                      (flags & ~evidence) | ((flags & PATH_BROKEN) != 0 ? PATH_WAS_BROKEN : 0U));
         }
-    } else {
-        if (!peers_is_probed(before->status)) {
-            revive(detector, slot);
-        }
-        /* Only the peer raises its version, so the update has come through other members. */
-        if (known->version > before->version) {
-            paths_reached_by_others(detector, slot);
-        }
+    } else if (!peers_is_probed(before->status)) {
+        revive(detector, slot);
+    } else if (known->version > before->version) {
+        paths_reached_by_others(detector, slot);
     }
 }
 

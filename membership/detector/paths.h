@@ -44,7 +44,8 @@ enum {
     PATH_SWEPT = 1 << 8,       /* found by a sweep, so it starts no other */
     PATH_FILTERED = 1 << 9,    /* it passes datagrams, but no connections */
     PATH_WAS_BROKEN = 1 << 10, /* until the peer died or left */
-    PATH_UNREPORTED = 1 << 11  /* the observer has yet to accept the current flags */
+    PATH_REFUTED = 1 << 11,    /* it has refuted its death since; reported as broken */
+    PATH_UNREPORTED = 1 << 12  /* the observer has yet to accept the current flags */
 };
 
 enum path_check_cause { CHECK_FOR_PROBE, CHECK_FOR_HINT, CHECK_FOR_SWEEP, CHECK_FOR_CONNECTION };

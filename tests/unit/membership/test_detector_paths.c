@@ -217,6 +217,26 @@ Test(paths, are_broken_once_an_unreachable_peer_refutes_its_death) {
     cr_assert_eq(flags_of(1), BROKEN);
     world_run(2 * PERIOD);
     cr_assert_eq(unreachable_count(), NODES / 2, "a sweep has found the others");
+    world_know(0, 1, world.nodes[1].generation, 1, HENGE_DEAD);
+    cr_assert_eq(flags_of(1), PATH_UNREACHABLE);
+}
+
+Test(paths, are_not_all_checked_when_a_complete_partition_ends) {
+    world.drops = drops_all_from_odd_nodes;
+    hint(1);
+    world_run(PERIOD / 2);
+    for (uint32_t peer = 1; peer < NODES; peer += 2) {
+        world_know(0, peer, world.nodes[peer].generation, 0, HENGE_DEAD);
+    }
+    world.drops = NULL;
+    const uint64_t before = world_counters(0).path_pings;
+    for (uint32_t peer = 1; peer < NODES; peer += 2) {
+        world_know(0, peer, world.nodes[peer].generation, 1, HENGE_ALIVE);
+    }
+    world_run(PERIOD / 5);
+    cr_assert_lt(world_counters(0).path_pings - before, NODES / 4);
+    world_run(PERIOD);
+    cr_assert_eq(unreachable_count(), 0);
 }
 
 Test(paths, are_not_broken_by_an_ack_that_is_forwarded_after_the_peer_is_gone) {
