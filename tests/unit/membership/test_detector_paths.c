@@ -245,8 +245,8 @@ Test(paths, are_not_broken_by_an_ack_that_is_forwarded_after_the_peer_is_gone) {
     const struct probe_message ack = {.header = world_head(2, MESSAGE_ACK),
                                       .name_hash = world_name(1),
                                       .generation = world.nodes[1].generation};
-    for (uint8_t status = HENGE_DEAD; status <= HENGE_LEFT; status++) {
-        world_know(0, 1, world.nodes[1].generation, 0, status);
+    for (int status = HENGE_DEAD; status <= HENGE_LEFT; status++) {
+        world_know(0, 1, world.nodes[1].generation, 0, (uint8_t)status);
         world_forge(0, &world.nodes[2].address, self->generation, &ack);
         cr_assert_eq(flags_of(1), PATH_UNREACHABLE);
     }
