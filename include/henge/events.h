@@ -142,10 +142,10 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_events_subscribe(struct henge_node *node, uint32_t mask, size_t capacity,
                        struct henge_events **events_out);
 
-/* Combines henge_node_create and henge_events_subscribe, so that no event is missed. A restarted
- * node can rediscover its whole cluster before a separate call has subscribed. Use this if you act
- * on each event instead of reading the view. Fails like either call, and then creates neither the
- * node nor the subscription. [may block] */
+/* Creates a node together with a subscription that is in place before the node starts. With
+ * henge_node_create, a restarted node can rediscover its whole cluster before you have called
+ * henge_events_subscribe. Use this call if you act on each event instead of reading the view. It
+ * returns the errors of both calls, and creates nothing if it fails. [may block] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_create_subscribed(struct henge_runtime *runtime, const struct henge_config *config,
                              uint32_t mask, size_t capacity, struct henge_node **node_out,
