@@ -268,7 +268,7 @@ static void put_liveness(struct bytes_writer *writer, const struct liveness *liv
 }
 
 static void get_liveness(struct bytes_reader *reader, struct liveness *liveness) {
-    liveness->generation = bytes_get_u64(reader);
+    *liveness = (struct liveness){.generation = bytes_get_u64(reader)};
     liveness->version = bytes_get_u32(reader);
     liveness->status = bytes_get_u8(reader);
     if (liveness->status > HENGE_LEFT) {

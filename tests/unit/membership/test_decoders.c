@@ -2,6 +2,7 @@
  * nothing breaks. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
+#include "membership/state/precedence.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
@@ -180,6 +181,19 @@ Test(decoders, the_highest_counts_are_only_numbers) {
         cr_assert_eq(cluster_counters(cluster, to).malformed, before + 1);
     }
     cluster_destroy(cluster);
+}
+
+/* A join reply does not carry the removed flag, so its decoder has to clear it. */
+Test(decoders, a_join_reply_does_not_depend_on_what_its_buffer_held) {
+    const struct wire_join_reply sent = {.held_kind = HELD_SAME_BOOT,
+                                         .held = {7, 3, .status = HENGE_DEAD}};
+    uint8_t bytes[WIRE_JOIN_REPLY_BYTES];
+    struct bytes_writer writer = bytes_writer_of(bytes, sizeof(bytes));
+    wire_join_reply_put(&writer, &sent);
+    struct bytes_reader reader = bytes_reader_of(bytes, bytes_written(&writer));
+    struct wire_join_reply received = {.held.is_removed = true};
+    cr_assert(wire_join_reply_get(&reader, &received));
+    cr_expect_eq(liveness_compare(&received.held, &sent.held), 0);
 }
 
 Test(decoders, packets_for_another_incarnation_are_not_ours) {
