@@ -111,6 +111,12 @@ if(HENGE_SANITIZE STREQUAL "address")
     # -O1: half the time, and still every check.
     add_compile_options(-O1 -fsanitize=address,undefined -fno-sanitize-recover=all)
     add_link_options(-fsanitize=address,undefined)
+    # Neither sanitizer tracks initialization. With a pattern in each local variable, reading an
+    # uninitialized bool or pointer fails in every run, and does not depend on what the stack held.
+    check_c_compiler_flag(-ftrivial-auto-var-init=pattern HENGE_HAS_AUTO_VAR_INIT)
+    if(HENGE_HAS_AUTO_VAR_INIT)
+        add_compile_options(-ftrivial-auto-var-init=pattern)
+    endif()
 elseif(HENGE_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
     add_link_options(-fsanitize=thread)
