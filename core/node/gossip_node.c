@@ -328,7 +328,9 @@ void gossip_node_count(struct gossip_node *node) {
     counter_set(&out->is_joined, is_joined);
     counter_set(&out->is_evicted, node->is_evicted);
     counter_set(&out->absences, membership_absences(node->membership));
-    counter_set(&out->has_majority, membership_has_majority(node->membership));
-    counter_set(&out->has_role_majority, membership_has_role_majority(node->membership));
+    /* A majority of the few members that have arrived so far proves nothing. */
+    counter_set(&out->has_majority, has_list && membership_has_majority(node->membership));
+    counter_set(&out->has_role_majority,
+                has_list && membership_has_role_majority(node->membership));
     counters_set(out->membership, &in, sizeof(in));
 }

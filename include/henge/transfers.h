@@ -191,9 +191,10 @@ HENGE_PUBLIC bool henge_transfers_view_has(const struct henge_transfers *transfe
 /* Returns whether more than half of the known owners and holders are ALIVE, as of the last
  * henge_transfers_poll, and this node reaches a majority of the owners in the store's ring (see
  * henge_node_has_majority). A member that is down stays known until it is evicted or has handed off
- * its data, and across restarts if there is a data_dir. Use it to refuse requests on the minority
- * side of a partition. It is not a fence: it follows failure detection, and the majority may change
- * its ring first. Any thread, until henge_transfers_destroy. [wait-free] */
+ * its data, and across restarts if there is a data_dir. A node that knows of no other member is its
+ * own majority, but one that is still fetching the member list has none. Use it to refuse requests
+ * on the minority side of a partition. It is not a fence: it follows failure detection, and the
+ * majority may change its ring first. Any thread, until henge_transfers_destroy. [wait-free] */
 HENGE_PUBLIC bool henge_transfers_sees_majority(const struct henge_transfers *transfers);
 
 /* Returns how many members of the next ring are waited for, and writes the slots of the first

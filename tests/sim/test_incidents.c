@@ -316,17 +316,6 @@ Test(incidents, i25_a_minority_cannot_grow_into_a_majority) {
     cr_expect(claims(HOSTS + 1, false));
 }
 
-Test(incidents, i25_waits_for_a_join_to_complete) {
-    begin(&checker_claims);
-    split(4, 100);
-    waits(20);
-    restart(5, 4);
-    watch.hosts[5].awaits_members = true;
-    cr_expect_not(waits(3) || claims(5, true));
-    watch.hosts[5].awaits_members = false;
-    cr_expect(claims(5, true));
-}
-
 Test(incidents, i25_crashed_owners_count_until_they_may_be_replaced) {
     begin(&checker_claims);
     crash(4);

@@ -98,6 +98,53 @@ Test(guarantees, a_majority_is_counted_among_all_known_members) {
     cr_expect(henge_transfers_sees_majority(stores[0][0].transfers), "two of three");
 }
 
+enum { MEMBERS = 4, JOINER = MEMBERS, SMALL_BYTES = 400 };
+
+static bool drop_large_to_joiner(struct host_datagram *datagram) {
+    return datagram->to != JOINER || datagram->bytes <= SMALL_BYTES;
+}
+
+/* The member list reaches the joiner neither by stream nor by datagram. */
+static void expect_no_majority_until_joined(const char *role) {
+    char value[SMALL_BYTES] = {0};
+    memset(value, 'x', sizeof(value) - 1);
+    stores_begin(3);
+    stores_options.role = role;
+    for (int i = 0; role != NULL && i <= JOINER; i++) {
+        struct henge_config *config = &hosts[i].config;
+        (void)snprintf(config->role, sizeof(config->role), "%s", role);
+        (void)snprintf(config->ring_roles, sizeof(config->ring_roles), "%s", role);
+    }
+    stores_start_all(MEMBERS);
+    for (int i = 0; i < MEMBERS; i++) {
+        cr_assert_eq(henge_node_set_metadata(hosts[i].node, "a", value), HENGE_OK);
+    }
+    stores_run(15000);
+
+    cr_assert_eq(host_start(JOINER), HENGE_OK);
+    hosts[JOINER].has_no_streams = true;
+    hosts_tap = drop_large_to_joiner;
+    cr_assert_eq(host_join(JOINER, 0, 1000), HENGE_TIMEOUT);
+    stores_open(JOINER, 0, NULL);
+    stores_run(1000);
+    cr_assert_eq(host_stats(JOINER).is_joined, 0U);
+    cr_expect_not(henge_transfers_sees_majority(stores[JOINER][0].transfers));
+
+    hosts[JOINER].has_no_streams = false;
+    hosts_tap = NULL;
+    stores_run(30000);
+    cr_assert_eq(host_stats(JOINER).is_joined, 1U);
+    cr_expect(henge_transfers_sees_majority(stores[JOINER][0].transfers));
+}
+
+Test(guarantees, a_part_of_the_member_list_is_no_majority) {
+    expect_no_majority_until_joined(NULL);
+}
+
+Test(guarantees, a_part_of_the_member_list_is_no_majority_of_a_role) {
+    expect_no_majority_until_joined("storage");
+}
+
 Test(guarantees, a_reboot_within_the_removal_delay_copies_nothing_to_other_members) {
     stores_begin(3);
     for (int i = 0; i < HOSTS_MAX; i++) {

@@ -224,8 +224,7 @@ static void note_views(struct checkers *checkers, uint32_t host) {
         }
     }
     facts->absences = node->views.absences;
-    facts->claims_majority = membership_has_majority(node->membership);
-    facts->awaits_members = membership_join_is_incomplete(node->membership);
+    facts->claims_majority = counter_get(&node->counters.has_majority) != 0;
 }
 
 static void on_step(void *context, struct sim *sim, uint32_t host) {

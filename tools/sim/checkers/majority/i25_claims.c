@@ -1,10 +1,10 @@
 /* tools/sim/checkers/majority/i25_claims.c - I25: a node knows whether it has a majority.
  *
  * Once a side has been a minority (sides.h) for 15 periods, none of its nodes claims a majority,
- * including later ones, once their joins are complete. Every side but the majority is a minority,
- * so at most one side claims it. Conversely, a node that an incident has spared (incident.h) keeps
- * its claim through light loss, crashes, and cuts that are either short and not leaky, or complete
- * and long. */
+ * including those that join it later. Every side but the majority is a minority, so at most one
+ * side claims it. Conversely, a node that an incident has spared (incident.h) keeps its claim
+ * through light loss, crashes, and cuts that are either short and not leaky, or complete and
+ * long. */
 #include "membership/rules/majority.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
@@ -29,7 +29,7 @@ static bool must_not_claim(const struct watch *watch, uint32_t host) {
     const struct true_sides *sides = &watch->incidents.sides;
     const uint64_t since_ns =
         time_later(sides->hosts[host].place_ns, watch->incidents.current.links_ns);
-    return sides->hosts[host].place == PLACE_MINORITY && !watch->hosts[host].awaits_members &&
+    return sides->hosts[host].place == PLACE_MINORITY &&
            since_ns + sides->notice_ns < watch->now_ns;
 }
 

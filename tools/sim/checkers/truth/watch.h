@@ -60,7 +60,6 @@ struct host_facts {
     uint64_t ring_version; /* that on_ring was last called for */
     uint32_t absences;
     bool claims_majority; /* at its last step */
-    bool awaits_members;  /* likewise: its join has yet to fetch the member list */
     bool is_joining;
     uint64_t ring_state_ns; /* when is_joining last changed */
     uint64_t ring_held_ns;  /* the age of its oldest unpublished ring change, at its last step */
