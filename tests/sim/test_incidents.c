@@ -37,6 +37,7 @@ static void begin(const struct checker *tested) {
     }
     for (uint32_t host = 0; host < HOSTS; host++) {
         watch_boot(&watch, host, false);
+        watch.hosts[host].joined_ns = 0;
     }
     watch.counts.agreed_since_ns = 0;
     watch.now_ns = watch.incidents.due_ns = 100 * NS_PER_S;
@@ -71,6 +72,7 @@ static void make_routers(uint32_t first) {
 static void start(uint32_t host, uint32_t seed) {
     watch_boot(&watch, host, false);
     incident_sight(&watch, host, seed, HENGE_ALIVE);
+    watch.hosts[host].joined_ns = watch.now_ns;
 }
 
 static void restart(uint32_t host, uint32_t seed) {
@@ -314,6 +316,19 @@ Test(incidents, i25_a_minority_cannot_grow_into_a_majority) {
     cr_expect(claims(5, true) && claims(HOSTS, true) && claims(1, false));
     waits(100);
     cr_expect(claims(HOSTS + 1, false));
+}
+
+Test(incidents, i25_a_joining_node_may_lack_a_claim_but_not_make_a_false_one) {
+    begin(&checker_claims);
+    split(5, 100);
+    waits(20);
+    restart(3, 0);
+    start(HOSTS, 5);
+    watch.hosts[3].joined_ns = watch.hosts[HOSTS].joined_ns = WATCH_NEVER;
+    cr_expect_not(waits(3) || claims(3, false));
+    cr_expect(claims(HOSTS, true));
+    watch.hosts[3].joined_ns = watch.now_ns;
+    cr_expect(claims(3, false));
 }
 
 Test(incidents, i25_crashed_owners_count_until_they_may_be_replaced) {

@@ -2,9 +2,9 @@
  *
  * Once a side has been a minority (sides.h) for 15 periods, none of its nodes claims a majority,
  * including those that join it later. Every side but the majority is a minority, so at most one
- * side claims it. Conversely, a node that an incident has spared (incident.h) keeps its claim
- * through light loss, crashes, and cuts that are either short and not leaky, or complete and
- * long. */
+ * side claims it. Conversely, a node that has joined, and that an incident has spared (incident.h),
+ * keeps its claim through light loss, crashes, and cuts that are either short and not leaky, or
+ * complete and long. */
 #include "membership/rules/majority.h"
 #include "tools/sim/checkers/checker.h"
 #include <stdlib.h>
@@ -38,8 +38,8 @@ static bool must_claim(const struct watch *watch, uint32_t host) {
     /* On a lossy network a few owners are suspected by chance, which can tip a bare majority. */
     const uint32_t steady =
         watch_is_quiet(watch) ? incidents->steady_owners : incidents->steady_owners * 9 / 10;
-    return incident_spares(watch, host) && !incidents->current.was_leaky &&
-           is_majority(steady, incidents->sides.owners) &&
+    return watch->hosts[host].joined_ns != WATCH_NEVER && incident_spares(watch, host) &&
+           !incidents->current.was_leaky && is_majority(steady, incidents->sides.owners) &&
            (incident_is_short(watch) || incident_is_clear(watch, incidents->sides.notice_ns));
 }
 
