@@ -50,6 +50,7 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
         }
     }
     begin_ns = clock_monotonic_ns();
+    *json_out = false;
     int word;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet */
     while ((word = getopt_long(argc, argv, "h", words, NULL)) != -1) {
