@@ -158,6 +158,28 @@ Test(absences, an_absence_counts_once_and_reopens_the_inheritance) {
     cr_assert_eq(membership_absences(node), 3);
 }
 
+Test(absences, a_notice_about_an_earlier_process_covers_no_version_of_this_one) {
+    form(5);
+    struct update found = notice_of(true);
+    found.notice.kind = NOTICE_FOUND;
+    deliver_update(1, &found);
+    cr_assert_eq(membership_absences(node), 1);
+    receive_notice(2, true);
+    cr_assert_eq(membership_absences(node), 2);
+}
+
+Test(absences, a_late_notice_is_judged_by_the_side_at_the_time) {
+    form(8);
+    partition(4);
+    skip(60 * SECOND);
+    struct update update = notice_of(false);
+    deliver_update(1, &update);
+    cr_assert_eq(outcome(), VERDICT_PRESENT);
+    update.notice.ago_ms = 60 * SECOND;
+    deliver_update(1, &update);
+    cr_assert_eq(outcome(), VERDICT_ABSENT);
+}
+
 Test(absences, the_first_one_counts_even_at_the_origin_of_the_clock) {
     start(3);
     const struct death_report report = {.had_majority = true, .returned_ns = 1};
@@ -232,6 +254,40 @@ Test(absences, an_older_notice_is_judged_by_the_size_of_its_side) {
         struct update update = notice_of(false);
         update.notice = (struct notice){.kind = NOTICE_RETURNED, .side = rows[i].side};
         deliver_update(rows[i].sender, &update);
+        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
+    }
+}
+
+Test(absences, the_routers_in_an_older_notice_do_not_count_if_it_states_its_voters) {
+    form_with_holds(9);
+    partition(6);
+    struct update update = notice_of(false);
+    update.notice =
+        (struct notice){.kind = NOTICE_RETURNED, .side = 20, .has_voters = true, .voters = 4};
+    deliver_update(1, &update);
+    cr_assert_eq(outcome(), VERDICT_ABSENT);
+}
+
+Test(absences, a_death_is_a_removal_if_its_age_or_the_pause_exceeds_the_delay) {
+    static const struct {
+        uint32_t age_s, pause_s;
+        enum verdict verdict;
+    } rows[] = {{5, 0, VERDICT_ABSENT},
+                {15, 0, VERDICT_OUTVOTED},
+                {0, 5, VERDICT_ABSENT},
+                {0, 100, VERDICT_OUTVOTED}};
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        form_with_holds(9);
+        self->settings.removal_delay_ns = 10 * NS_PER_S;
+        peers[9].features = 0;
+        set_weight(9, 0);
+        skip(rows[i].pause_s * SECOND);
+        node->pause.from_ns = self->now_ns - rows[i].pause_s * NS_PER_S;
+        node->pause.until_ns = self->now_ns;
+        const struct update death = {.liveness.status = HENGE_DEAD,
+                                     .has_age = rows[i].age_s != 0,
+                                     .age_ms = (uint32_t)(rows[i].age_s * SECOND)};
+        returns_declared_dead(node, &death, hash_of(1));
         cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
     }
 }

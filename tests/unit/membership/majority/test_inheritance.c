@@ -153,6 +153,12 @@ Test(inheritance, a_senior_is_asked_first_and_then_the_peer_last_heard_from) {
     cr_assert_eq(owners->to, 5);
 }
 
+Test(inheritance, a_starting_node_asks_for_the_deaths_before_its_arrival) {
+    start(2);
+    run(0);
+    cr_assert_eq(read_header().age_min_ms, 0);
+}
+
 Test(inheritance, a_retry_goes_neither_to_an_unknown_sender_nor_to_the_node_itself) {
     start(2);
     run(0);

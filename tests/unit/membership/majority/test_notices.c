@@ -90,6 +90,22 @@ Test(notices, a_notice_covers_an_unacknowledged_one_for_the_same_generation) {
     cr_assert_not(next_notice().notice.had_majority);
 }
 
+Test(notices, a_notice_names_the_version_that_was_dead) {
+    form(3);
+    announce(1);
+    const uint32_t version = peers[1].version;
+    die_and_return(1);
+    cr_assert_gt(version, 0);
+    cr_assert_eq(next_notice().liveness.version, version);
+}
+
+Test(notices, two_notices_without_a_majority_do_not_add_up_to_one) {
+    form(2);
+    die_and_return(1);
+    die_and_return(1);
+    cr_assert_not(next_notice().notice.had_majority);
+}
+
 Test(notices, the_majority_that_missed_a_restart_is_not_claimed_for_a_later_death) {
     form(3);
     declare_dead(1);

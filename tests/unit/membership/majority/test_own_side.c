@@ -19,6 +19,16 @@ static uint32_t queries(void) {
     return sent[MESSAGE_IDENTITY_QUERY].count;
 }
 
+Test(own_side, a_majority_of_answers_is_a_proof_before_the_check_ends) {
+    form(5);
+    silence(4);
+    const uint64_t started_ns = self->now_ns;
+    own_side_prove(&node->own_side, self, started_ns);
+    run(1);
+    cr_assert_not_null(node->own_side.cluster.quorum_check.open);
+    cr_assert_eq(own_side_proven_ns(&node->own_side, self), started_ns);
+}
+
 Test(own_side, suspicions_cost_the_majority_after_two_periods_and_deaths_immediately) {
     form(4);
     for_each(2, 3, suspect);

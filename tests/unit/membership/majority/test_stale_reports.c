@@ -98,6 +98,14 @@ Test(stale_reports, the_death_of_a_silent_subject_is_doubted_only_if_the_sender_
     cr_assert(is_stale(HENGE_DEAD, SENDER));
 }
 
+Test(stale_reports, a_suspect_is_away_after_two_periods) {
+    form(9);
+    suspect(SENDER);
+    cr_assert(is_witness(SENDER));
+    skip(2 * SECOND);
+    cr_assert_not(is_witness(SENDER));
+}
+
 Test(stale_reports, a_member_is_away_for_twenty_periods_after_its_return) {
     form(9);
     suspect_for(SENDER, SECOND);
