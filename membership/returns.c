@@ -108,8 +108,7 @@ void returns_react(struct membership *membership, uint32_t slot,
         is_return(state, member, transition) && !transition_ends_waiting(transition);
     stale_reports_follow(&membership->recent_returns, state, slot, transition,
                          has_returned || is_from_other_side(membership, member, transition));
-    /* A suspicion that is too recent to make a return can still have cost the majority. */
-    if (has_returned || transition_refutes_suspicion(transition)) {
+    if (has_returned) {
         own_side_healed(&membership->own_side, state);
     }
     if (may_be_forgotten(membership, slot, transition)) {

@@ -45,12 +45,6 @@ static inline bool transition_clears_suspicion(const struct member_transition *t
     return transition->before.status == HENGE_SUSPECT && transition->after.status == HENGE_ALIVE;
 }
 
-/* A suspect is ALIVE again in the same generation, so its process had never exited. */
-static inline bool transition_refutes_suspicion(const struct member_transition *transition) {
-    return transition_clears_suspicion(transition) &&
-           transition->after.generation == transition->before.generation;
-}
-
 /* A DEAD or LEFT member that still had its slot is live again. */
 static inline bool transition_revives_slot(const struct member_transition *transition) {
     return transition->from == HELD_IN_TABLE && transition->before.status >= HENGE_DEAD &&

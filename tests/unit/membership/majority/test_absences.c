@@ -218,23 +218,6 @@ Test(absences, a_majority_whose_members_only_restarted_was_present) {
     cr_assert_eq(outcome(), VERDICT_PRESENT);
 }
 
-Test(absences, a_minority_that_a_recent_suspect_has_ended_still_counts) {
-    static const struct {
-        void (*arrive)(uint32_t number);
-        enum verdict verdict;
-    } rows[] = {{announce, VERDICT_ABSENT}, {boot, VERDICT_PRESENT}};
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        form(8);
-        for_each(1, 3, declare_dead);
-        skip(SECOND);
-        suspect(4);
-        rows[i].arrive(4);
-        for_each(1, 3, announce);
-        receive_notice(1, false);
-        cr_assert_eq(outcome(), rows[i].verdict, "row %zu", i);
-    }
-}
-
 /* Earlier releases. */
 
 Test(absences, an_older_notice_is_judged_by_the_size_of_its_side) {
